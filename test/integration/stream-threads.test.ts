@@ -20,6 +20,6 @@ test('a thread that fails is replaced for as long as the application wants it', 
   const application = path.join(directory, 'application.cjs');
   fs.writeFileSync(application, 'exports.topology = undefined;');
   const { stdout } = await promisify(execFile)(process.execPath, ['-e', PROGRAM, STREAMS, application]);
-  expect(stdout).toMatch(/^3 .*does not export topology and options\n$/);
+  expect(stdout).toMatch(/^3 .*must export topology and options\n$/);
   fs.rmSync(directory, { recursive: true });
 });

@@ -14,7 +14,7 @@ const COUNTERS: Readonly<Record<Name, readonly [name: string, help: string]>> = 
   failures: ['record_failures', 'Records that could not be converted, transformed or stored (total-record-failures).'],
   skipped: ['skipped_records', 'Failed records skipped because of errors.tolerance (total-records-skipped).'],
   retries: ['retries', 'Retries of calls and conversions (total-retries).'],
-  deadLetters: ['dead_letters', 'Records written to dead-letter topics (deadletterqueue-produce-requests).'],
+  deadLetters: ['dead_letters', 'Records written to dead letter queue topics (deadletterqueue-produce-requests).'],
   commits: ['offset_commits', 'Offset commits (offset-commit-completion-total).'],
   commitFailures: ['offset_commit_failures', 'Failed offset commits (offset-commit-failure-percentage).'],
   commitSeconds: ['offset_commit_seconds', 'Time spent committing offsets (offset-commit-avg-time-ms).'],

@@ -32,7 +32,7 @@ export function kafkaApi<Key extends keyof Requests, Req, Res>(
     } catch (error) {
       // The codec reports an invalid value as a bad request, as a broker would. Here the response is at fault.
       if (!(error instanceof BarnabasError) || error.errorName !== 'INVALID_REQUEST') throw error;
-      throw new BarnabasError('CORRUPT_MESSAGE', `Kafka’s answer to ${name} cannot be read: ${error.message}`);
+      throw new BarnabasError('CORRUPT_MESSAGE', `Cannot decode Kafka’s ${name} response: ${error.message}`);
     }
   };
   return {

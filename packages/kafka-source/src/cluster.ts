@@ -52,7 +52,7 @@ export class KafkaCluster {
   }
 
   async any<Req, Res>(api: KafkaApi<Req, Res>, request: Req): Promise<Res> {
-    let failure = new BarnabasError('BROKER_NOT_AVAILABLE', 'the link names no Kafka broker');
+    let failure = new BarnabasError('BROKER_NOT_AVAILABLE', 'No Kafka bootstrap server is configured for the mirror');
     const isSilent = (address: Address): boolean => this.#silent.has(formatAddress(address));
     const known = [...this.#addresses.values(), ...this.#options.bootstrap];
     for (const address of [...known.filter((one) => !isSilent(one)), ...known.filter(isSilent)]) {
@@ -76,7 +76,8 @@ export class KafkaCluster {
     purpose: Purpose = 'questions',
   ): Promise<Res> {
     const address = this.#addresses.get(brokerId);
-    if (address === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', `there is no Kafka broker ${brokerId}`);
+    if (address === undefined)
+      throw new BarnabasError('BROKER_NOT_AVAILABLE', `Kafka broker ${brokerId} is not in the cluster’s metadata`);
     return this.#connection(address, purpose).call(api, request);
   }
 
@@ -102,7 +103,7 @@ export class KafkaCluster {
     this.forget({ topic, partition });
     throw new BarnabasError(
       'LEADER_NOT_AVAILABLE',
-      `partition ${partition} of ${topic} has no leader in the Kafka cluster`,
+      `Partition ${partition} of ${topic} has no leader in the Kafka cluster`,
     );
   }
 
@@ -158,7 +159,7 @@ export class KafkaCluster {
   }
 
   #connection(address: Address, purpose: Purpose): KafkaConnection {
-    if (this.#isClosed) throw new BarnabasError('NETWORK_EXCEPTION', 'the link to the Kafka cluster is closed');
+    if (this.#isClosed) throw new BarnabasError('NETWORK_EXCEPTION', 'The connection to the Kafka cluster is closed');
     const key = `${purpose} ${formatAddress(address)}`;
     const known = this.#connections.get(key);
     if (known?.isOver === false) return known;
@@ -170,5 +171,8 @@ export class KafkaCluster {
 }
 
 function notAnswered({ topic, partition }: KafkaPlace): BarnabasError {
-  return new BarnabasError('NETWORK_EXCEPTION', `nothing was said of partition ${partition} of ${topic}`);
+  return new BarnabasError(
+    'NETWORK_EXCEPTION',
+    `Kafka’s response has no result for partition ${partition} of ${topic}`,
+  );
 }

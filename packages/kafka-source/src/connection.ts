@@ -57,7 +57,7 @@ export class KafkaConnection {
     this.#socket.setNoDelay(true);
     this.#socket.on('data', (chunk) => this.#take(chunk));
     this.#socket.on('error', (error) => this.#fail(error.message));
-    this.#socket.on('close', () => this.#fail('the broker has ended the connection'));
+    this.#socket.on('close', () => this.#fail('the broker closed the connection'));
     this.#ready = this.#begin();
     // Each call awaits this promise and gets the error. Without calls, the rejection must not end the process.
     this.#ready.catch(() => {});
@@ -71,13 +71,16 @@ export class KafkaConnection {
   async call<Req, Res>(api: KafkaApi<Req, Res>, request: Req): Promise<Res> {
     await this.#ready;
     if ((this.#versions.get(api.key) ?? -1) < api.version) {
-      throw new BarnabasError('UNSUPPORTED_VERSION', `the Kafka cluster is too old for ${api.name} ${api.version}`);
+      throw new BarnabasError(
+        'UNSUPPORTED_VERSION',
+        `The Kafka cluster is too old: it does not support ${api.name} version ${api.version}`,
+      );
     }
     return this.#ask(api, request);
   }
 
   close(): void {
-    this.#fail('it was closed here');
+    this.#fail('the client closed the connection');
   }
 
   #connect(): Socket {
@@ -101,7 +104,7 @@ export class KafkaConnection {
       if ((this.#versions.get(METADATA.key) ?? -1) < METADATA.version) {
         throw new BarnabasError(
           'UNSUPPORTED_VERSION',
-          'the Kafka cluster is older than 2.8: mirrors need the ids of topics',
+          'The Kafka cluster is too old: mirrors require topic ids, which were added in Kafka 2.8',
         );
       }
       await this.#logIn();
@@ -118,7 +121,7 @@ export class KafkaConnection {
     const { mechanism, username, secret } = login;
     const { errorCode, mechanisms } = await this.#ask(SASL_HANDSHAKE, { mechanism });
     if (errorCode !== 0) {
-      const text = `the Kafka cluster takes ${mechanisms.join(', ')}, not ${mechanism}`;
+      const text = `The Kafka cluster does not support SASL mechanism ${mechanism}. It supports ${mechanisms.join(', ')}.`;
       throw new BarnabasError('UNSUPPORTED_SASL_MECHANISM', text);
     }
     if (isScramMechanism(mechanism)) {
@@ -134,7 +137,7 @@ export class KafkaConnection {
 
   async #authenticate(text: string): Promise<string> {
     const { errorCode, errorMessage, authBytes } = await this.#ask(SASL_AUTHENTICATE, { authBytes: Buffer.from(text) });
-    if (errorCode !== 0) throw kafkaError(errorCode, errorMessage || 'the credentials are wrong');
+    if (errorCode !== 0) throw kafkaError(errorCode, errorMessage || 'Invalid credentials');
     return authBytes.toString('utf8');
   }
 
@@ -146,13 +149,16 @@ export class KafkaConnection {
     if (api.isFlexible) header.tags();
     const message = header.raw(api.encode(request)).build();
     const answer = await new Promise<Buffer>((resolve, reject) => {
-      const timer = timers.after(timeoutMs, () => this.#fail(`${api.name} was not answered within ${timeoutMs} ms`));
+      const timer = timers.after(timeoutMs, () => this.#fail(`${api.name} request timed out after ${timeoutMs} ms`));
       this.#waiting.push({ name: api.name, resolve, reject, timer });
       this.#socket.write(new KafkaWriter().int32(message.length).raw(message).build());
     });
     const reader = new KafkaReader(answer);
     if (reader.int32() !== id)
-      throw new BarnabasError('CORRUPT_MESSAGE', `another answer came than that to ${api.name}`);
+      throw new BarnabasError(
+        'CORRUPT_MESSAGE',
+        `Received a response that does not match the pending ${api.name} request`,
+      );
     if (api.isFlexible) reader.tags();
     return api.decode(reader);
   }
@@ -164,7 +170,9 @@ export class KafkaConnection {
       if ((this.#chunks[0]?.length ?? 0) < 4) this.#chunks = [Buffer.concat(this.#chunks)];
       const size = this.#chunks[0]?.readInt32BE(0) ?? 0;
       if (size < 4 || size > MAX_ANSWER_BYTES) {
-        this.#fail('what answers there does not speak Kafka’s protocol, or speaks TLS where the link does not');
+        this.#fail(
+          'the server does not use the Kafka protocol, or requires TLS and the mirror is not configured for it',
+        );
         return;
       }
       if (this.#received < 4 + size) return;
@@ -195,6 +203,6 @@ export function kafkaError(code: number, text: string): BarnabasError {
   const name = errorNameOf(code);
   return new BarnabasError(
     name ?? 'UNKNOWN_SERVER_ERROR',
-    name === undefined ? `${text} (Kafka’s error ${code})` : text,
+    name === undefined ? `${text} (Kafka error code ${code})` : text,
   );
 }

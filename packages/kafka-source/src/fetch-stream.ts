@@ -98,7 +98,7 @@ export class KafkaFetchStream {
     // The log no longer has its epoch history, so no comparison is possible.
     if (found.endOffset < 0 || found.endOffset >= reading.offset) return;
     if (!this.#readings.delete(reading.id)) return;
-    const error = new BarnabasError('OFFSET_OUT_OF_RANGE', `the log was cut at offset ${found.endOffset}`);
+    const error = new BarnabasError('OFFSET_OUT_OF_RANGE', `The log was truncated at offset ${found.endOffset}`);
     const diverging = { leaderEpoch: found.leaderEpoch, endOffset: found.endOffset };
     this.#write(reading.id, { ended: true, error: errorToProto(error), diverging });
   }
@@ -209,7 +209,8 @@ function wholeBatches(records: Buffer): Buffer {
   let end = 0;
   while (end + PREFIX_BYTES <= records.length) {
     const length = records.readInt32BE(end + LENGTH_AT);
-    if (length < 0) throw new BarnabasError('CORRUPT_MESSAGE', 'a batch of the Kafka cluster has no length');
+    if (length < 0)
+      throw new BarnabasError('CORRUPT_MESSAGE', 'A record batch from the Kafka cluster has an invalid length');
     const next = end + PREFIX_BYTES + length;
     if (next > records.length) break;
     end = next;

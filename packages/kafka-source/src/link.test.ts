@@ -168,6 +168,6 @@ test('what is no Kafka broker is told of', async () => {
     socket.write('HTTP/1.1 400 Bad Request\r\n\r\n');
   });
   await expect(client.admin().listTopics({ timeoutMs: 1_000 })).rejects.toMatchObject({
-    message: expect.stringContaining('does not speak Kafka’s protocol'),
+    message: expect.stringContaining('does not use the Kafka protocol'),
   });
 });

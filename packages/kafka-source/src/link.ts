@@ -66,11 +66,12 @@ function loginOf(settings: SecuritySettings): KafkaSecurity['login'] {
   const { 'sasl.username': username, 'sasl.password': password } = settings;
   if (mechanism === 'OAUTHBEARER') {
     const url = settings['sasl.oauthbearer.token.endpoint.url'] ?? '';
-    if (!url.startsWith('file:')) throw illegal('OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url as file:///…');
+    if (!url.startsWith('file:'))
+      throw illegal('OAUTHBEARER requires a file:///… URL in sasl.oauthbearer.token.endpoint.url');
     return { mechanism, username: '', secret: read(new URL(url)).trim() };
   }
   if (username === undefined || password === undefined) {
-    throw illegal(`${mechanism} needs sasl.username and sasl.password.location`);
+    throw illegal(`${mechanism} requires sasl.username and sasl.password.location`);
   }
   return { mechanism, username, secret: password };
 }

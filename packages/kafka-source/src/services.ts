@@ -79,7 +79,7 @@ function topicOf(topic: MetadataResponse['topics'][number]): v1.Topic {
   const { errorCode, topicId, isInternal } = topic;
   const name = topic.name ?? '';
   if (errorCode !== 0) {
-    const reason = errorCode === UNKNOWN_TOPIC ? `topic ${name} does not exist in the Kafka cluster` : `topic ${name}`;
+    const reason = errorCode === UNKNOWN_TOPIC ? `Topic ${name} does not exist in the Kafka cluster` : `topic ${name}`;
     return v1.Topic.create({ name, error: errorToProto(kafkaError(errorCode, reason)) });
   }
   const partitions = topic.partitions.map((one) =>
@@ -126,7 +126,10 @@ function timestampOf(spec: v1.ListOffsetsEntry['spec']): number {
     case 'earliestPendingUpload':
     case 'endOfEpoch':
     case undefined:
-      throw new BarnabasError('UNSUPPORTED_VERSION', 'a Kafka cluster is asked only for first, last and timed offsets');
+      throw new BarnabasError(
+        'UNSUPPORTED_VERSION',
+        'Only the earliest offset, the latest offset and offsets by timestamp can be listed for a Kafka cluster',
+      );
   }
 }
 
@@ -178,7 +181,11 @@ async function describeTopics(
     const found = results.find(({ resourceName }) => resourceName === resource.name);
     const error = found?.errorCode ?? UNKNOWN_TOPIC;
     if (found === undefined || error !== 0) {
-      return { resource, entries: [], error: errorToProto(kafkaError(error, `settings of topic ${resource.name}`)) };
+      return {
+        resource,
+        entries: [],
+        error: errorToProto(kafkaError(error, `configuration of topic ${resource.name}`)),
+      };
     }
     const copied = found.configs.filter(
       ({ name, configSource }) => configSource === SET_ON_THE_TOPIC && known.has(name) && !NOT_COPIED.test(name),
@@ -217,7 +224,7 @@ const ALL_TOPIC_RULES = {
 async function topicRules(cluster: KafkaCluster): Promise<v1.AccessRule[]> {
   const { errorCode, resources } = await cluster.any(DESCRIBE_ACLS, ALL_TOPIC_RULES);
   if (errorCode === SECURITY_DISABLED) return [];
-  if (errorCode !== 0) throw kafkaError(errorCode, 'access rules of the Kafka cluster');
+  if (errorCode !== 0) throw kafkaError(errorCode, 'ACLs of the Kafka cluster');
   const rules = resources.flatMap(({ acls, ...resource }) => acls.map((acl) => ({ ...resource, ...acl })));
   return rules.flatMap((rule) => {
     const [patternType, operation] = [PATTERN_TYPES[rule.patternType], OPERATIONS[rule.operation]];

@@ -73,7 +73,10 @@ async function partitionOf(cluster: KafkaCluster, groupId: string, start: KafkaS
 export function pagesOf(batches: readonly ShareBatch[]): v1.ShareGroupPage[] {
   for (const { firstOffset, lastOffset } of batches) {
     if (firstOffset < 0 || lastOffset - firstOffset > MAX_BATCH_RECORDS) {
-      throw new BarnabasError('CORRUPT_MESSAGE', `a share group has a batch from ${firstOffset} to ${lastOffset}`);
+      throw new BarnabasError(
+        'CORRUPT_MESSAGE',
+        `A share group has a batch with the invalid offset range ${firstOffset} to ${lastOffset}`,
+      );
     }
   }
   return withBatches([], batches);

@@ -37,7 +37,7 @@ export function compatibilityProblems(
   const compared = level.endsWith('_TRANSITIVE') ? earlier : earlier.slice(-1);
   const language = languageOf(type);
   const problems = compared.toReversed().flatMap(({ version, type: before, parsed }) => {
-    if (before !== type) return [`version ${version} is of type ${before}, not ${type}`];
+    if (before !== type) return [`version ${version} has type ${before}, not ${type}`];
     const [newer, older] = ['the new schema', `version ${version}`];
     try {
       const other = parsed();
@@ -48,7 +48,7 @@ export function compatibilityProblems(
     } catch (error) {
       // What another registry has taken may break rules here.
       return [
-        `it cannot be compared with version ${version}: ${error instanceof Error ? error.message : String(error)}`,
+        `cannot compare the schema with version ${version}: ${error instanceof Error ? error.message : String(error)}`,
       ];
     }
   });

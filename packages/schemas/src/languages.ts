@@ -16,7 +16,7 @@ export const MAX_SCHEMA_CHARACTERS = 1_000_000;
 
 export function languageOf(type: SchemaType): SchemaLanguage {
   const language = LANGUAGES[type];
-  if (language === undefined) throw registryError('invalidSchema', `schemas of type ${type} are not supported`);
+  if (language === undefined) throw registryError('invalidSchema', `Schema type ${type} is not supported`);
   return language;
 }
 
@@ -24,13 +24,13 @@ export function languageOf(type: SchemaType): SchemaLanguage {
 export function parseSchema(type: SchemaType, source: SchemaSource, isNew = true): ParsedSchema {
   const language = languageOf(type);
   if (source.text.length > MAX_SCHEMA_CHARACTERS) {
-    throw registryError('schemaTooLarge', `the schema has more than ${MAX_SCHEMA_CHARACTERS} characters`);
+    throw registryError('schemaTooLarge', `The schema exceeds the limit of ${MAX_SCHEMA_CHARACTERS} characters`);
   }
   try {
     return language.parse(source, isNew);
   } catch (error) {
     // A text with thousands of levels overflows the stack, and is no schema either.
     const why = error instanceof Error ? error.message : String(error);
-    throw registryError('invalidSchema', `the text is no valid ${type} schema: ${why}`);
+    throw registryError('invalidSchema', `Invalid ${type} schema: ${why}`);
   }
 }

@@ -44,7 +44,7 @@ test('a processor is tested by itself', () => {
   expect(context.forwarded('sums')).toEqual([{ record: new StreamRecord('sum', 7, 10_000), childName: 'sums' }]);
   expect([context.forwarded('others'), punctuator?.cancelled]).toEqual([[], true]);
 
-  expect(() => context.currentStreamTimeMs()).toThrow('call setCurrentStreamTimeMs');
+  expect(() => context.currentStreamTimeMs()).toThrow('setCurrentStreamTimeMs');
   context.setCurrentStreamTimeMs(5);
   expect(context.currentStreamTimeMs()).toBe(5);
   expect(() => context.getStateStore('other')).toThrow('no store named other');

@@ -96,7 +96,7 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
 
   getStateStore<S extends StateStore>(name: string): S {
     const store = this.#stores.get(name);
-    if (store === undefined) throw new StreamsError('TOPOLOGY', `there is no store named ${name}: add it first`);
+    if (store === undefined) throw new StreamsError('TOPOLOGY', `Store ${name} does not exist. Add it first.`);
     return store as S;
   }
 
@@ -126,6 +126,7 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
 }
 
 function given(timeMs: number | undefined, setter: string): number {
-  if (timeMs === undefined) throw new StreamsError('ILLEGAL_STATE', `the test has not set this time: call ${setter}`);
+  if (timeMs === undefined)
+    throw new StreamsError('ILLEGAL_STATE', `The mock context’s time has not been set. Call ${setter} first.`);
   return timeMs;
 }

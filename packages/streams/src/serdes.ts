@@ -31,7 +31,7 @@ function fixed<T>(
     },
     deserialize(bytes) {
       if (bytes.length !== size) {
-        throw new StreamsError('DESERIALIZATION', `${name} takes ${size} bytes and got ${bytes.length}`);
+        throw new StreamsError('DESERIALIZATION', `${name} expects ${size} bytes, but got ${bytes.length}`);
       }
       return read(bytes);
     },
@@ -43,7 +43,7 @@ const string: Serde<string> = {
     if (typeof value !== 'string') {
       throw new StreamsError(
         'SERIALIZATION',
-        `Serdes.string got ${describe(value)}: choose the serde of the data's type`,
+        `Serdes.string cannot serialize ${describe(value)}. Use a serde that matches the data's type.`,
       );
     }
     return Buffer.from(value, 'utf8');
@@ -99,12 +99,15 @@ function json<T = unknown>(): Serde<T> {
       if (value instanceof Uint8Array || typeof value === 'function' || typeof value === 'symbol') {
         throw new StreamsError(
           'SERIALIZATION',
-          `JSON cannot hold ${describe(value)}: give its serde, such as Serdes.bytes`,
+          `JSON cannot represent ${describe(value)}. Specify a suitable serde, such as Serdes.bytes.`,
         );
       }
       if (value instanceof Map || value instanceof Set) {
-        const what = value instanceof Map ? 'a Map: Object.fromEntries makes an object of it' : 'a Set: send an array';
-        throw new StreamsError('SERIALIZATION', `JSON would lose what is in ${what}`);
+        const what =
+          value instanceof Map
+            ? 'a Map. Convert it to an object with Object.fromEntries.'
+            : 'a Set. Convert it to an array.';
+        throw new StreamsError('SERIALIZATION', `JSON serialization would lose the contents of ${what}`);
       }
       return Buffer.from(stringifyCalculableJson(value) as string, 'utf8');
     },
@@ -175,7 +178,10 @@ function windowed<K>(
 
 function split(value: Buffer, tail: number): number {
   if (value.length < tail)
-    throw new StreamsError('DESERIALIZATION', `a windowed key has ${tail} bytes or more, not ${value.length}`);
+    throw new StreamsError(
+      'DESERIALIZATION',
+      `A windowed key must have at least ${tail} bytes, but has ${value.length}`,
+    );
   return value.length - tail;
 }
 

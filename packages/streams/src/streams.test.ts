@@ -237,7 +237,7 @@ test('a stream record meets what a versioned table had at its time, also what ca
     builder.stream('orders').join(prices, join, { gracePeriodMs: 10 }).to('out');
     return builder.build();
   };
-  expect(() => build()).toThrow('needs a history');
+  expect(() => build()).toThrow('requires a versioned table');
   const driver = new TopologyTestDriver(build(100));
   const [orders, prices] = [driver.createInputTopic('orders'), driver.createInputTopic('prices')];
   prices.pipeInput('k', 'old', 0);
@@ -268,7 +268,7 @@ test('lists of records go in and come out, with times that advance', () => {
   expect(Object.fromEntries(output.readKeyValuesToMap())).toEqual({ a: '3', b: '2' });
   input.pipeValueList(['4', '5']);
   expect(output.readValuesToList()).toEqual(['4', '5']);
-  expect(() => input.advanceTime(-1)).toThrow('time does not go back');
+  expect(() => input.advanceTime(-1)).toThrow('negative amount: -1');
 });
 
 test('stores are read by prefix, by time over all keys, and by session', async () => {
@@ -557,7 +557,7 @@ test('extractors decide about records without a time', () => {
   };
   expect(run().map(({ timestamp }) => timestamp)).toEqual([5]);
   expect(run(usePartitionTimeOnInvalidTimestamp).map(({ timestamp }) => timestamp)).toEqual([5, 5]);
-  expect(() => run(failOnInvalidTimestamp)).toThrow('the time -1');
+  expect(() => run(failOnInvalidTimestamp)).toThrow('timestamp -1');
   const before = Date.now();
   for (const { timestamp } of run(wallclockTimestampExtractor)) expect(timestamp).toBeGreaterThanOrEqual(before);
 });

@@ -130,7 +130,7 @@ export class TestInputTopic<K, V> {
 
   /** Advances the timestamp given to later records that do not specify one. */
   advanceTime(byMs: number): void {
-    if (byMs < 0) throw new StreamsError('ILLEGAL_STATE', `time does not go back: ${byMs}`);
+    if (byMs < 0) throw new StreamsError('ILLEGAL_STATE', `Cannot advance time by a negative amount: ${byMs} ms`);
     this.#aheadMs += byMs;
   }
 
@@ -183,7 +183,7 @@ export class TestOutputTopic<K, V> {
   /** Removes and returns the next record. Throws if there is none. */
   readRecord(): TestRecord<K, V> {
     const record = this.records().shift();
-    if (record === undefined) throw new StreamsError('ILLEGAL_STATE', 'the topic has no further record');
+    if (record === undefined) throw new StreamsError('ILLEGAL_STATE', 'The output topic has no more records');
     const { key, value, timestamp, headers } = record;
     return {
       key: key === null ? null : this.serdes.key.deserialize(Buffer.from(key)),

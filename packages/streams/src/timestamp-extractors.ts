@@ -11,7 +11,10 @@ export const TimestampExtractors = {
   /** Fails on a record that has no valid timestamp. */
   failOnInvalidTimestamp: ({ timestamp }) => {
     if (timestamp >= 0) return timestamp;
-    throw new StreamsError('DESERIALIZATION', `the record has the time ${timestamp}: choose another extractor`);
+    throw new StreamsError(
+      'DESERIALIZATION',
+      `The record has invalid timestamp ${timestamp}. Use a different timestamp extractor.`,
+    );
   },
   /** Replaces an invalid timestamp with the highest one seen in the record's partition. */
   usePartitionTimeOnInvalidTimestamp: ({ timestamp }, partitionTime) => (timestamp >= 0 ? timestamp : partitionTime),

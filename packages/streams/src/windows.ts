@@ -4,12 +4,12 @@ import type { Window } from './record.js';
 
 function positive(name: string, value: number): number {
   if (Number.isSafeInteger(value) && value > 0) return value;
-  throw new StreamsError('TOPOLOGY', `${name} is a whole number of milliseconds above 0, not ${value}`);
+  throw new StreamsError('TOPOLOGY', `${name} must be a positive integer number of milliseconds, not ${value}`);
 }
 
 function notNegative(name: string, value: number): number {
   if (Number.isSafeInteger(value) && value >= 0) return value;
-  throw new StreamsError('TOPOLOGY', `${name} is a whole number of milliseconds, 0 or more, not ${value}`);
+  throw new StreamsError('TOPOLOGY', `${name} must be a non-negative integer number of milliseconds, not ${value}`);
 }
 
 /** Windows whose boundaries do not depend on the records. */
@@ -35,14 +35,14 @@ export class TimeWindows implements FixedWindows {
   }
 
   static ofSizeAndGrace(sizeMs: number, graceMs: number): TimeWindows {
-    return new TimeWindows(positive('a window size', sizeMs), sizeMs, notNegative('a grace period', graceMs));
+    return new TimeWindows(positive('The window size', sizeMs), sizeMs, notNegative('The grace period', graceMs));
   }
 
   advanceBy(advanceMs: number): TimeWindows {
-    if (positive('an advance', advanceMs) > this.sizeMs) {
+    if (positive('The advance interval', advanceMs) > this.sizeMs) {
       throw new StreamsError(
         'TOPOLOGY',
-        `an advance of ${advanceMs} ms is longer than the window of ${this.sizeMs} ms`,
+        `The advance interval of ${advanceMs} ms exceeds the window size of ${this.sizeMs} ms`,
       );
     }
     return new TimeWindows(this.sizeMs, advanceMs, this.graceMs);
@@ -74,7 +74,7 @@ export class UnlimitedWindows implements FixedWindows {
 
   /** Sets the window's start. Older records are ignored. */
   startOn(startMs: number): UnlimitedWindows {
-    return new UnlimitedWindows(notNegative('the start of a window', startMs));
+    return new UnlimitedWindows(notNegative('The window start', startMs));
   }
 
   get sizeMs(): number {
@@ -99,8 +99,8 @@ export class SlidingWindows {
 
   static ofTimeDifferenceAndGrace(timeDifferenceMs: number, graceMs: number): SlidingWindows {
     return new SlidingWindows(
-      notNegative('a time difference', timeDifferenceMs),
-      notNegative('a grace period', graceMs),
+      notNegative('The time difference', timeDifferenceMs),
+      notNegative('The grace period', graceMs),
     );
   }
 }
@@ -117,7 +117,7 @@ export class SessionWindows {
   }
 
   static ofInactivityGapAndGrace(gapMs: number, graceMs: number): SessionWindows {
-    return new SessionWindows(positive('an inactivity gap', gapMs), notNegative('a grace period', graceMs));
+    return new SessionWindows(positive('The inactivity gap', gapMs), notNegative('The grace period', graceMs));
   }
 }
 
@@ -134,8 +134,8 @@ export class JoinWindows {
   }
 
   static ofTimeDifferenceAndGrace(differenceMs: number, graceMs: number): JoinWindows {
-    const difference = notNegative('a time difference', differenceMs);
-    return new JoinWindows(difference, difference, notNegative('a grace period', graceMs));
+    const difference = notNegative('The time difference', differenceMs);
+    return new JoinWindows(difference, difference, notNegative('The grace period', graceMs));
   }
 
   /** Sets how much earlier the other record may be. */
@@ -159,7 +159,10 @@ export class JoinWindows {
 
   #checked(beforeMs: number, afterMs: number): JoinWindows {
     if (!Number.isSafeInteger(beforeMs) || !Number.isSafeInteger(afterMs) || beforeMs + afterMs < 0) {
-      throw new StreamsError('TOPOLOGY', `a join window from -${beforeMs} to +${afterMs} ms holds no time`);
+      throw new StreamsError(
+        'TOPOLOGY',
+        `Invalid join window from -${beforeMs} to +${afterMs} ms: the bounds must be integers, and the window must not be empty`,
+      );
     }
     return new JoinWindows(beforeMs, afterMs, this.graceMs);
   }

@@ -168,7 +168,7 @@ test.each(['retriable', 'final'])(
     await until(async () => put().length === values.length);
     expect(put()).toEqual(values);
     const { state, trace } = operations.status(topic).tasks[0] ?? {};
-    if (failure === 'retriable') expect([state, trace]).toEqual(['RUNNING', 'put is repeated: the target is full']);
+    if (failure === 'retriable') expect([state, trace]).toEqual(['RUNNING', 'retrying put: the target is full']);
   },
   240_000,
 );

@@ -70,7 +70,8 @@ const specOf = (use: Use, name: string) =>
 
 const CLUSTER = 'bootstrap.servers';
 /** Passed over, it would send records to another place than a person thinks. */
-const ONE_CLUSTER = 'tasks read and write the cluster that bootstrap.servers of their worker names';
+const ONE_CLUSTER =
+  'tasks always use the cluster in their worker’s bootstrap.servers. Run a separate worker for another cluster';
 
 /** An option of Kafka's clients that is not one of the producer or consumer here: another part, or none, has it. */
 const isElsewhere = (use: Use, name: string): boolean =>
@@ -79,7 +80,7 @@ const isElsewhere = (use: Use, name: string): boolean =>
 function optionOf(use: Use, name: string, text: string, key: string): readonly [option: string, value: unknown] {
   if (name === CLUSTER) throw new Error(`${key}: ${ONE_CLUSTER}`);
   const [option, spec] = specOf(use, name) ?? [];
-  if (option === undefined || spec === undefined) throw new Error(`${key}: this is no option of the ${use}`);
+  if (option === undefined || spec === undefined) throw new Error(`${key} is not a valid ${use} option`);
   const value = [text, literal(text)].find((candidate) => spec.type.accepts(candidate));
   if (value === undefined) throw new Error(`${key} must be ${spec.type.allowed}, not ${text}`);
   return [option, value];
@@ -112,6 +113,6 @@ function problemOf(use: Use, name: string, text: string): string | undefined {
   if (name === CLUSTER) return ONE_CLUSTER;
   if (isElsewhere(use, name)) return undefined;
   const [, spec] = specOf(use, name) ?? [];
-  if (spec === undefined) return `this is no option of the ${use}`;
+  if (spec === undefined) return `not a valid ${use} option`;
   return [text, literal(text)].some((value) => spec.type.accepts(value)) ? undefined : `must be ${spec.type.allowed}`;
 }

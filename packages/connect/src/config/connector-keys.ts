@@ -19,7 +19,7 @@ export const COMMON_KEYS: readonly ConfigKey[] = [
     'long',
     '0',
     'medium',
-    'How long in milliseconds a conversion or transformation is retried after a retriable error. -1 means no limit.',
+    'Time in milliseconds for which a conversion or transformation is retried after a retriable error. -1 means no limit.',
     atLeast(-1),
   ),
   key(
@@ -115,14 +115,14 @@ export const SINK_KEYS: readonly ConfigKey[] = [
     'string',
     '',
     'medium',
-    'Dead-letter topic for records that cannot be processed when errors.tolerance is "all". If empty, there is none.',
+    'Dead letter queue topic for records that cannot be processed when errors.tolerance is "all". If empty, there is none.',
   ),
   key(
     'errors.deadletterqueue.topic.replication.factor',
     'int',
     '3',
     'medium',
-    'Replication factor used when the dead-letter topic is created, capped at the number of brokers.',
+    'Replication factor used when the dead letter queue topic is created, capped at the number of brokers.',
     atLeast(1),
   ),
   key(

@@ -104,7 +104,7 @@ export class ConfigReader<Name extends string = string> {
 
   #value(name: Name): ConfigValue {
     const key = this.#keys.get(name);
-    if (key === undefined) throw new Error(`no configuration key ${name} is defined`);
+    if (key === undefined) throw new Error(`Configuration key ${name} is not defined`);
     const { text = '', errors } = checkKey(key, this.config);
     if (errors[0] !== undefined) throw new Error(errors[0]);
     return parseValue(key.type, text);

@@ -20,7 +20,7 @@ test.each([
   [{ name: 'a', config, initial_stat: 'STOPPED' }, 'Unrecognized field "initial_stat": did you mean initial_state?'],
   [{ name: 'a', config, tasks: [] }, 'Unrecognized field "tasks"'],
   [{ name: 'a', config, initial_state: 'FAILED' }, 'must be RUNNING, PAUSED or STOPPED'],
-  [{ name: 'a', ...config, initial_state: 'STOPPED' }, 'initial_state is no configuration key'],
+  [{ name: 'a', ...config, initial_state: 'STOPPED' }, 'initial_state is not a configuration key'],
   [{ name: 'a', config: { ...config, name: 'b' } }, "doesn't match"],
   [{ config }, 'name is missing'],
 ])('%j is refused', (body, text) => {

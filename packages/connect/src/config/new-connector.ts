@@ -19,22 +19,24 @@ const INITIAL: Readonly<Record<string, TargetState>> = { RUNNING: 'STARTED', PAU
 
 /** Parses a connector definition. `fallbackName` is used if the definition has no name. */
 export function toNewConnector(body: unknown, fallbackName?: string): NewConnector {
-  if (!isObject(body)) throw badRequest('The body must be an object with "name" and "config"');
+  if (!isObject(body)) throw badRequest('The request body must be a JSON object with the fields "name" and "config"');
   const isAlone = body['connector.class'] !== undefined && !isObject(body['config']);
   if (isAlone && body['initial_state'] !== undefined) {
-    throw badRequest('initial_state is no configuration key: give {"name": …, "config": {…}, "initial_state": …}');
+    throw badRequest(
+      'initial_state is not a configuration key. Use the form {"name": …, "config": {…}, "initial_state": …}.',
+    );
   }
   const { name: given, config: inner, initial_state: initial } = isAlone ? { config: body } : body;
   const unknown = isAlone ? undefined : Object.keys(body).find((field) => !FIELDS.includes(field));
   if (unknown !== undefined) {
     const meant = meantName(unknown, FIELDS);
-    const hint = meant === undefined ? `there are ${FIELDS.join(', ')}` : `did you mean ${meant}?`;
+    const hint = meant === undefined ? `expected one of ${FIELDS.join(', ')}` : `did you mean ${meant}?`;
     throw badRequest(`Unrecognized field "${unknown}": ${hint}`);
   }
   const config = toConfig(inner);
   const name = given ?? config['name'] ?? fallbackName;
   if (typeof name !== 'string' || name === '')
-    throw badRequest('Connector name is missing: give "name" beside "config"');
+    throw badRequest('Connector name is missing. Add a "name" field next to "config".');
   checkName(name, config);
   const state = initial === undefined || initial === null ? 'STARTED' : INITIAL[String(initial).trim().toUpperCase()];
   if (state === undefined) throw badRequest(`initial_state must be RUNNING, PAUSED or STOPPED, not ${String(initial)}`);
@@ -55,10 +57,10 @@ export function toConfig(body: unknown): ConnectorConfig {
 }
 
 export function toChanges(body: unknown): Readonly<Record<string, string | null>> {
-  if (!isObject(body)) throw badRequest('The configuration must be an object of texts');
+  if (!isObject(body)) throw badRequest('The configuration must be a JSON object with string values');
   return Object.fromEntries(
     Object.entries(body).map(([name, value]) => {
-      if (typeof value === 'object' && value !== null) throw badRequest(`The value of ${name} must be a text`);
+      if (typeof value === 'object' && value !== null) throw badRequest(`The value of ${name} must be a string`);
       return [name, value === null || value === undefined ? null : String(value)];
     }),
   );

@@ -26,5 +26,5 @@ export function overridePolicy(name: string, allowed: readonly string[]): Overri
 export function overrideProblem(key: string, isAllowed: OverridePolicy): string | undefined {
   const [, , option] = OVERRIDE.exec(key) ?? [];
   if (option === undefined || isAllowed(option)) return undefined;
-  return `The worker’s connector.client.config.override.policy does not let connectors set ${key}.`;
+  return `The worker’s connector.client.config.override.policy does not allow connectors to set ${key}.`;
 }

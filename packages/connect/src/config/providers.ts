@@ -17,7 +17,7 @@ export type Providers = ReadonlyMap<string, Provider>;
 
 const file = (isAllowed: (place: string) => boolean): Provider => ({
   read: async (place, name) => {
-    if (!isAllowed(place)) throw new Error('allowed.paths of its provider does not have it');
+    if (!isAllowed(place)) throw new Error('the path is not in the provider’s allowed.paths');
     return parseProperties(readTextFile(place)).findLast(({ key }) => key === name)?.value;
   },
 });
@@ -25,7 +25,7 @@ const file = (isAllowed: (place: string) => boolean): Provider => ({
 /** A mounted secret: one file for each key. */
 const directory = (isAllowed: (place: string) => boolean): Provider => ({
   read: async (place, name) => {
-    if (!isAllowed(place)) throw new Error('allowed.paths of its provider does not have it');
+    if (!isAllowed(place)) throw new Error('the path is not in the provider’s allowed.paths');
     // Editors end files with a line break that is no part of the secret.
     return withoutLastLineEnd(readTextFile(path.join(place, path.basename(name))));
   },

@@ -51,9 +51,9 @@ async function resolveText(text: string, providers: Providers): Promise<string> 
     const provider = providers.get(name);
     if (provider === undefined) continue;
     const value = await provider.read(place, key).catch((error: NodeJS.ErrnoException) => {
-      throw badRequest(`${reference} cannot be read: ${error.code ?? error.message}`);
+      throw badRequest(`Cannot resolve ${reference}: ${error.code ?? error.message}`);
     });
-    if (value === undefined) throw badRequest(`${reference} names nothing that there is on this worker`);
+    if (value === undefined) throw badRequest(`Cannot resolve ${reference}: no such value exists on this worker`);
     resolved += text.slice(end, match.index) + value;
     end = match.index + reference.length;
   }

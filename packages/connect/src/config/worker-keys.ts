@@ -31,7 +31,12 @@ const key = (
 
 export const WORKER_KEYS: readonly ConfigKey[] = [
   key('bootstrap.servers', 'string', '127.0.0.1:7600', 'Addresses of the cluster’s gateways or brokers.'),
-  key('group.id', 'string', 'connect-cluster', 'Workers with the same id share their connectors.'),
+  key(
+    'group.id',
+    'string',
+    'connect-cluster',
+    'The id of the Connect cluster. Workers with the same id share their connectors.',
+  ),
   key(
     'config.storage.topic',
     'string',

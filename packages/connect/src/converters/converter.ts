@@ -22,7 +22,7 @@ export interface Converter {
 export class SchemaOnItsWay extends Error {
   override readonly name = 'SchemaOnItsWay';
   constructor(readonly arrived: Promise<void>) {
-    super('a schema is on its way');
+    super('The schema is still being fetched');
   }
 }
 
@@ -41,4 +41,6 @@ export const withSchema = (schema: Schema | undefined, value: unknown): SchemaAn
 
 /** Creates the error for a value that does not match its schema type. */
 export const wrong = (expected: string, value: unknown): Error =>
-  new Error(`${expected} expected, not ${value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value}`);
+  new Error(
+    `expected ${expected}, but got ${value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value}`,
+  );

@@ -48,7 +48,7 @@ test('what a type would round is refused', () => {
   expect(() => doubleConverter.toBytes('t', undefined, large)).toThrow('9007199254740993');
   expect(() => integerConverter.toBytes('t', undefined, 1.5)).toThrow('1.5');
   const avro = new AvroConverter({ schema: '"double"' }, 'value');
-  expect(() => avro.toBytes('t', undefined, large)).toThrow('double cannot hold 9007199254740993');
+  expect(() => avro.toBytes('t', undefined, large)).toThrow('9007199254740993 does not fit in type double');
   expect(avro.fromBytes('t', avro.toBytes('t', undefined, 2n ** 60n)).value).toBe(2 ** 60);
 });
 

@@ -183,7 +183,8 @@ function parse(bytes: Uint8Array): unknown {
     return parseJsonExactly(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('utf8'));
   } catch (error) {
     // Kafka's words, and what they mean.
-    const what = 'it is no JSON. For other data set key.converter or value.converter, as to StringConverter';
+    const what =
+      'the data is not valid JSON. For other formats, set key.converter or value.converter, for example to StringConverter';
     throw new Error(`Converting byte[] to Kafka Connect data failed due to serialization error: ${what}`, {
       cause: error,
     });
@@ -197,7 +198,7 @@ function scaleOf(schema: Schema): number {
 /** `valueOf` reads a default, which is written as values are. */
 function schemaFromJson(json: unknown, valueOf: (schema: Schema, json: unknown) => unknown): Schema | undefined {
   if (json === null || json === undefined) return undefined;
-  if (!isObject(json)) throw new Error('the schema of a JSON record must be an object');
+  if (!isObject(json)) throw new Error('The "schema" field of a JSON record must be an object');
   const named = String(json['type']);
   const type = TYPES.find((known) => (JSON_TYPES[known] ?? known) === named);
   if (type === undefined) throw new Error(`Unknown schema type: ${named}`);
@@ -223,6 +224,6 @@ function schemaFromJson(json: unknown, valueOf: (schema: Schema, json: unknown) 
 
 function fieldFromJson(json: unknown, valueOf: (schema: Schema, json: unknown) => unknown): SchemaField {
   const schema = schemaFromJson(json, valueOf);
-  if (schema === undefined || !isObject(json)) throw new Error('a field of a JSON schema has no type');
+  if (schema === undefined || !isObject(json)) throw new Error('A field in the record’s JSON schema has no type');
   return { name: String(json['field']), schema };
 }

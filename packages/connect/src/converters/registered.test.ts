@@ -185,7 +185,7 @@ test('schemas of others: unions, enums, references, nested messages', async () =
   const latest = make('AvroConverter', { 'schema.registry.url': url, 'use.latest.version': 'true' });
   expect(await settled(latest, (it) => it.toBytes('cars', undefined, read.value))).toEqual(avro);
   expect(() => latest.toBytes('cars', undefined, { colour: 'GREEN' })).toThrow(
-    'field colour: one of RED, BLUE expected',
+    'field colour: expected one of RED, BLUE',
   );
 
   registered.push({
@@ -239,7 +239,7 @@ test('a schema of the configuration needs no registry', () => {
     message: 'p.B',
   });
   expect(Buffer.from(proto.toBytes('t', undefined, { id: 1 }) ?? [])).toEqual(Buffer.from([8, 1]));
-  expect(() => proto.toBytes('t', undefined, { id: 'x' })).toThrow('field id: int32 expected, not string');
+  expect(() => proto.toBytes('t', undefined, { id: 'x' })).toThrow('field id: expected int32, but got string');
   expect(() => make('AvroConverter', {})).toThrow('schema.registry.url');
 });
 
@@ -250,7 +250,7 @@ test('a schema that is refused is the record’s fault, a registry that is down 
     'Schema not found',
   );
   expect(credentials).toBe(`Basic ${Buffer.from('ann:secret').toString('base64')}`);
-  expect(() => converter.fromBytes('t', Buffer.from('{}'))).toThrow('does not begin with the id');
+  expect(() => converter.fromBytes('t', Buffer.from('{}'))).toThrow('does not start with a schema id');
   isDown = true;
   const asked = () => converter.fromBytes('t', Buffer.from('0000000007', 'hex'));
   expect(asked).toThrow(SchemaOnItsWay);

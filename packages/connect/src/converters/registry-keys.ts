@@ -15,11 +15,18 @@ const key = (name: string, type: ConfigKey['type'], fallback: string, documentat
 
 export const REGISTRY_KEYS: readonly ConfigKey[] = [
   {
-    ...key('schema.registry.url', 'list', '', 'Schema registry URLs. Default: none; see schema.'),
+    ...key(
+      'schema.registry.url',
+      'list',
+      '',
+      'Schema registry URLs. Without a registry, set schema or schema.file where the converter has them.',
+    ),
     validate: (value) =>
-      (value as readonly string[]).every((url) => /^https?:\/\/[^/]/.test(url)) ? undefined : 'must be HTTP addresses',
+      (value as readonly string[]).every((url) => /^https?:\/\/[^/]/.test(url))
+        ? undefined
+        : 'must be a list of HTTP or HTTPS URLs',
   },
-  key('basic.auth.user.info', 'password', '', 'USER:PASSWORD for the registry.'),
+  key('basic.auth.user.info', 'password', '', 'Credentials for the registry, as USER:PASSWORD.'),
   key('auto.register.schemas', 'boolean', 'true', 'Whether new schemas are registered automatically.'),
   key('use.latest.version', 'boolean', 'false', 'Whether to write with the latest schema of the subject.'),
   ...(['key', 'value'] as const).map((use) => ({

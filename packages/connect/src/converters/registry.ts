@@ -99,7 +99,7 @@ export class SchemaRegistry {
 
   #subject(topic: string, name: string | undefined): string {
     if (this.#strategy === 'topicnamestrategy') return `${topic}-${this.use}`;
-    if (name === undefined) throw new Error(`${this.#strategy} needs a schema with a name`);
+    if (name === undefined) throw new Error(`${this.#strategy} requires a named schema`);
     return this.#strategy === 'recordnamestrategy' ? name : `${topic}-${name}`;
   }
 
@@ -127,8 +127,9 @@ export class SchemaRegistry {
 
   async #withReferences(id: number, answer: Answer): Promise<RegisteredSchema> {
     const { schema: text, schemaType = 'AVRO' } = answer;
-    if (text === undefined) throw new Refusal(`the registry has no text for schema ${id}`);
-    if (schemaType !== this.type) throw new Refusal(`schema ${id} is of type ${schemaType}, not ${this.type}`);
+    if (text === undefined) throw new Refusal(`The schema registry returned no definition for schema ${id}`);
+    if (schemaType !== this.type)
+      throw new Refusal(`Schema ${id} has type ${schemaType}, but the converter expects ${this.type}`);
     const references = new Map<string, string>();
     await this.#refer(answer.references ?? [], references);
     return { id, text, references: [...references].map(([name, of]) => ({ name, text: of })) };
@@ -145,7 +146,7 @@ export class SchemaRegistry {
 
   /** Each registry in turn, a few times. */
   async #ask(method: 'GET' | 'POST', path: string, body?: object): Promise<Answer> {
-    let failure = new Error('no registry is configured');
+    let failure = new Error('No schema registry is configured');
     for (let attempt = 0; attempt < TRIES * this.#urls.length; attempt++) {
       const url = this.#urls[attempt % this.#urls.length] ?? '';
       if (attempt >= this.#urls.length) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * attempt));
@@ -158,14 +159,14 @@ export class SchemaRegistry {
         });
         const text = await response.text();
         if (response.ok) return JSON.parse(text) as Answer;
-        const message = `the schema registry answered ${method} ${path} with ${response.status}: ${text.slice(0, 500)}`;
+        const message = `Schema registry request ${method} ${path} failed with status ${response.status}: ${text.slice(0, 500)}`;
         // What is wrong with a schema is the record's fault; a password or a registry that fails is not.
         if ([404, 409, 422].includes(response.status)) throw new Refusal(message);
         failure = new Error(message);
         if (response.status < 500 && response.status !== 429) throw failure;
       } catch (error) {
         if (error instanceof Refusal || error === failure) throw error;
-        failure = new Error(`the schema registry at ${url} does not answer`, { cause: error });
+        failure = new Error(`Cannot reach the schema registry at ${url}`, { cause: error });
       }
     }
     throw failure;
@@ -177,15 +178,14 @@ export function configuredSchema(config: ConnectorConfig): string {
   const read = new ConfigReader(REGISTRY_KEYS, config);
   const file = read.text('schema.file');
   const text = file === '' ? read.text('schema') : readTextFile(file);
-  if (text === '')
-    throw new Error('schema.registry.url, schema or schema.file must say by which schema records are read');
+  if (text === '') throw new Error('The converter has no schema. Set schema.registry.url, schema or schema.file.');
   return text;
 }
 
 export function readHeader(bytes: Uint8Array): { readonly id: number; readonly payload: Buffer } {
   const header = headerOf(bytes);
   if (header !== undefined) return header;
-  throw new Error('the record does not begin with the id of a registered schema');
+  throw new Error('The record does not start with a schema id, so it is not in the schema registry wire format');
 }
 
 export { withHeader } from '@barnabas/schemas';

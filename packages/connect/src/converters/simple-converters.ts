@@ -22,7 +22,7 @@ export const byteArrayConverter: Converter = {
     if (value === null || value === undefined) return null;
     if (value instanceof Uint8Array) return value;
     throw new Error(
-      `ByteArrayConverter takes bytes, not ${typeof value}: choose a converter for the values of this connector`,
+      `ByteArrayConverter requires bytes, but got ${typeof value}. Choose a converter that matches this connector’s values.`,
     );
   },
   fromBytes: (_topic, bytes) => withSchema({ type: 'bytes', optional: true }, bytes),
@@ -60,14 +60,14 @@ const wholeNumber = (value: bigint): number | bigint => {
 /** Throws for a fraction; the buffer refuses what is too large. */
 function whole(value: unknown): number {
   if (typeof value === 'bigint' || Number.isInteger(value)) return Number(value);
-  throw new Error(`a whole number is expected, not ${stringifyJson(value)}`);
+  throw new Error(`Expected an integer, but got ${stringifyJson(value)}`);
 }
 
 /** Throws for what would be rounded. */
 function double(value: unknown): number {
   const number = asDouble(value);
   if (number !== undefined) return number;
-  throw new Error(`a number that a double holds is expected, not ${stringifyJson(value)}`);
+  throw new Error(`Expected a number that fits in a double, but got ${stringifyJson(value)}`);
 }
 
 export const shortConverter = numberConverter({

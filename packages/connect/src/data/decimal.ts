@@ -3,8 +3,9 @@
 export function decimalToBytes(given: string, scale: number): Buffer {
   const text = plainDecimal(given);
   const [, sign = '', whole = '', fraction = ''] = /^([+-]?)(\d*)(?:\.(\d*))?$/.exec(text.trim()) ?? [];
-  if (whole === '' && fraction === '') throw new Error(`not a decimal number: ${text}`);
-  if (/[1-9]/.test(fraction.slice(scale))) throw new Error(`${text} has more than ${scale} digits after the point`);
+  if (whole === '' && fraction === '') throw new Error(`Invalid decimal number: ${text}`);
+  if (/[1-9]/.test(fraction.slice(scale)))
+    throw new Error(`Decimal ${text} has more than ${scale} decimal ${scale === 1 ? 'place' : 'places'}`);
   const unscaled = BigInt(sign + whole + fraction.slice(0, scale).padEnd(scale, '0'));
   let length = 1;
   while (BigInt.asIntN(length * 8, unscaled) !== unscaled) length += 1;

@@ -68,11 +68,11 @@ export function checkValue(schema: Schema, value: unknown, place = 'the value'):
     throw new Error(`Invalid value: null used for required field: ${place}`);
   }
   if (!fits(schema, value)) {
-    throw new Error(`Invalid value for ${place}: ${schema.name ?? schema.type} expected, not ${typeName(value)}`);
+    throw new Error(`Invalid value for ${place}: expected ${schema.name ?? schema.type}, but got ${typeName(value)}`);
   }
   if (isLogical(schema)) return;
   if (schema.type === 'array' && schema.values !== undefined) {
-    for (const item of value as readonly unknown[]) checkValue(schema.values, item, `an item of ${place}`);
+    for (const item of value as readonly unknown[]) checkValue(schema.values, item, `an element of ${place}`);
   } else if (schema.type === 'map' && schema.values !== undefined) {
     for (const [key, item] of Object.entries(value)) checkValue(schema.values, item, `"${key}" of ${place}`);
   } else if (schema.type === 'struct') {

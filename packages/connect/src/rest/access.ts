@@ -23,12 +23,15 @@ export async function accessOf(config: ConnectorConfig): Promise<Access | undefi
   const read = new ConfigReader(WORKER_KEYS, config);
   const extensions = read.list('rest.extension.classes');
   const unknown = extensions.find((name) => !EXTENSION.test(name));
-  if (unknown !== undefined) throw badRequest(`rest.extension.classes: there is no ${unknown} here`);
+  if (unknown !== undefined)
+    throw badRequest(
+      `Unsupported class ${unknown} in rest.extension.classes. Only BasicAuthSecurityRestExtension is available.`,
+    );
   const file = read.text('rest.basic.auth.file');
   const given = read.text('rest.basic.auth.users');
   if (file === '' && given === '') {
     if (extensions.length === 0) return undefined;
-    throw badRequest('BasicAuthSecurityRestExtension needs rest.basic.auth.file or rest.basic.auth.users');
+    throw badRequest('BasicAuthSecurityRestExtension requires rest.basic.auth.file or rest.basic.auth.users');
   }
   const listed = new Map(given.split(',').flatMap(toUser));
   // The file is read for each call, so that its changes count at once.
@@ -41,9 +44,9 @@ export async function accessOf(config: ConnectorConfig): Promise<Access | undefi
   try {
     first = users();
   } catch (error) {
-    throw badRequest(`rest.basic.auth.file: ${error instanceof Error ? error.message : String(error)}`);
+    throw badRequest(`Cannot read rest.basic.auth.file: ${error instanceof Error ? error.message : String(error)}`);
   }
-  if (first.size === 0) throw badRequest('rest.basic.auth.users must be USER:PASSWORD, with commas between users');
+  if (first.size === 0) throw badRequest('rest.basic.auth.users must be a comma-separated list of USER:PASSWORD');
   return {
     allows: async (authorization = '') => {
       const [, encoded = ''] = /^Basic +([A-Za-z0-9+/=]+)$/i.exec(authorization) ?? [];

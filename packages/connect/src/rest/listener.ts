@@ -16,7 +16,7 @@ export function listenerOf(listeners: readonly string[]): Listener {
   const match = /^(?:(https?):\/\/)?(\[[^\]]+\]|[^:/]*):(\d{1,5})\/?$/i.exec(listeners[0] ?? '');
   if (match === null || listeners.length !== 1) {
     throw badRequest(
-      `listeners must be one address as http://host:port or https://host:port, not ${listeners.join(',')}`,
+      `listeners must be a single URL of the form http://host:port or https://host:port, not ${listeners.join(',')}`,
     );
   }
   const [, scheme = 'http', host = '', port = ''] = match;
@@ -31,13 +31,16 @@ export function listenerOf(listeners: readonly string[]): Listener {
 export function warnOfOthers({ scheme, host }: Listener, isProtected: boolean, logger: Logger): void {
   if (isLoopback(host)) return;
   if (!isProtected) {
-    logger.warn('Clients that reach the REST interface can change connectors, and so read files and databases', {
-      action: 'set rest.basic.auth.file and an https:// listener, or listen on 127.0.0.1',
-      listener: host,
-    });
+    logger.warn(
+      'The REST API is unauthenticated. Any client that can reach it can change connectors and thereby read files and databases.',
+      {
+        action: 'set rest.basic.auth.file and an https:// listener, or listen on 127.0.0.1',
+        listener: host,
+      },
+    );
   } else if (scheme === 'http') {
-    logger.warn('Passwords for the REST interface cross the network as plain text', {
-      action: 'set an https:// listener with listeners.https.ssl.keystore.location',
+    logger.warn('REST API passwords are sent over the network in plain text', {
+      action: 'use an https:// listener and set listeners.https.ssl.keystore.location',
       listener: host,
     });
   }
@@ -64,7 +67,7 @@ export function certificatesOf(config: ConnectorConfig, logger: Logger): ServerC
   };
   if ((sources.keystoreLocation ?? sources.certificateChain) === undefined) {
     throw badRequest(
-      'an https:// listener needs listeners.https.ssl.keystore.location, a PEM file with key and certificate',
+      'An https:// listener requires listeners.https.ssl.keystore.location, a PEM file with the key and certificate',
     );
   }
   const clientAuth = config['listeners.https.ssl.client.auth'] ?? 'none';

@@ -51,7 +51,9 @@ test('over TLS, with passwords from a file that changes', async () => {
 });
 
 test('a configuration that protects nothing is refused or warned of', async () => {
-  await expect(accessOf({ 'rest.extension.classes': 'BasicAuthSecurityRestExtension' })).rejects.toThrow('needs');
+  await expect(accessOf({ 'rest.extension.classes': 'BasicAuthSecurityRestExtension' })).rejects.toThrow(
+    'requires rest.basic.auth.file',
+  );
   await expect(accessOf({ 'rest.extension.classes': 'com.example.Other' })).rejects.toThrow('com.example.Other');
   await expect(accessOf({ 'rest.basic.auth.users': 'ann' })).rejects.toThrow('USER:PASSWORD');
   await expect(accessOf({ 'rest.basic.auth.file': '/does/not/exist' })).rejects.toThrow('ENOENT');

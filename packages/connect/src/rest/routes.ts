@@ -225,7 +225,7 @@ function offsetsMessage(operations: Operations, name: string, verb: 'altered' | 
 
 function toTask(id: string): number {
   if (/^\d{1,9}$/.test(id)) return Number(id);
-  throw notFound(`${id} is no task`);
+  throw notFound(`Invalid task id ${id}`);
 }
 
 function list(operations: Operations, expand: readonly string[]): unknown {

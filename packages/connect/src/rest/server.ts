@@ -107,10 +107,10 @@ async function respond(
     }
   }
   if (url.pathname === '/livez') return { status: 200, body: { status: 'live' } };
-  if (routes === undefined) throw new ConnectError(503, 'The worker is starting: try again soon');
+  if (routes === undefined) throw new ConnectError(503, 'The worker is still starting. Retry shortly.');
   // A browser sends the password along, also for pages of other sites.
   if (request.headers['sec-fetch-site'] === 'cross-site' && request.method !== 'GET') {
-    throw new ConnectError(403, 'Pages of other sites may not change connectors');
+    throw new ConnectError(403, 'Cross-site requests are not allowed to change connectors');
   }
   const segments = url.pathname
     .split('/')
@@ -147,7 +147,7 @@ function decoded(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {
-    throw badRequest(`the path has an illegal part: ${segment}`);
+    throw badRequest(`Invalid segment in the request path: ${segment}`);
   }
 }
 
@@ -156,13 +156,16 @@ async function bodyOf(request: IncomingMessage): Promise<string> {
   let bytes = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > MOST_BYTES) throw new ConnectError(413, `The body has more than ${MOST_BYTES} bytes`);
+    if (bytes > MOST_BYTES) throw new ConnectError(413, `The request body exceeds the limit of ${MOST_BYTES} bytes`);
     chunks.push(chunk);
   }
   try {
     return decodeText(Buffer.concat(chunks));
   } catch (error) {
-    throw new ConnectError(400, `The body is no text: ${error instanceof Error ? error.message : String(error)}`);
+    throw new ConnectError(
+      400,
+      `The request body is not valid text: ${error instanceof Error ? error.message : String(error)}`,
+    );
   }
 }
 
@@ -170,7 +173,7 @@ function jsonOf(text: string, parse: (text: string) => unknown): unknown {
   try {
     return parse(text);
   } catch (error) {
-    throw badRequest(`The body is no JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw badRequest(`The request body is not valid JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
 

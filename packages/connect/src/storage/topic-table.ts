@@ -153,10 +153,10 @@ export class TopicTable implements Table {
         for await (const { key, value } of this.#consumer) this.#see(key?.toString('utf8') ?? '', value);
       } catch (thrown) {
         if (this.#isClosed) return;
-        this.#options.logger.warn('a topic of Connect cannot be read', {
+        this.#options.logger.warn('Failed to read internal Connect topic', {
           topic: this.#options.topic.name,
           error: toBarnabasError(thrown).message,
-          action: 'nothing: it is read on in a second',
+          action: 'none: reading resumes in one second',
         });
         // By the same consumer. Updates wait for its position, and a table that is read from its beginning would show
         // connectors, tasks and plans of the past.
@@ -171,10 +171,10 @@ export class TopicTable implements Table {
       try {
         this.#values.set(key, parseJson(value.toString('utf8')));
       } catch {
-        this.#options.logger.warn('a record of Connect is no JSON and is passed over', {
+        this.#options.logger.warn('Skipped a record that is not valid JSON in an internal Connect topic', {
           topic: this.#options.topic.name,
           key,
-          action: 'let only Connect workers write to this topic',
+          action: 'allow only Connect workers to write to this topic',
         });
       }
     }

@@ -61,8 +61,8 @@ export async function reachEnd(
 
 function standsStill([first]: readonly TopicPartition[]): BarnabasError {
   const topic = first?.topic ?? '';
-  const advice = `see why with "barnabas topics describe ${topic}", and try again`;
-  return new BarnabasError('REQUEST_TIMED_OUT', `topic ${topic} cannot be read to its end now: ${advice}`, { topic });
+  const advice = `Check it with "barnabas topics describe ${topic}", then retry.`;
+  return new BarnabasError('REQUEST_TIMED_OUT', `Timed out reading topic ${topic} to its end. ${advice}`, { topic });
 }
 
 /** -1 while it is being looked up. */

@@ -87,6 +87,6 @@ export class ErrorPolicy {
     this.run.count('skipped');
     if (!this.#logs) return;
     const record = this.#logsRecords ? ` (${place})` : '';
-    this.run.listener.onLog('warn', `a record was skipped in stage ${error.stage}${record}: ${error.message}`);
+    this.run.listener.onLog('warn', `Skipped a record that failed in stage ${error.stage}${record}: ${error.message}`);
   }
 }

@@ -18,7 +18,7 @@ export function sleep(ms: number, signal: AbortSignal): Promise<void> {
 export async function orAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   let stop = (): void => undefined;
   const aborted = new Promise<never>((_, reject) => {
-    stop = () => reject(new Error('the task no longer waits for this'));
+    stop = () => reject(new Error('The task stopped waiting for the operation'));
   });
   signal.addEventListener('abort', stop, { once: true });
   if (signal.aborted) stop();

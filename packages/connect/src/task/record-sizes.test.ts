@@ -12,7 +12,7 @@ test('a record that its topic would refuse is found, and the topic is asked once
   const plain = new RecordSizes(client, 'none');
   expect([await plain.fault(record(100)), asked]).toEqual([undefined, 0]);
   expect([await plain.fault(record(40_000)), asked]).toEqual([undefined, 1]);
-  expect(await plain.fault(record(60_000))).toContain('the topic t takes 50000');
+  expect(await plain.fault(record(60_000))).toContain('topic t accepts at most 50000');
   expect(asked).toBe(1);
   expect(await new RecordSizes(client, 'gzip').fault(record(60_000))).toBeUndefined();
 });

@@ -29,7 +29,7 @@ export class RecordSizes {
     if (bytes < 10_000) return undefined;
     const most = await this.#limitOf(topic);
     if (bytes <= most || this.#compressed(parts) <= most) return undefined;
-    return `the record has ${bytes} bytes, and the topic ${topic} takes ${most}: raise its ${KEY}, or leave a field out`;
+    return `The record has ${bytes} bytes, but topic ${topic} accepts at most ${most}. Increase the topic’s ${KEY}, or remove a field.`;
   }
 
   #compressed(parts: readonly ProducerRecord['value'][]): number {

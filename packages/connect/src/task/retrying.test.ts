@@ -5,15 +5,15 @@ test('a text is told once, and taken back when the task has gone on for a while'
   const told: (string | undefined)[] = [];
   const retrying = new Retrying((text) => told.push(text), 1_000);
   retrying.set('runtime');
-  for (const text of ['put is repeated: full', undefined, 'put is repeated: full', undefined]) {
+  for (const text of ['retrying put: full', undefined, 'retrying put: full', undefined]) {
     retrying.set('runtime', text);
     jest.advanceTimersByTime(999);
   }
-  expect(told).toEqual(['put is repeated: full']);
+  expect(told).toEqual(['retrying put: full']);
   retrying.set('connector', 'the broker is blocked');
   jest.advanceTimersByTime(5_000);
   retrying.set('connector');
   jest.advanceTimersByTime(1_000);
-  expect(told).toEqual(['put is repeated: full', 'the broker is blocked', undefined]);
+  expect(told).toEqual(['retrying put: full', 'the broker is blocked', undefined]);
   jest.useRealTimers();
 });

@@ -98,7 +98,7 @@ export class SinkRun {
       // Otherwise the next run would begin with what the target has. Tasks with a `flush` know that themselves.
       if (this.task.flush === undefined) {
         await this.#inLine(() => this.#flush()).catch((thrown: unknown) =>
-          listener.onLog('warn', `what was put before the failure is not committed: ${String(thrown)}`),
+          listener.onLog('warn', `Failed to commit the records delivered before the task failed: ${String(thrown)}`),
         );
       }
       throw error;
@@ -205,9 +205,9 @@ export class SinkRun {
         if (open.length < left.length) this.#backoff.reset();
         left = open;
         count('retries');
-        const what = `put is repeated with ${left.length === batch.length ? 'the same records' : 'the records that are left'}`;
+        const what = `Retrying put with ${left.length === batch.length ? 'the same records' : 'the remaining records'}`;
         listener.onLog('warn', `${what}: ${String(error)}`);
-        retrying.set('runtime', `put is repeated: ${messageOf(error)}`);
+        retrying.set('runtime', `retrying put: ${messageOf(error)}`);
         await sleep(this.#backoff.afterEnd(performance.now()), signal);
       }
     }

@@ -102,7 +102,7 @@ export class SourceRun {
       // Batches that were whole before the failure stay: otherwise the next run would read and write them again.
       if (!this.#writer.failed.aborted) {
         await this.#commit().catch((thrown: unknown) =>
-          listener.onLog('warn', `what was written before the failure is not committed: ${String(thrown)}`),
+          listener.onLog('warn', `Failed to commit the records written before the task failed: ${String(thrown)}`),
         );
       }
       throw error;
@@ -162,8 +162,8 @@ export class SourceRun {
         this.#writer.check();
         if (!isRetriable(error)) throw error;
         count('retries');
-        listener.onLog('warn', `poll failed and is repeated: ${String(error)}`);
-        retrying.set('runtime', `poll is repeated: ${messageOf(error)}`);
+        listener.onLog('warn', `Failed to poll, retrying: ${String(error)}`);
+        retrying.set('runtime', `retrying poll: ${messageOf(error)}`);
         await sleep(this.#backoff.afterEnd(performance.now()), signal);
       }
     }

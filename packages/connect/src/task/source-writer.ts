@@ -115,7 +115,7 @@ export class SourceWriter {
   /** Stops without committing anything further. */
   async abandon(): Promise<void> {
     clearTimeout(this.#timer);
-    this.#fail(new Error('the task has ended'));
+    this.#fail(new Error('The task has stopped'));
     await this.#tail;
     if (this.#isOpen) await this.#producer.abortTransaction().catch(() => undefined);
   }

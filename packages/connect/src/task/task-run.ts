@@ -91,7 +91,7 @@ async function work(taskRun: TaskRun, connector: Connector): Promise<void> {
   const end = () =>
     (stopping ??= task
       .stop()
-      .catch((error: unknown) => listener.onLog('warn', `the task failed while it stopped: ${String(error)}`)));
+      .catch((error: unknown) => listener.onLog('warn', `Failed to stop the task cleanly: ${String(error)}`)));
   const timers: NodeJS.Timeout[] = [];
   const onStop = () => {
     // A poll that does not look at the signal may end when its task is stopped.

@@ -11,7 +11,7 @@ async function main({ spec, module, className }: ThreadData): Promise<void> {
   const say = (message: FromThread) => port.postMessage(message);
   try {
     const connector = (await importConnectors(module))[className];
-    if (connector === undefined) throw new Error(`${module} has no connector ${className}`);
+    if (connector === undefined) throw new Error(`Module ${module} does not export connector ${className}`);
     const running = startTask(spec, connector, {
       onState: (state) => say({ kind: 'state', state }),
       onRetrying: (text) => say({ kind: 'retrying', text }),

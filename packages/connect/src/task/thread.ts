@@ -64,7 +64,7 @@ export function startInThread(data: ThreadData, listener: TaskListener, stopTime
       }
     });
     thread.on('error', reject);
-    thread.on('exit', (code) => reject(new Error(`the task’s thread has ended with code ${code}`)));
+    thread.on('exit', (code) => reject(new Error(`The task’s thread exited with code ${code}`)));
   });
   return {
     // Nothing of the task is left when its outcome is told: the next run begins alone.
@@ -76,7 +76,10 @@ export function startInThread(data: ThreadData, listener: TaskListener, stopTime
     stop: () => {
       say({ kind: 'stop' });
       killing ??= setTimeout(() => {
-        listener.onLog('warn', `the task did not stop within ${stopTimeoutMs} ms: its thread is ended`);
+        listener.onLog(
+          'warn',
+          `Terminating the task’s thread because the task did not stop within ${stopTimeoutMs} ms`,
+        );
         void thread.terminate();
       }, stopTimeoutMs);
     },

@@ -93,7 +93,7 @@ export const replaceField: SideTransform = (side) => ({
 export function pairOf(text: string, key: string): readonly [string, string] {
   const [from = '', to = '', ...more] = text.split(':').map((part) => part.trim());
   if (from === '' || to === '' || more.length > 0)
-    throw new Error(`Invalid value ${text} for configuration ${key}: old:new expected`);
+    throw new Error(`Invalid value ${text} for configuration ${key}: expected the form old:new`);
   return [from, to];
 }
 
@@ -250,7 +250,7 @@ export const headerFrom: SideTransform = (side) => ({
   keys: [
     define('fields', 'list', undefined, 'Fields to move or copy.'),
     define('headers', 'list', undefined, 'Names of the headers, in the same order.'),
-    define('operation', 'string', undefined, 'move or copy.'),
+    define('operation', 'string', undefined, 'Whether to move or copy the fields.'),
     fillsDefaults,
   ],
   make: (config) => {

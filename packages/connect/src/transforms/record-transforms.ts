@@ -8,7 +8,7 @@ import type { Kind, Predicate, Transform } from './transform.js';
 export const regexRouter: Kind<Transform> = {
   keys: [
     define('regex', 'string', undefined, 'Regular expression for the whole name of the topic.'),
-    define('replacement', 'string', undefined, 'The new name; $1 is the first group.'),
+    define('replacement', 'string', undefined, 'The new topic name. $1 refers to the first capture group.'),
   ],
   make: (config) => {
     const regex = wholePattern(config.text('regex'));
@@ -19,7 +19,12 @@ export const regexRouter: Kind<Transform> = {
 
 export const timestampRouter: Kind<Transform> = {
   keys: [
-    define('topic.format', 'string', '${topic}-${timestamp}', 'The new name, with ${topic} and ${timestamp}.'),
+    define(
+      'topic.format',
+      'string',
+      '${topic}-${timestamp}',
+      'The new topic name. It may contain the placeholders ${topic} and ${timestamp}.',
+    ),
     define('timestamp.format', 'string', 'yyyyMMdd', 'Timestamp format, as a Java SimpleDateFormat pattern.'),
   ],
   make: (config) => {

@@ -87,7 +87,7 @@ function castTo(type: SchemaType, value: unknown): unknown {
 function toNumber(value: unknown): number {
   const number = Number(value);
   if (Number.isNaN(number) || (typeof value === 'string' && value.trim() === ''))
-    throw new Error(`not a number: ${String(value)}`);
+    throw new Error(`Cannot cast ${String(value)} to a number`);
   return number;
 }
 
@@ -102,8 +102,13 @@ const DAY_MS = 86_400_000;
 
 export const timestampConverter: SideTransform = (side) => ({
   keys: [
-    define('target.type', 'string', undefined, 'string, unix, Date, Time or Timestamp.', (value) =>
-      TARGETS.includes(String(value).toLowerCase()) ? undefined : 'must be string, unix, Date, Time or Timestamp',
+    define(
+      'target.type',
+      'string',
+      undefined,
+      'The type to convert to: string, unix, Date, Time or Timestamp.',
+      (value) =>
+        TARGETS.includes(String(value).toLowerCase()) ? undefined : 'must be string, unix, Date, Time or Timestamp',
     ),
     define('field', 'string', '', 'The field to convert. If empty, the whole value is converted.'),
     define('format', 'string', '', 'Java SimpleDateFormat pattern for parsing and formatting strings.'),

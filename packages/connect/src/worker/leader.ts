@@ -75,9 +75,9 @@ export class Leader {
         await this.#share();
         await this.#forget();
       } catch (error) {
-        this.parts.logger.warn('connectors could not be shared out', {
+        this.parts.logger.warn('Failed to assign connectors to workers', {
           error: toError(error).message,
-          action: 'nothing: it is tried again',
+          action: 'none: the assignment is retried automatically',
         });
         return;
       }

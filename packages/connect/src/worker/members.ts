@@ -85,13 +85,14 @@ export class GroupMembers implements Members {
           membership.released(partitions);
         },
         onLost: () => this.#lead(false),
-        onRefused: (error) => logger.error('the group refuses this worker', { error, action: 'see the error' }),
+        onRefused: (error) =>
+          logger.error('The group rejected this worker', { error, action: 'fix the cause given in the error' }),
         onFatal: (error) => {
           this.#lead(false);
           if (this.#isOver) return;
-          logger.warn('this worker is no longer in its group', {
+          logger.warn('This worker lost its group membership', {
             error: error.message,
-            action: 'nothing: it joins again',
+            action: 'none: the worker rejoins automatically',
           });
           setTimeout(() => {
             if (!this.#isOver) this.#membership = this.#join();

@@ -96,5 +96,5 @@ function toPlace({ partition: { kafka_topic: topic, kafka_partition: given }, of
   if (offset === null) return { topic, partition, offset: undefined };
   const place = Number(offset['kafka_offset']);
   if (Number.isSafeInteger(place) && place >= 0) return { topic, partition, offset: place };
-  throw badRequest("The offset for a sink connector must be a non-negative whole number under the key 'kafka_offset'");
+  throw badRequest("The offset for a sink connector must be a non-negative integer under the key 'kafka_offset'");
 }

@@ -134,7 +134,7 @@ export class Operations {
     if (tasks.some(({ state }) => state === 'RUNNING')) return { state: 'RUNNING', ...itself };
     if (tasks.some(({ state }) => state === 'RESTARTING')) return { state: 'RESTARTING', ...itself };
     if (failed === undefined) return { state: 'UNASSIGNED', ...itself };
-    return { state: 'FAILED', ...itself, trace: `No task runs. ${failed.trace ?? ''}` };
+    return { state: 'FAILED', ...itself, trace: `No task is running. ${failed.trace ?? ''}` };
   }
 
   #stateInfo(name: string, { state, worker, trace, failures, restartAtMs }: StoredStatus): StateInfo {
@@ -305,7 +305,7 @@ export class Operations {
       connectors.table.update(() => {
         const holder = connectors.table.get(KEYS.held(name)) as { readonly worker: string } | undefined;
         const isTaken = holder !== undefined && worker !== null && connectors.plan.workers.includes(holder.worker);
-        if (isTaken) throw conflict(`The offsets of connector ${name} are being changed already`);
+        if (isTaken) throw conflict(`Another request is already modifying the offsets of connector ${name}`);
         return { [KEYS.held(name)]: worker === null ? null : { worker } };
       });
     await hold(this.worker.id);
@@ -317,7 +317,8 @@ export class Operations {
         });
       const deadline = performance.now() + STOP_TIMEOUT_MS;
       while (isRunning()) {
-        if (performance.now() > deadline) throw conflict(`The tasks of connector ${name} do not stop: try again later`);
+        if (performance.now() > deadline)
+          throw conflict(`Timed out waiting for the tasks of connector ${name} to stop. Retry later.`);
         await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
       }
       await work();

@@ -52,7 +52,9 @@ export class Plugins {
     const plugin = this.find(name);
     if (plugin !== undefined) return plugin;
     if (/(?:^|\.)Mirror(?:Source|Checkpoint|Heartbeat)Connector$/.test(name)) {
-      throw badRequest(`There is no ${name}: brokers follow other clusters by themselves, see "barnabas mirrors"`);
+      throw badRequest(
+        `${name} is not available, because brokers mirror other clusters themselves. See "barnabas mirrors".`,
+      );
     }
     const known = this.list().map(({ className }) => className);
     throw badRequest(
@@ -72,7 +74,7 @@ export async function importConnectors(module: string): Promise<ConnectorModule[
   const loaded = (await import(module)) as Partial<ConnectorModule> & { readonly default?: Partial<ConnectorModule> };
   const connectors = loaded.connectors ?? loaded.default?.connectors;
   if (connectors !== undefined) return connectors;
-  throw badRequest(`${module} has no connectors: the module must export "connectors"`);
+  throw badRequest(`Cannot load plugin ${module}: the module must export "connectors"`);
 }
 
 function modulesAt(place: string, from: string): readonly string[] {
@@ -104,7 +106,7 @@ function resolvePackage(place: string, from: string): string {
   try {
     return pathToFileURL(createRequire(path.join(from, 'package.json')).resolve(place)).href;
   } catch {
-    throw badRequest(`no package, folder or module ${place} is found from ${from}`);
+    throw badRequest(`Cannot find a package, directory or module ${place} from ${from}`);
   }
 }
 

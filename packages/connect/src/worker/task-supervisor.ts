@@ -131,7 +131,7 @@ export class TaskSupervisor {
     if (signal.aborted) stop();
     try {
       await running.done;
-      if (!signal.aborted) throw new Error('the task has ended by itself');
+      if (!signal.aborted) throw new Error('The task stopped unexpectedly');
     } finally {
       signal.removeEventListener('abort', stop);
       this.#running = undefined;

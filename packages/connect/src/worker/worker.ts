@@ -275,7 +275,7 @@ export class Worker {
     const report = (status: Omit<StoredStatus, 'worker'> | null): Promise<void> =>
       this.status.table
         .put({ [key]: status === null ? null : { ...status, worker: this.id } })
-        .catch((error: unknown) => this.#log(task.spec, 'warn', `the status could not be written: ${String(error)}`));
+        .catch((error: unknown) => this.#log(task.spec, 'warn', `Failed to write task status: ${String(error)}`));
     let reported = Promise.resolve();
     const topics = new Set(this.status.topics(connector));
     const supervisor = new TaskSupervisor(
@@ -329,29 +329,31 @@ export class Worker {
       const stored = connectors.connector(spec.connector);
       return stored === undefined ? {} : { [KEYS.connector(spec.connector)]: { ...stored, version: randomUUID() } };
     });
-    renewed.catch((error: unknown) => this.#log(spec, 'warn', `no new tasks could be asked for: ${String(error)}`));
+    renewed.catch((error: unknown) =>
+      this.#log(spec, 'warn', `Failed to request task reconfiguration: ${String(error)}`),
+    );
   }
 
   #logState(spec: TaskSpec, { state, trace, failures, restartAtMs }: Omit<StoredStatus, 'worker'>): void {
     const facts = { connector: spec.connector, task: spec.task };
     if (state !== 'FAILED') {
-      if (trace === undefined) this.#logger.info(`the task is ${state}`, facts);
+      if (trace === undefined) this.#logger.info(`Task is ${state}`, facts);
       else
-        this.#logger.warn('the task runs, and tries something again', {
+        this.#logger.warn('Task is retrying an operation', {
           ...facts,
           error: trace,
-          action: 'see the error',
+          action: 'check the error if it persists',
         });
     } else {
       const restartAt = new Date(restartAtMs ?? Date.now()).toISOString();
-      const action = 'see the error; the task starts again by itself';
-      this.#logger.warn('the task has failed', { ...facts, error: trace, failures, restartAt, action });
+      const action = 'check the error; the task restarts automatically';
+      this.#logger.warn('Task failed', { ...facts, error: trace, failures, restartAt, action });
     }
   }
 
   #log({ connector, task }: TaskSpec, level: 'info' | 'warn', message: string): void {
     const facts = { connector, task };
     if (level === 'info') this.#logger.info(message, facts);
-    else this.#logger.warn(message, { ...facts, action: 'see the connector’s status' });
+    else this.#logger.warn(message, { ...facts, action: 'check the connector’s status' });
   }
 }

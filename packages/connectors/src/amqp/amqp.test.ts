@@ -84,10 +84,10 @@ test('limits of AMQP and of the broker are found before a message is sent', () =
   };
   // The id is made here: a topic with a long name is no fault of a record.
   expect(check({})).not.toThrow();
-  expect(check({}, sinkSettings({ 'amqp.routing.key': '${key}' }))).toThrow('the routing key has 256 bytes');
+  expect(check({}, sinkSettings({ 'amqp.routing.key': '${key}' }))).toThrow('routing key has 256 bytes');
   expect(check({ headers: [{ key: 'é'.repeat(128), value: 1 }] })).toThrow('has 256 bytes');
   expect(check({ headers: [{ key: 'amqp.correlation.id', value: 'c'.repeat(256) }] })).toThrow('correlationId has 256');
-  expect(check({}, sinkSettings(), 1_000)).toThrow('takes at most 1000 (frame_max)');
+  expect(check({}, sinkSettings(), 1_000)).toThrow('at most 1000 (frame_max)');
 });
 
 test('headers keep all digits and their types in both directions', () => {

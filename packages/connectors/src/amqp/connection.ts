@@ -11,9 +11,9 @@ export const connectionKeys: readonly ConfigKey[] = [
     type: 'string',
     importance: 'high',
     documentation: 'The broker: `amqp://HOST:5672/VHOST`, or `amqps://HOST:5671/VHOST` for TLS.',
-    validate: (value) => (/^amqps?:\/\/[^/]/.test(String(value)) ? undefined : 'must begin with amqp:// or amqps://'),
+    validate: (value) => (/^amqps?:\/\/[^/]/.test(String(value)) ? undefined : 'must start with amqp:// or amqps://'),
   },
-  { name: 'amqp.user', type: 'string', default: '', importance: 'high', documentation: 'The user.' },
+  { name: 'amqp.user', type: 'string', default: '', importance: 'high', documentation: 'The username for the broker.' },
   { name: 'amqp.password', type: 'password', default: '', importance: 'high', documentation: "The user's password." },
   ...tlsKeys,
 ];
@@ -37,7 +37,7 @@ export async function connect(settings: Settings, onFailure: (error: Error) => v
   });
   keepHeaders(connection);
   connection.on('error', onFailure);
-  connection.on('close', (error) => onFailure(error ?? new Error('the AMQP broker has closed the connection')));
+  connection.on('close', (error) => onFailure(error ?? new Error('The AMQP broker closed the connection')));
   return connection;
 }
 

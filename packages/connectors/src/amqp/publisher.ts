@@ -37,7 +37,7 @@ export class AmqpPublisher {
   ) {
     const fail = (error: Error): void => void (this.failure ??= error);
     connection.on('error', fail);
-    connection.on('close', (error) => fail(error ?? new Error('the AMQP broker has closed the connection')));
+    connection.on('close', (error) => fail(error ?? new Error('The AMQP broker closed the connection')));
     channel.on('error', fail);
     channel.on('return', ({ fields, properties }) => {
       const name = nameOf(fields.routingKey, properties.messageId);
@@ -70,7 +70,7 @@ export class AmqpPublisher {
       } catch (thrown) {
         const isClosed = (thrown as Error).name === 'IllegalOperationError';
         // The library has not sent what it cannot encode.
-        reject(isClosed ? new NotTaken('the AMQP channel is closed') : new RefusedMessage((thrown as Error).message));
+        reject(isClosed ? new NotTaken('The AMQP channel is closed') : new RefusedMessage((thrown as Error).message));
       }
     });
     if (error) throw this.#reasonOf(error);
@@ -80,8 +80,11 @@ export class AmqpPublisher {
     if (returned === 1) this.#returned.delete(name);
     else this.#returned.set(name, returned - 1);
     const { exchange } = this;
-    const place = exchange === '' ? `there is no queue ${routingKey}` : `${exchange} has no queue for ${routingKey}`;
-    throw new RefusedMessage(`a message was not delivered: ${place}`);
+    const place =
+      exchange === ''
+        ? `queue ${routingKey} does not exist`
+        : `exchange ${exchange} has no queue bound for routing key ${routingKey}`;
+    throw new RefusedMessage(`The message could not be routed: ${place}`);
   }
 
   async close(): Promise<void> {
@@ -90,7 +93,7 @@ export class AmqpPublisher {
 
   #reasonOf(error: unknown): Error {
     const { failure } = this;
-    if (failure === undefined) return new NotTaken('the AMQP broker has not taken a message', { cause: error });
+    if (failure === undefined) return new NotTaken('The AMQP broker did not accept the message', { cause: error });
     const { code = 0, classId, message } = failure;
     const isAboutMessage = classId === BASIC && ABOUT_MESSAGE.includes(code);
     // Neither a missing exchange nor missing rights are a message's fault.

@@ -75,7 +75,7 @@ class AmqpSinkTask implements SinkTask {
     if (this.#publisher !== undefined && this.#publisher.failure === undefined) return this.#publisher;
     await this.stop();
     const publisher = await AmqpPublisher.open(this.#settings, (reason) => {
-      this.#context?.retrying?.(reason && `the AMQP broker takes no messages for now: ${reason}`);
+      this.#context?.retrying?.(reason && `the AMQP broker has temporarily blocked publishing: ${reason}`);
     });
     this.#publisher = publisher;
     return publisher;
@@ -123,19 +123,19 @@ export function checkSizes({ routingKey, options }: Publication, mostHeaderBytes
   const { headers, ...others } = options;
   const own = Object.entries((headers ?? {}) as Readonly<Record<string, ReturnType<typeof headerValue>>>);
   const properties = Object.entries(others).filter((entry): entry is [string, string] => typeof entry[1] === 'string');
-  checkText('the routing key', routingKey);
+  checkText('The routing key', routingKey);
   for (const [name, text] of properties) checkText(name, text);
-  for (const [name] of own) checkText(`the name of the header ${name.slice(0, 20)}…`, name);
+  for (const [name] of own) checkText(`The header name ${name.slice(0, 20)}…`, name);
   const ofProperties = properties.reduce((sum, [, text]) => sum + 1 + Buffer.byteLength(text), FIXED_PROPERTY_BYTES);
   const size = own.reduce((sum, [name, value]) => sum + sizeOfHeader(name, value), ofProperties);
   if (size <= mostHeaderBytes) return;
-  throw new Error(`the headers have ${size} bytes, and the AMQP broker takes at most ${mostHeaderBytes} (frame_max)`);
+  throw new Error(`The headers have ${size} bytes, but the AMQP broker accepts at most ${mostHeaderBytes} (frame_max)`);
 }
 
 function checkText(what: string, text: string): void {
   const bytes = Buffer.byteLength(text);
   if (bytes > MOST_SHORT_BYTES)
-    throw new Error(`${what} has ${bytes} bytes, and AMQP takes at most ${MOST_SHORT_BYTES}`);
+    throw new Error(`${what} has ${bytes} bytes, but AMQP allows at most ${MOST_SHORT_BYTES}`);
 }
 
 /** Values that AMQP has no type for are text. */

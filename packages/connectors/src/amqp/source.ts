@@ -93,12 +93,14 @@ class AmqpSourceTask implements SourceTask {
     const channel = await this.#connection.createChannel();
     this.#channel = channel;
     channel.on('error', (error) => this.#fail(error));
-    channel.on('close', () => this.#fail(new Error('the AMQP broker has closed the channel')));
+    channel.on('close', () => this.#fail(new Error('The AMQP broker closed the channel')));
     await channel.prefetch(most);
     for (const queue of queues) {
       await channel.consume(queue, (message) => {
         if (message === null)
-          this.#fail(new Error(`the AMQP broker has ended the reading of ${queue}: was it deleted?`));
+          this.#fail(
+            new Error(`The AMQP broker cancelled the consumer of queue ${queue}. Check whether the queue was deleted.`),
+          );
         else this.#receive({ queue, message });
       });
     }

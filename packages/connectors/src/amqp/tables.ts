@@ -68,7 +68,7 @@ class TableReader {
         return values;
       }
       default:
-        throw new Error(`a header of a message has the unknown type ${tag}`);
+        throw new Error(`An AMQP message header has unknown type ${tag}`);
     }
   }
 
@@ -78,7 +78,7 @@ class TableReader {
 
   #take(size: number): Buffer {
     const part = this.bytes.subarray(this.#at, this.#at + size);
-    if (part.length < size) throw new Error('the headers of a message end too early');
+    if (part.length < size) throw new Error('The headers of an AMQP message are truncated');
     this.#at += size;
     return part;
   }

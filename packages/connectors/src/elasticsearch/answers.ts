@@ -31,11 +31,13 @@ export function itemsOf(body: string, actions: readonly Action[]): Item[] {
   try {
     answer = JSON.parse(body) as typeof answer;
   } catch {
-    throw new Error(`the answer to a bulk request is no JSON: ${body.slice(0, 200)}`);
+    throw new Error(`The bulk response is not valid JSON: ${body.slice(0, 200)}`);
   }
   const items = answer.items?.flatMap((item) => Object.values(item)) ?? [];
   if (items.length !== actions.length) {
-    throw new Error(`the answer to a bulk request is of ${items.length} documents instead of ${actions.length}`);
+    throw new Error(
+      `The bulk response has the wrong number of items: expected ${actions.length}, but got ${items.length}`,
+    );
   }
   return items;
 }
@@ -80,5 +82,5 @@ const CLOSED = 'index_closed_exception';
 
 function textOf({ index, id }: Action, { status, error }: Item): string {
   const reasons = [error?.reason ?? error?.type, error?.caused_by?.reason].filter((one) => one !== undefined);
-  return `${index}/${id} was answered with ${status}: ${reasons.join(': ') || 'no reason'}`;
+  return `Document ${index}/${id} was rejected with status ${status}: ${reasons.join(': ') || 'no reason given'}`;
 }

@@ -38,13 +38,13 @@ export class SearchClient {
   /** Any status is an answer. Throws where there is none. */
   async request(request: Request, signal: AbortSignal): Promise<Answer> {
     const node = this.#nodes[this.#next++ % this.#nodes.length];
-    if (node === undefined) throw new Error('connection.url has no address');
+    if (node === undefined) throw new Error('connection.url must contain at least one URL');
     const place = `${request.method} ${node.origin}${request.path.replace(/\?.*/, '')}`;
     const limit = AbortSignal.timeout(this.#timeoutMs);
     try {
       return await this.#ask(node, request, AbortSignal.any([signal, limit]));
     } catch (error) {
-      const why = limit.aborted ? `no answer within ${this.#timeoutMs} ms` : reasonOf(error as Error);
+      const why = limit.aborted ? `no response within ${this.#timeoutMs} ms` : reasonOf(error as Error);
       throw new Error(`${place}: ${why}`, { cause: error });
     }
   }

@@ -59,7 +59,7 @@ function streamAction(record: SinkRecord, settings: Settings): Action | undefine
   const fields = fieldsOf(record.value);
   const names = settings.list('data.stream.timestamp.field');
   const name = names.find((one) => fields[one] !== undefined && fields[one] !== null);
-  if (names.length > 0 && name === undefined) throw new Error(`the value has no field ${names.join(' or ')}`);
+  if (names.length > 0 && name === undefined) throw new Error(`The record value has no field ${names.join(' or ')}`);
   const given = name === undefined ? new Date(record.timestampMs) : fields[name];
   // Elasticsearch takes every number for milliseconds.
   const isNumber = typeof given === 'number' || given instanceof Number;
@@ -74,7 +74,7 @@ function streamAction(record: SinkRecord, settings: Settings): Action | undefine
 function isSkipped(settings: Settings): boolean {
   const behavior = settings.text('behavior.on.null.values').toLowerCase();
   if (behavior === 'fail') {
-    throw new Error('a record without a value needs behavior.on.null.values=delete or ignore');
+    throw new Error('The record has a null value. Set behavior.on.null.values=delete or ignore to accept it.');
   }
   return behavior === 'ignore';
 }
@@ -105,11 +105,12 @@ function placeId({ original, offset }: SinkRecord): string {
 /** A key with fields is the text of its JSON. */
 function keyId(key: unknown): string {
   if (key === undefined || key === null || key === '') {
-    throw new Error('the record has no key: set key.ignore=true to make a document of each record');
+    throw new Error('The record has no key. Set key.ignore=true to write each record as a separate document.');
   }
   const id = key instanceof Uint8Array ? Buffer.from(key).toString() : typeof key === 'string' ? key : toJson(key);
   const size = Buffer.byteLength(id);
-  if (size > MOST_ID_BYTES) throw new Error(`the key has ${size} bytes, and an id at most ${MOST_ID_BYTES}`);
+  if (size > MOST_ID_BYTES)
+    throw new Error(`The record key has ${size} bytes, but a document id can have at most ${MOST_ID_BYTES}`);
   return id;
 }
 
@@ -119,13 +120,14 @@ function versionOf(record: SinkRecord, settings: Settings): Fields {
   if (name === undefined) return { version: record.offset, version_type: 'external_gte' };
   const value = record.headers.findLast((header) => header.key === name)?.value;
   const text = value instanceof Uint8Array ? Buffer.from(value).toString() : String(value);
-  if (!/^\d{1,18}$/.test(text)) throw new Error(`the header ${name} is no version: a whole number is expected`);
+  if (!/^\d{1,18}$/.test(text))
+    throw new Error(`Header ${name} is not a valid document version: expected a non-negative integer`);
   return { version: BigInt(text), version_type: 'external_gte' };
 }
 
 function fieldsOf(value: unknown): Fields {
   if (value instanceof Map) return Object.fromEntries(value) as Fields;
-  if (!isStruct(value)) throw new Error('the value has no fields: a struct or a JSON object is expected');
+  if (!isStruct(value)) throw new Error('The record value must be a struct or a JSON object');
   return value;
 }
 

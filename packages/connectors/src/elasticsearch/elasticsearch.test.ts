@@ -175,7 +175,7 @@ test('only the documents that a busy server has not taken are sent again', async
   await task.put([record(1, 'a', { n: 1 }), record(2, 'b', { n: 2 }), record(3, 'c', { n: 'text' })]);
   expect(server.requests).toEqual([['index a', 'index b', 'index c'], ['index b']]);
   expect(server.sources).toEqual({ 'orders/a': { n: 1 }, 'orders/b': { n: 2 } });
-  expect(reported).toEqual(['3 orders/c was answered with 400: told to']);
+  expect(reported).toEqual(['3 Document orders/c was rejected with status 400: told to']);
 });
 
 test('changes of fields stay in their order when one is sent again', async () => {
@@ -193,16 +193,18 @@ test('of a request that is refused as a whole only the document at fault is left
   const { server, task, reported } = await stage({ 'key.ignore': 'true' });
   await task.put([0, 1, 2, 3].map((n) => record(n, undefined, { n, isTooLarge: n === 2 })));
   expect(Object.keys(server.sources)).toEqual(['orders/Orders+1+0', 'orders/Orders+1+1', 'orders/Orders+1+3']);
-  expect(reported).toEqual(['2 the server has answered with 413: {"error":"too large"}']);
+  expect(reported).toEqual(['2 The request failed with status 413: {"error":"too large"}']);
 });
 
 test('the task fails when tries are used up, or when no record is at fault', async () => {
   const { server, task, reported } = await stage({ 'max.retries': '1', 'schema.ignore': 'true' });
   server.failures.push(500, 500);
-  await expect(task.put([record(1, 'a', {})])).rejects.toThrow('answered with 500');
+  await expect(task.put([record(1, 'a', {})])).rejects.toThrow('status 500');
   server.failures.push(401);
   await expect(task.put([record(1, 'a', {})])).rejects.toThrow('answered with 401');
-  await expect(task.put([record(1, 'a', {}, { topic: 'closed' })])).rejects.toThrow('closed/a was answered with 403');
+  await expect(task.put([record(1, 'a', {}, { topic: 'closed' })])).rejects.toThrow(
+    'closed/a was rejected with status 403',
+  );
   expect([server.failures, server.requests.length, reported]).toEqual([[], 1, []]);
   const slow = await stage({ 'max.retries': '1000000', 'retry.backoff.ms': '60000', 'flush.timeout.ms': '1' });
   slow.server.failures.push(503);
@@ -216,12 +218,12 @@ test('records that are no documents are reported; documents may be skipped by na
     record(5, 'a', { n: 'text' }),
   ]);
   expect(reported).toEqual([
-    '1 the record has no key: set key.ignore=true to make a document of each record',
-    '2 a record without a value needs behavior.on.null.values=delete or ignore',
-    '3 the value has no fields: a struct or a JSON object is expected',
-    '4 the key has 513 bytes, and an id at most 512',
+    '1 The record has no key. Set key.ignore=true to write each record as a separate document.',
+    '2 The record has a null value. Set behavior.on.null.values=delete or ignore to accept it.',
+    '3 The record value must be a struct or a JSON object',
+    '4 The record key has 513 bytes, but a document id can have at most 512',
   ]);
-  expect(logged).toEqual(['a document was skipped: orders/a was answered with 400: told to']);
+  expect(logged).toEqual(['Skipped a document: Document orders/a was rejected with status 400: told to']);
 });
 
 test('a data stream has each record once, with a time', async () => {
@@ -267,7 +269,7 @@ test('names, versions and sizes', () => {
   expect(actionOf(record(1, 'a', { n: 1 }, { headers }), settings)?.lines).toBe(
     '{"index":{"_index":"orders","_id":"a","version":12,"version_type":"external_gte"}}\n{"n":1}\n',
   );
-  expect(() => actionOf(record(1, 'a', { n: 1 }), settings)).toThrow('the header v is no version');
+  expect(() => actionOf(record(1, 'a', { n: 1 }), settings)).toThrow('Header v is not a valid document version');
   expect(indexOf('_-Shop.Orders')).toBe('shop.orders');
   const actions = ['a', 'b', 'c'].flatMap((key) => actionOf(record(1, key, {}, { headers }), settings) ?? []);
   const [size = 0] = actions.map(({ lines }) => lines.length);
@@ -276,7 +278,7 @@ test('names, versions and sizes', () => {
   const problem = (name: string, value: string, config = {}) =>
     keys.find((key) => key.name === name)?.validate?.(value, config);
   expect(problem('connection.url', 'https://a:9200, http://b/es')).toBeUndefined();
-  expect(problem('connection.url', 'a:9200')).toBe('must be a list of HTTP addresses');
-  expect(problem('data.stream.type', 'logs')).toBe('needs data.stream.dataset');
+  expect(problem('connection.url', 'a:9200')).toBe('must be a list of HTTP or HTTPS URLs');
+  expect(problem('data.stream.type', 'logs')).toBe('requires data.stream.dataset');
   expect(problem('write.method', 'UPSERT')).toBeUndefined();
 });

@@ -23,9 +23,15 @@ const connectionKeys: readonly ConfigKey[] = [
       'Comma-separated node URLs, used round-robin: `https://a:9200,https://b:9200`. Elasticsearch 7 to 9 and OpenSearch 1 to 3 are supported.',
     validate: (value, config) =>
       notEmpty(value, config) ??
-      (splitList(String(value)).every(isAddress) ? undefined : 'must be a list of HTTP addresses'),
+      (splitList(String(value)).every(isAddress) ? undefined : 'must be a list of HTTP or HTTPS URLs'),
   },
-  { name: 'connection.username', type: 'string', default: '', importance: 'high', documentation: 'The user.' },
+  {
+    name: 'connection.username',
+    type: 'string',
+    default: '',
+    importance: 'high',
+    documentation: 'The username for basic authentication.',
+  },
   {
     name: 'connection.password',
     type: 'password',
@@ -38,10 +44,10 @@ const connectionKeys: readonly ConfigKey[] = [
     type: 'password',
     default: '',
     importance: 'high',
-    documentation: 'An API key in its encoded form, instead of a user.',
+    documentation: 'An encoded API key, used instead of a username and password.',
     validate: (value, config) =>
       String(value) !== '' && (config['connection.username'] ?? '') !== ''
-        ? 'cannot be used beside connection.username'
+        ? 'cannot be combined with connection.username'
         : undefined,
   },
   ...tlsKeys.map((key) => ({ ...key, name: `${TLS_PREFIX}${key.name}` })),
@@ -128,7 +134,7 @@ const streamKeys: readonly ConfigKey[] = [
     validate: (value, config) =>
       named('none', 'logs', 'metrics')(value, config) ??
       (String(value).toLowerCase() !== 'none' && (config['data.stream.dataset'] ?? '') === ''
-        ? 'needs data.stream.dataset'
+        ? 'requires data.stream.dataset'
         : undefined),
   },
   {
@@ -140,7 +146,7 @@ const streamKeys: readonly ConfigKey[] = [
     validate: (value) =>
       /^[^\s/\\*"<>|,#:?A-Z-]{0,100}$/.test(String(value))
         ? undefined
-        : 'must have at most 100 characters, no capital letters, no spaces and none of /\\*"<>|,#:?-',
+        : 'must have at most 100 characters and must not contain uppercase letters, spaces or any of /\\*"<>|,#:?-',
   },
   {
     name: 'data.stream.namespace',

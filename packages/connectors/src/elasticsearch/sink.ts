@@ -61,7 +61,7 @@ class ElasticsearchSinkTask implements SinkTask {
   }
 
   get #running(): SinkTaskContext {
-    if (this.#context === undefined) throw new Error('the task has not started');
+    if (this.#context === undefined) throw new Error('The task has not been started');
     return this.#context;
   }
 
@@ -81,7 +81,10 @@ class ElasticsearchSinkTask implements SinkTask {
       const verdict = judge(left, itemsOf(answer.body, left));
       refused.push(...verdict.refused);
       left = verdict.again;
-      if (left.length > 0) throw new Error(`${left.length} documents are left to write: ${verdict.reason}`);
+      if (left.length > 0)
+        throw new Error(
+          `Failed to write ${left.length} ${left.length === 1 ? 'document' : 'documents'}: ${verdict.reason}`,
+        );
     });
     if (refusal === undefined) return refused;
     const [first] = left;
@@ -97,7 +100,7 @@ class ElasticsearchSinkTask implements SinkTask {
     const behavior = this.#settings.text('behavior.on.malformed.documents').toLowerCase();
     const isTolerant = this.#settings.config['errors.tolerance']?.toLowerCase() === 'all';
     if (behavior === 'fail' || isTolerant) await this.#running.report(record, error);
-    else if (behavior === 'warn') this.#running.log(`a document was skipped: ${error.message}`);
+    else if (behavior === 'warn') this.#running.log(`Skipped a document: ${error.message}`);
   }
 
   /** Gives an index without a mapping the one of the record's schema. */
@@ -129,7 +132,7 @@ class ElasticsearchSinkTask implements SinkTask {
   }
 
   #ask(request: Request, signal: AbortSignal): Promise<Answer> {
-    if (this.#client === undefined) throw new Error('the task has not started');
+    if (this.#client === undefined) throw new Error('The task has not been started');
     return this.#client.request(request, signal);
   }
 
@@ -147,7 +150,7 @@ class ElasticsearchSinkTask implements SinkTask {
       await retried(attempt, { retries, backoffMs, signal, onRetry: (message) => this.#running.retrying?.(message) });
     } catch (error) {
       if (!signal.aborted || this.#running.signal.aborted) throw error;
-      const limit = `records were not written within flush.timeout.ms=${settings.text('flush.timeout.ms')}`;
+      const limit = `Records were not written within flush.timeout.ms=${settings.text('flush.timeout.ms')}`;
       throw new Error(`${limit}: ${(reason ?? (error as Error)).message}`, { cause: error });
     }
   }
@@ -166,7 +169,7 @@ function mustBeDone(answer: Answer): void {
 }
 
 function errorOf({ status, body }: Answer): Error {
-  return new Error(`the server has answered with ${status}: ${body.slice(0, 300)}`);
+  return new Error(`The request failed with status ${status}: ${body.slice(0, 300)}`);
 }
 
 export const elasticsearchSink: Connector = {

@@ -70,7 +70,7 @@ export const dataKeys: readonly ConfigKey[] = [
     type: 'list',
     default: '',
     importance: 'low',
-    documentation: 'Columns that are never converted to numbers or booleans; `*` is all of them.',
+    documentation: 'Columns that are never converted to numbers or booleans. `*` means all columns.',
   },
 ];
 

@@ -119,8 +119,8 @@ test('the logs of a rotated file are those that it can stem from', () => {
 });
 
 test.each([
-  ['one\ntwo', 'ends without a newline'],
-  ['one\rtwo\r', 'has carriage returns where lines should end'],
+  ['one\ntwo', 'does not end with a newline'],
+  ['one\rtwo\r', 'uses carriage returns as line endings'],
   ['one\ntwo\n', undefined],
 ])('a last line that waits for its end is told once: %j', async (text, problem) => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-follow-'));

@@ -178,10 +178,10 @@ export class LogFollower {
     if (rest === '') return;
     this.#waitsFor =
       this.options.data !== undefined
-        ? `${this.path} ends before its next row is complete: waiting for the rest`
+        ? `${this.path} ends with an incomplete row. Waiting for the rest of the row.`
         : rest.includes('\r')
-          ? `${this.path} has carriage returns where lines should end, which are no line ends here: write it with newlines`
-          : `${this.path} ends without a newline: its last line is written to the topic once there is one`;
+          ? `${this.path} uses carriage returns as line endings, which is not supported. Write the file with newlines.`
+          : `${this.path} does not end with a newline. Its last line will be written to the topic once it is terminated.`;
     if (!this.#isUnfinished) this.options.warn(this.#waitsFor);
     this.#isUnfinished = true;
   }
@@ -444,8 +444,8 @@ export class LogFollower {
 }
 
 function encodingProblem(file: string, encoding: string, position: number): string {
-  const what = encoding === 'utf-8' ? 'bytes that are not are read as windows-1252' : 'what is not is lost';
-  return `${file} is not all in the encoding ${encoding}, first before byte ${position}: ${what}. Set encoding to that of the file, such as windows-1252 or shift_jis`;
+  const what = encoding === 'utf-8' ? 'Invalid bytes are decoded as windows-1252' : 'Invalid bytes are lost';
+  return `${file} is not valid ${encoding}; the first invalid data is before byte ${position}. ${what}. Set encoding to the file’s encoding, such as windows-1252 or shift_jis.`;
 }
 
 const namesOf = (files: ReadonlyMap<string, BigIntStats>): string =>

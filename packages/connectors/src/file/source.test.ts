@@ -226,7 +226,7 @@ test('a log that cannot be read is told, and does not hold up the others', async
   fs.writeFileSync(at('b.log.1.gz'), 'no gzip');
   const task = await runtime.run({});
   expect(await task.take(2)).toEqual(['one', 'two']);
-  expect(runtime.warnings).toEqual([expect.stringContaining(`${at('b.log')} cannot be read, and is tried again`)]);
+  expect(runtime.warnings).toEqual([expect.stringContaining(`Failed to read ${at('b.log')}, retrying`)]);
   const alone = await runtime.run({ files: at('b.log.1.gz') });
   await expect(alone.take(1)).rejects.toThrow('incorrect header check');
 });
@@ -235,7 +235,7 @@ test('that no file matches is told, once, until there is one', async () => {
   const runtime = new Runtime();
   const task = await runtime.run({ files: at('*.log') });
   await task.idle();
-  expect(runtime.warnings).toEqual([`no file matches files=${at('*.log')}: the task waits for one`]);
+  expect(runtime.warnings).toEqual([`Waiting for a file: no file matches files=${at('*.log')}`]);
   fs.writeFileSync(at('a.log'), 'one\n');
   expect(await task.take(1)).toEqual(['one']);
 });
@@ -247,7 +247,7 @@ test('each file has its own encoding, over restarts; one that is not told is war
   fs.writeFileSync(at('western.log'), Buffer.from('café\ncafé\n', 'latin1'));
   const task = await runtime.run({});
   expect((await task.take(3)).sort()).toEqual(['café', 'café', 'one']);
-  expect(runtime.warnings).toEqual([expect.stringContaining(`${at('western.log')} is not all in the encoding utf-8`)]);
+  expect(runtime.warnings).toEqual([expect.stringContaining(`${at('western.log')} is not valid utf-8`)]);
   await task.stop();
   fs.appendFileSync(at('wide.log'), wide('zwölf\r\n'));
   expect(await (await runtime.run({})).take(1)).toEqual(['zwölf']);

@@ -47,7 +47,7 @@ const validEncoding: NonNullable<ConfigKey['validate']> = (value) => {
     new TextDecoder(String(value));
     return undefined;
   } catch {
-    return 'is no encoding that is known, such as utf-8, utf-16le, windows-1252 or shift_jis';
+    return 'must be a known encoding, such as utf-8, utf-16le, windows-1252 or shift_jis';
   }
 };
 
@@ -270,7 +270,7 @@ class FileSourceTask implements SourceTask {
     const isOwn = (file: string): boolean => live.has(file) || offsets.get(file) !== undefined;
     const older = new Set(unknown.filter((file) => !isOwn(file)));
     for (const file of asked.filter(isOwn)) {
-      context.log(`following ${file}`);
+      context.log(`Following ${file}`);
       this.#followed.add(file);
       const folder = path.dirname(file);
       const isOlder = (name: string): boolean => older.has(path.join(folder, name));
@@ -300,7 +300,7 @@ class FileSourceTask implements SourceTask {
   #setMissing(context: SourceTaskContext, missing: readonly string[]): void {
     const key = this.isKafkas ? 'file' : 'files';
     for (const pattern of missing.filter((one) => !this.#missing.includes(one))) {
-      context.log(`no file matches ${key}=${pattern}: the task waits for one`, 'warn');
+      context.log(`Waiting for a file: no file matches ${key}=${pattern}`, 'warn');
     }
     this.#missing = missing;
   }

@@ -95,7 +95,7 @@ export class Turns {
     } catch (error) {
       this.#due.delete(log);
       this.#failed.set(log, { error, againMs: this.monotonic() + RETRY_MS });
-      const problem = `${log.path} cannot be read, and is tried again: ${(error instanceof Error ? error.message : String(error)).replace(`${log.path}: `, '')}`;
+      const problem = `Failed to read ${log.path}, retrying: ${(error instanceof Error ? error.message : String(error)).replace(`${log.path}: `, '')}`;
       if (this.#told.get(log) !== problem) this.warn(problem);
       this.#told.set(log, problem);
       this.#problems.set(log, problem);

@@ -12,8 +12,8 @@ export const requestKeys: readonly ConfigKey[] = [
     name: 'http.url',
     type: 'string',
     importance: 'high',
-    documentation: 'The URL.',
-    validate: (value) => (/^https?:\/\/[^/]/.test(String(value)) ? undefined : 'must be an HTTP address'),
+    documentation: 'The URL to send requests to.',
+    validate: (value) => (/^https?:\/\/[^/]/.test(String(value)) ? undefined : 'must be an HTTP or HTTPS URL'),
   },
   {
     name: 'http.headers.additional',
@@ -28,7 +28,7 @@ export const requestKeys: readonly ConfigKey[] = [
         .split(',')
         .every((one) => one.trim() === '' || /^\s*[\w-]+\s*:/.test(one))
         ? undefined
-        : 'must be a list of NAME: VALUE',
+        : 'must be a list of headers in the form NAME: VALUE',
   },
   {
     name: 'http.authorization',
@@ -111,7 +111,7 @@ function redirected(url: string, { status, headers }: Response): string | undefi
   if (![301, 302, 307, 308].includes(status) || location === null) return undefined;
   const [from, to] = [new URL(url), new URL(location, url)];
   const isSafe = from.origin === to.origin || (from.hostname === to.hostname && to.protocol === 'https:');
-  if (!isSafe) throw new RefusedError(status, `${url} has moved to another server: set http.url to ${to.href}`);
+  if (!isSafe) throw new RefusedError(status, `${url} redirects to another server. Set http.url to ${to.href}`);
   return to.href;
 }
 
@@ -170,7 +170,7 @@ export function send(
     }
     const next = redirects < MOST_REDIRECTS ? redirected(url, response) : undefined;
     if (next !== undefined) return ask(next, redirects + 1);
-    const message = `${method} ${url} was answered with ${status} ${bodyOf(bytes, response.headers).slice(0, 200)}`;
+    const message = `${method} ${url} failed with status ${status} ${bodyOf(bytes, response.headers).slice(0, 200)}`;
     if (!mayPass(status)) throw new RefusedError(status, message);
     // The delay is by the server's clock.
     const now = Date.parse(response.headers.get('date') ?? '');

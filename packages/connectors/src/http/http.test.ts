@@ -51,7 +51,7 @@ test('new records come in the order of their field, each once, also with the sam
   expect(newRecords([{ t: 9007199254740993n }], 't', { offset: '9007199254740992' })[0]?.offset.offset).toBe(
     '9007199254740993',
   );
-  expect(() => newRecords([{}], 't', {})).toThrow('no value t');
+  expect(() => newRecords([{}], 't', {})).toThrow('no value for field t');
   expect([recordsAt({ a: { b: [1] } }, 'a.b'), recordsAt({}, 'a.b'), recordsAt(5, '')]).toEqual([[1], [], [5]]);
 });
 
@@ -75,7 +75,7 @@ test('times are in the order of their moments, however they are written', () => 
 
 test('staying on the server', () => {
   expect(onSameServer('/a?page=2', 'http://h:1/a')).toBe('http://h:1/a?page=2');
-  expect(() => onSameServer('http://other/a', 'http://h:1/a')).toThrow('another server');
+  expect(() => onSameServer('http://other/a', 'http://h:1/a')).toThrow('different server');
 });
 
 test('the source reads all pages from its offset on', async () => {
@@ -190,7 +190,7 @@ test('an answer without the place of the records is told, once', async () => {
   const config = { 'http.url': url, topic: 't', 'records.path': 'dta', 'poll.interval.ms': '1' };
   await task.start(config, { ...context, offsets, log: (text) => void told.push(text) });
   expect([...(await task.poll()), ...(await task.poll())]).toEqual([]);
-  expect(told).toEqual([`an answer of ${url} has nothing at records.path=dta: no records are read from it`]);
+  expect(told).toEqual([`Read no records from ${url}: the response has nothing at records.path=dta`]);
 });
 
 test('a record without the field of the offset is told once, and the others are written', async () => {
@@ -200,7 +200,10 @@ test('a record without the field of the offset is told once, and the others are 
   const config = { 'http.url': url, topic: 't', 'offset.field': 'id', 'poll.interval.ms': '1' };
   await task.start(config, { ...context, offsets });
   const read = async () => (await task.poll()).map(({ value, error }) => error?.message ?? value);
-  expect([await read(), await read()]).toEqual([['a record has no value id: {"name":"x"}', { id: 1 }, { id: 2 }], []]);
+  expect([await read(), await read()]).toEqual([
+    ['A record has no value for field id: {"name":"x"}', { id: 1 }, { id: 2 }],
+    [],
+  ]);
 });
 
 test('answers are read in their encoding, and redirects are followed on the same server', async () => {
@@ -238,7 +241,7 @@ test('a refusal that could be of all records is of one where others are taken', 
     return reported;
   };
   expect([await put(['"a"']), await put(['"b"']), await put(['"a"', '"b"'])]).toEqual([
-    ...[['a'], ['b'], ['POST was answered with 404 ']],
+    ...[['a'], ['b'], ['POST failed with status 404 ']],
   ]);
 });
 
@@ -295,7 +298,7 @@ describe('a server that does not handle one record', () => {
 
   test('is at fault itself if it handles none', async () => {
     const { taken, reported, failure } = await sent(['crash', 'cut'], bad);
-    expect([taken, reported, failure]).toEqual(['', [], 'POST URL was answered with 500 ']);
+    expect([taken, reported, failure]).toEqual(['', [], 'POST URL failed with status 500 ']);
   });
 
   test('gets a record later that it could not take for a while, and what is newer once more', async () => {

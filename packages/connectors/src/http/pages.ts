@@ -63,7 +63,7 @@ export function markOf(value: unknown, field: string): string {
   const mark = at(value, field);
   if (mark !== undefined && mark !== null && (typeof mark !== 'object' || mark instanceof Number))
     return String(mark as string | number);
-  throw new Error(`a record has no value ${field}: ${toJson(value).slice(0, 200)}`);
+  throw new Error(`A record has no value for field ${field}: ${toJson(value).slice(0, 200)}`);
 }
 
 /** The records behind the offset, in its order, each with the offset from which reading goes on. */

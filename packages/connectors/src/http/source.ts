@@ -163,7 +163,7 @@ class HttpSourceTask implements SourceTask {
     while (url !== undefined && !pages.has(url)) {
       if (pages.size === MOST_PAGES) {
         context.log(
-          `the pages behind the ${MOST_PAGES}th are left out: ask for fewer records with \${offset} in http.url`,
+          `Skipped all pages after the first ${MOST_PAGES}. Use \${offset} in http.url to request fewer records.`,
         );
         break;
       }
@@ -188,7 +188,7 @@ class HttpSourceTask implements SourceTask {
     const path = this.#settings.text('records.path');
     if (at(body, path) === undefined && !this.#isMissing) {
       this.#isMissing = true;
-      context.log(`an answer of ${url} has nothing at records.path=${path}: no records are read from it`, 'warn');
+      context.log(`Read no records from ${url}: the response has nothing at records.path=${path}`, 'warn');
     }
     const isWaiting = at(body, path) === undefined;
     context.retrying?.(isWaiting ? `waiting for a response that has records.path=${path}` : undefined);
@@ -202,7 +202,7 @@ class HttpSourceTask implements SourceTask {
     try {
       return { validators, next: link === undefined ? undefined : onSameServer(link, answer.url) };
     } catch (error) {
-      context.log(`the header Link is not followed: ${(error as Error).message}`);
+      context.log(`Ignored the Link header: ${(error as Error).message}`);
       return { validators, next: undefined };
     }
   }
@@ -216,14 +216,14 @@ function parse(text: string, url: string): unknown {
   try {
     return parseJsonExactly(text);
   } catch {
-    throw new Error(`${url} was answered with what is no JSON: ${text.slice(0, 100)}`);
+    throw new Error(`The response from ${url} is not valid JSON: ${text.slice(0, 100)}`);
   }
 }
 
 /** An address in an answer must not lead the credentials to another server. */
 export function onSameServer(next: string, from: string): string {
   const url = new URL(next, from);
-  if (url.origin !== new URL(from).origin) throw new Error(`the next page is on another server: ${url.origin}`);
+  if (url.origin !== new URL(from).origin) throw new Error(`The next page is on a different server: ${url.origin}`);
   return url.toString();
 }
 

@@ -117,7 +117,7 @@ export function readAvro(file: Buffer): AvroFile {
   const rows: Row[] = [];
   while (input.offset < file.length) {
     const block = next(typeOf(BLOCK), input) as { count: bigint; data: Buffer; sync: Buffer };
-    if (!block.sync.equals(sync)) throw new Error('is a damaged Avro file');
+    if (!block.sync.equals(sync)) throw new Error('is a corrupt Avro file');
     const records = { bytes: unpacked(String(meta['avro.codec'] ?? 'null'), block.data), offset: 0 };
     for (let left = block.count; left > 0n; left--) rows.push(next(type, records) as Row);
   }
@@ -128,7 +128,7 @@ export function readAvro(file: Buffer): AvroFile {
 /** Decodes one value and advances the offset. */
 function next(type: Avsc.Type, input: { readonly bytes: Buffer; offset: number }): unknown {
   const { value, offset } = type.decode(input.bytes, input.offset) as { value: unknown; offset: number };
-  if (offset < 0) throw new Error('is a damaged Avro file');
+  if (offset < 0) throw new Error('is a corrupt Avro file');
   input.offset = offset;
   return value;
 }

@@ -128,7 +128,7 @@ export class RestCatalog {
 
   #loaded(answer: unknown): LoadedTable {
     const { metadata, config, 'storage-credentials': lent = [] } = answer as LoadTableAnswer;
-    if (metadata === undefined) throw new FinalError('the catalog has answered without the metadata of the table');
+    if (metadata === undefined) throw new FinalError('The catalog’s response contains no table metadata');
     // The longest prefix that fits counts.
     const [credentials] = lent
       .filter(({ prefix }) => metadata.location.startsWith(prefix))
@@ -165,7 +165,7 @@ export class RestCatalog {
     const text = await response.text();
     if (response.ok) return text === '' ? {} : parseJson(text);
     const { status } = response;
-    const message = `${method} ${url} was answered with ${status} ${messageIn(text)}`;
+    const message = `${method} ${url} failed with status ${status} ${messageIn(text)}`;
     throw status >= 500 || [408, 425, 429].includes(status) ? new Error(message) : new RefusedError(status, message);
   }
 

@@ -31,10 +31,10 @@ const tableKeys: readonly ConfigKey[] = [
       "Comma-separated destination tables, as NAMESPACE.TABLE. `${topic}` is replaced by the record's topic, with dots changed to underscores: `lake.${topic}` writes one table per topic.",
     validate: (value, config) =>
       String(value) === '' && !isOn(config, 'iceberg.tables.dynamic-enabled')
-        ? 'is needed, unless iceberg.tables.dynamic-enabled=true'
+        ? 'is required unless iceberg.tables.dynamic-enabled=true'
         : [value].flat().every((one) => /^[^.]+(\.[^.]+)+$/.test(String(one)) || String(one) === '')
           ? undefined
-          : 'must be names such as NAMESPACE.TABLE',
+          : 'must be a list of names in the form NAMESPACE.TABLE',
   },
   {
     name: 'iceberg.tables.route-field',
@@ -53,7 +53,7 @@ const tableKeys: readonly ConfigKey[] = [
       'Whether the field named by `iceberg.tables.route-field` holds the table name. Records without the field are skipped.',
     validate: (value, config) =>
       String(value) === 'true' && !config['iceberg.tables.route-field']
-        ? 'needs iceberg.tables.route-field'
+        ? 'requires iceberg.tables.route-field'
         : undefined,
   },
   {
@@ -114,7 +114,7 @@ const catalogKeys: readonly ConfigKey[] = [
     default: 'rest',
     importance: 'medium',
     documentation:
-      'The catalog type. Other REST catalog properties can also be set with the prefix `iceberg.catalog.`.',
+      'The catalog type. Only REST catalogs are supported. The properties header.NAME, scope, prefix and oauth2-server-uri can also be set with the prefix `iceberg.catalog.`.',
     validate: oneOf('rest'),
   },
   {
@@ -122,7 +122,7 @@ const catalogKeys: readonly ConfigKey[] = [
     type: 'string',
     importance: 'high',
     documentation: 'The URL of the REST catalog, without `/v1`.',
-    validate: (value) => (/^https?:\/\/[^/]/.test(String(value)) ? undefined : 'must be an HTTP address'),
+    validate: (value) => (/^https?:\/\/[^/]/.test(String(value)) ? undefined : 'must be an HTTP or HTTPS URL'),
   },
   {
     name: `${CATALOG}warehouse`,
@@ -143,7 +143,7 @@ const catalogKeys: readonly ConfigKey[] = [
     type: 'password',
     default: '',
     importance: 'medium',
-    documentation: 'A token for the catalog, if there is no credential.',
+    documentation: 'A bearer token for the catalog, used if no credential is set.',
   },
   {
     name: TIMEOUT,

@@ -42,7 +42,7 @@ class LocatedFiles implements Files {
   async read(location: string): Promise<Buffer> {
     const { store, name } = this.#find(location);
     const body = await store.get(name);
-    if (body === undefined) throw new Error(`the table's file ${location} is not there`);
+    if (body === undefined) throw new Error(`Table file ${location} does not exist`);
     return body;
   }
 
@@ -51,6 +51,6 @@ class LocatedFiles implements Files {
     if (scheme !== undefined && ['s3', 's3a', 's3n'].includes(scheme)) return { store: this.storeOf(bucket), name };
     if (location.startsWith('/')) return { store: new FolderStore('/'), name: location };
     if (location.startsWith('file:')) return { store: new FolderStore('/'), name: fileURLToPath(location) };
-    throw new Error(`the table is at ${location}; only s3:// and file:// are supported`);
+    throw new Error(`Unsupported table location ${location}. Only s3:// and file:// are supported.`);
   }
 }

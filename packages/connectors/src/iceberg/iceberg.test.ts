@@ -239,7 +239,7 @@ test('Avro files come back as they were written', () => {
   ];
   const file = writeAvro(schema, rows, { a: 'b' });
   expect(readAvro(file)).toEqual({ schema, rows, metadata: { a: 'b' } });
-  expect(() => readAvro(file.subarray(0, -1))).toThrow('is a damaged Avro file');
+  expect(() => readAvro(file.subarray(0, -1))).toThrow('is a corrupt Avro file');
 });
 
 test('a table gets columns for the fields of its records, and more when new ones come', async () => {
@@ -258,8 +258,8 @@ test('a table gets columns for the fields of its records, and more when new ones
   await task.put([record(2, 'text'), record(3, { id: 'x' }), record(4, null)]);
   expect(await task.flush()).toEqual([{ topic: 't', partition: 0, offset: 5n }]);
   expect(refused).toEqual([
-    '2: the value has no fields, which a table needs for its columns',
-    '3: id is int, which cannot hold "x"',
+    '2: The record value has no fields to map to table columns',
+    '3: id has type int, which cannot hold "x"',
   ]);
   expect((await lake.rows('lake.t')).sort((a, b) => Number(a.id) - Number(b.id))).toEqual([
     { id: 1, at: new Date(5) },
@@ -276,7 +276,7 @@ test('a table gets columns for the fields of its records, and more when new ones
 
 test('a table that is missing is an error, unless it may be made', async () => {
   await expect(start(new Lake(), { createsTables: false })).rejects.toThrow(
-    'there is no table lake.t: make it, or set iceberg.tables.auto-create-enabled=true',
+    'Table lake.t does not exist. Create it, or set iceberg.tables.auto-create-enabled=true',
   );
 });
 
@@ -289,7 +289,7 @@ test('of two tasks that have a partition, one writes', async () => {
   await next.open(PARTITIONS);
   await next.put([record(0, { id: 0 }), record(1, { id: 1 })]);
   await expect(suspended.close(PARTITIONS)).rejects.toThrow(
-    'another task has written records of t-0 to the table lake.t',
+    'Another task has written records from t-0 to table lake.t',
   );
   expect(await lake.rows('lake.t')).toEqual([{ id: 0 }, { id: 1 }]);
 });
@@ -387,7 +387,7 @@ test('partitions: fields of the configuration, and the hashes of the specificati
     { column: 'at', transform: 'day' },
     { column: 'id', transform: 'bucket[16]' },
   ]);
-  expect(() => parsePartitionBy('week(at)')).toThrow('week(at) is no partition field');
+  expect(() => parsePartitionBy('week(at)')).toThrow('Invalid partition field week(at)');
   expect(murmur3(Buffer.from('iceberg'))).toBe(1210000089);
   expect(murmur3(Buffer.from([0, 1, 2, 3]))).toBe(-188683207);
   expect(murmur3(Buffer.from('2200000000000000', 'hex'))).toBe(2017239379);
@@ -419,7 +419,10 @@ test('a record that names no table is reported, and the others are written', asy
     value: { to },
   }));
   await task.put(records);
-  expect(refused).toEqual([expect.stringMatching(/^0: t is no name/), expect.stringMatching(/^1: there is no table/)]);
+  expect(refused).toEqual([
+    expect.stringMatching(/^0: Invalid table name t:/),
+    expect.stringMatching(/^1: Table lake.none does not exist/),
+  ]);
   expect((await task.flush())[0]?.offset).toBe(2n);
 });
 

@@ -236,7 +236,7 @@ export function joinManifests(manifests: readonly Manifest[]): {
 } {
   const files = manifests.map((manifest) => ({ ...manifest, file: readAvro(manifest.body) }));
   const [first] = files;
-  if (first === undefined) throw new Error('there are no manifests to join');
+  if (first === undefined) throw new Error('Cannot merge an empty list of manifests');
   const schema = JSON.stringify(first.file.schema);
   const alike = files.filter(({ file }) => JSON.stringify(file.schema) === schema);
   const rows = alike.flatMap(({ entry, file }) =>

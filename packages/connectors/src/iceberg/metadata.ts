@@ -80,13 +80,15 @@ export interface TableMetadata {
 
 export function currentSchema(metadata: TableMetadata): TableSchema {
   const schema = metadata.schemas.find((one) => (one['schema-id'] ?? 0) === metadata['current-schema-id']);
-  if (schema === undefined) throw new Error(`the table has no schema ${metadata['current-schema-id']}`);
+  if (schema === undefined)
+    throw new Error(`The table metadata does not contain schema ${metadata['current-schema-id']}`);
   return schema;
 }
 
 export function currentSpec(metadata: TableMetadata): PartitionSpec {
   const spec = metadata['partition-specs'].find((one) => one['spec-id'] === metadata['default-spec-id']);
-  if (spec === undefined) throw new Error(`the table has no partition spec ${metadata['default-spec-id']}`);
+  if (spec === undefined)
+    throw new Error(`The table metadata does not contain partition spec ${metadata['default-spec-id']}`);
   return spec;
 }
 

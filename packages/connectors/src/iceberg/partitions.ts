@@ -24,7 +24,7 @@ export function parsePartitionBy(text: string): readonly { readonly column: stri
         return { column, transform: `${transform}[${width}]` };
       }
       throw new Error(
-        `${part} is no partition field: use COLUMN, year(COLUMN), month(…), day(…), hour(…), bucket(COLUMN, N) or truncate(COLUMN, N)`,
+        `Invalid partition field ${part}. Use COLUMN, year(COLUMN), month(…), day(…), hour(…), bucket(COLUMN, N) or truncate(COLUMN, N).`,
       );
     });
 }
@@ -34,7 +34,9 @@ export function specFor(partitionBy: string, schema: StructType): PartitionSpec 
     const source = schema.fields.find((one) => one.name === column);
     if (source === undefined) {
       const names = schema.fields.map((one) => one.name).join(', ');
-      throw new Error(`the table cannot be partitioned by ${column}, which the first records lack; they have ${names}`);
+      throw new Error(
+        `Cannot partition the table by ${column}: the first records have no such field. Their fields are ${names}.`,
+      );
     }
     const suffix = transform === 'identity' ? '' : `_${transform.replace(/\[\d+\]/, '').replace('truncate', 'trunc')}`;
     return { 'source-id': source.id, 'field-id': FIRST_ID + index, name: `${column}${suffix}`, transform };
@@ -47,7 +49,7 @@ export function partitionOf(spec: PartitionSpec, schema: StructType, row: Row): 
   return spec.fields.map(({ 'source-id': id, transform, name }) => {
     const source = schema.fields.find((one) => one.id === id);
     if (source === undefined || typeof source.type !== 'string') {
-      throw new Error(`the partition field ${name} is of a nested column, which is not supported`);
+      throw new Error(`Partition field ${name} refers to a nested column, which is not supported`);
     }
     const type = resultType(transform, source.type);
     const value = row[source.name] ?? null;
@@ -67,7 +69,7 @@ function transformed(transform: string, type: string, value: unknown): unknown {
   const [, name, width] = /^(\w+)\[(\d+)\]$/.exec(transform) ?? [];
   if (name === 'truncate') return truncated(value, Number(width));
   if (name === 'bucket') return (murmur3(hashed(type, value)) & 0x7fffffff) % Number(width);
-  throw new Error(`the partition transform ${transform} is not supported`);
+  throw new Error(`Partition transform ${transform} is not supported`);
 }
 
 /** Since 1970. */

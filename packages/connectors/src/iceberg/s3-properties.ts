@@ -31,7 +31,10 @@ export const s3Keys: readonly ConfigKey[] = [
   },
   { ...key('s3.sse.key', 'The KMS key ID, or for the type custom a 256-bit key in base64.'), type: 'password' },
   {
-    ...key('s3.path-style-access', 'Name the bucket in the path, not the host. Default: true with s3.endpoint.'),
+    ...key(
+      's3.path-style-access',
+      'Whether to use path-style instead of virtual-hosted-style bucket URLs. Default: true if s3.endpoint is set.',
+    ),
     validate: (value) => oneOf('', 'true', 'false')(String(value).toLowerCase(), {}),
   },
   { ...key('s3.acl', 'A canned ACL for new objects.'), validate: oneOf('', ...CANNED_ACLS) },
@@ -80,7 +83,7 @@ function encryptionOf(properties: FileProperties): S3Encryption | undefined {
   switch (type) {
     case 'none':
     case 's3':
-      if (secret !== undefined) throw new FinalError('s3.sse.key needs s3.sse.type kms, dsse-kms or custom');
+      if (secret !== undefined) throw new FinalError('s3.sse.key requires s3.sse.type kms, dsse-kms or custom');
       return type === 's3' ? { algorithm: 'AES256' } : undefined;
     case 'kms':
       return { algorithm: 'aws:kms', kmsKeyId: secret };
@@ -88,7 +91,7 @@ function encryptionOf(properties: FileProperties): S3Encryption | undefined {
       return { algorithm: 'aws:kms:dsse', kmsKeyId: secret };
     case 'custom':
       if (secret !== undefined && isCustomerKey(secret)) return { customerKey: secret };
-      throw new FinalError('s3.sse.type custom needs s3.sse.key: 256 bits in base64');
+      throw new FinalError('s3.sse.type custom requires a base64-encoded 256-bit key in s3.sse.key');
     default:
       throw new FinalError(`s3.sse.type must be none, s3, kms, dsse-kms or custom, but is "${type}"`);
   }

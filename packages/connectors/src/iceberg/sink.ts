@@ -70,7 +70,7 @@ export class IcebergSinkTask implements SinkTask {
 
   async put(records: readonly SinkRecord[]): Promise<void> {
     const { nowMs } = this.#started();
-    if (this.#isAdding) throw new Error('the records before have failed: the task must start again');
+    if (this.#isAdding) throw new Error('An earlier batch of records failed, so the task must restart');
     this.#isAdding = true;
     await this.#add(records);
     this.#isAdding = false;
@@ -104,7 +104,8 @@ export class IcebergSinkTask implements SinkTask {
     for (const [record, error] of refused) await this.#context?.report(record, error);
     for (const record of records) {
       const partition = this.#partitions.get(placeOf(record.original));
-      if (partition === undefined) throw new Error(`a record of ${placeOf(record.original)}, which is not open`);
+      if (partition === undefined)
+        throw new Error(`Received a record for ${placeOf(record.original)}, which is not assigned to this task`);
       partition.next = record.offset + 1n;
       partition.committed ??= record.offset;
     }
@@ -158,7 +159,7 @@ export class IcebergSinkTask implements SinkTask {
   }
 
   #started(): IcebergOptions {
-    if (this.#options === undefined) throw new Error('the task has not been started');
+    if (this.#options === undefined) throw new Error('The task has not been started');
     return this.#options;
   }
 }
@@ -167,7 +168,7 @@ function parseTableName(text: string): { readonly space: readonly string[]; read
   const parts = text.split('.');
   const name = parts.pop() ?? '';
   if (parts.length === 0 || [name, ...parts].includes('')) {
-    throw new MissingTable(`${text} is no name of a table: NAMESPACE.TABLE is expected`);
+    throw new MissingTable(`Invalid table name ${text}: expected NAMESPACE.TABLE`);
   }
   return { space: parts, name };
 }

@@ -117,7 +117,7 @@ export class TableWriter {
     const taken = records.filter((record) => {
       if (known(record)) return false;
       if (isStruct(record.value)) return true;
-      refused.push([record, new Error('the value has no fields, which a table needs for its columns')]);
+      refused.push([record, new Error('The record value has no fields to map to table columns')]);
       return false;
     });
     if (taken.length === 0) return refused;
@@ -152,7 +152,7 @@ export class TableWriter {
     const backoff = newBackoff(backoffMs);
     for (let attempt = 1; ; attempt++) {
       const table = await this.options.catalog.load(this.name);
-      if (table === undefined) throw new Error(`the table ${this.title} was removed`);
+      if (table === undefined) throw new Error(`Table ${this.title} was dropped`);
       if (snapshotOf(table.metadata, id) !== undefined) {
         this.#take(table);
         break;
@@ -179,7 +179,7 @@ export class TableWriter {
     const stored = this.#stored(metadata);
     for (const place of next.keys()) {
       if (stored.get(place) === this.#offsets.get(place)) continue;
-      throw new FinalError(`another task has written records of ${place} to the table ${this.title}`);
+      throw new FinalError(`Another task has written records from ${place} to table ${this.title}`);
     }
     const files = this.options.files(config);
     const parent = currentSnapshot(metadata);
@@ -335,10 +335,9 @@ export class TableWriter {
 
   async #create(shape: Shape | undefined): Promise<void> {
     const schema = evolved({ type: 'struct', fields: [] }, shape ?? EMPTY, counter(0));
-    if (schema.fields.length === 0)
-      throw new Error(`the table ${this.title} cannot be made: the records have no fields`);
+    if (schema.fields.length === 0) throw new Error(`Cannot create table ${this.title}: the records have no fields`);
     await this.options.catalog.create(this.name, schema, specFor(this.options.partitionBy, schema));
-    if (!(await this.#load())) throw new Error(`the catalog has not made the table ${this.title}`);
+    if (!(await this.#load())) throw new Error(`The catalog did not create table ${this.title}`);
   }
 
   async #evolve(shape: Shape | undefined): Promise<void> {
@@ -377,7 +376,7 @@ export class TableWriter {
     if (table !== undefined) this.#take(table);
     else if (!this.options.createsTables) {
       throw new MissingTable(
-        `there is no table ${this.title}: make it, or set iceberg.tables.auto-create-enabled=true`,
+        `Table ${this.title} does not exist. Create it, or set iceberg.tables.auto-create-enabled=true.`,
       );
     }
     return table !== undefined;
@@ -386,14 +385,14 @@ export class TableWriter {
   #take(table: LoadedTable): void {
     const version = table.metadata['format-version'];
     if (version !== 2)
-      throw new Error(`the table ${this.title} has the format version ${version}; only 2 is supported`);
+      throw new Error(`Table ${this.title} has format version ${version}, but only version 2 is supported`);
     this.#table = table;
     this.#loadedMs = this.options.nowMs();
     this.#offsets = new Map(this.#stored(table.metadata));
   }
 
   #loaded(): LoadedTable {
-    if (this.#table === undefined) throw new Error(`the table ${this.title} has not been read`);
+    if (this.#table === undefined) throw new Error(`Table ${this.title} has not been loaded`);
     return this.#table;
   }
 }

@@ -20,7 +20,7 @@ export function rowFor({ fields }: StructType, value: Row, path = ''): Row {
     const given = Object.hasOwn(value, name) ? value[name] : undefined;
     const place = path === '' ? name : `${path}.${name}`;
     if (given !== undefined && given !== null) row[name] = valueFor(type, given, place);
-    else if (required) throw new Error(`${place} is required, and is not there`);
+    else if (required) throw new Error(`${place} is required, but has no value`);
     else row[name] = null;
   }
   return row;
@@ -29,12 +29,12 @@ export function rowFor({ fields }: StructType, value: Row, path = ''): Row {
 function valueFor(type: ColumnType, value: unknown, path: string): unknown {
   if (typeof type === 'string') {
     const converted = primitive(type, value);
-    if (converted === undefined) throw new Error(`${path} is ${type}, which cannot hold ${shown(value)}`);
+    if (converted === undefined) throw new Error(`${path} has type ${type}, which cannot hold ${shown(value)}`);
     return converted;
   }
   const inside = (inner: ColumnType, isRequired: boolean, member: unknown, place: string): unknown => {
     if (member !== null && member !== undefined) return valueFor(inner, member, place);
-    if (isRequired) throw new Error(`${place} is required, and is not there`);
+    if (isRequired) throw new Error(`${place} is required, but has no value`);
     return null;
   };
   switch (type.type) {
@@ -50,12 +50,12 @@ function valueFor(type: ColumnType, value: unknown, path: string): unknown {
       const entries = entriesOf(value);
       if (entries === undefined) break;
       return entries.map(([key, member]) => ({
-        key: valueFor(type.key, key, `${path} (a key)`),
+        key: valueFor(type.key, key, `${path} (map key)`),
         value: inside(type.value, type['value-required'], member, `${path}.${String(key)}`),
       }));
     }
   }
-  throw new Error(`${path} is a ${type.type}, which cannot hold ${shown(value)}`);
+  throw new Error(`${path} has type ${type.type}, which cannot hold ${shown(value)}`);
 }
 
 /** Maps whose keys are no texts come as pairs. */
@@ -109,7 +109,7 @@ function primitive(type: string, value: unknown): unknown {
   const decimal = decimalOf(type);
   if (decimal !== undefined) return unscaled(value, decimal.precision, decimal.scale);
   const [, size] = /^fixed\[(\d+)\]$/.exec(type) ?? [];
-  if (size === undefined) throw new Error(`columns of the type ${type} are not supported`);
+  if (size === undefined) throw new Error(`Columns of type ${type} are not supported`);
   const fixed = bytes(value);
   return fixed?.length === Number(size) ? fixed : undefined;
 }

@@ -96,7 +96,7 @@ export class MqttConnection {
       };
       packets.on('error', fail);
       socket.on('error', fail);
-      socket.on('close', () => fail(new MqttError('the MQTT broker has closed the connection')));
+      socket.on('close', () => fail(new MqttError('The MQTT broker closed the connection')));
       packets.on('packet', (packet) => {
         if (packet.cmd === 'connack') resolve(packet);
         else if (packet.cmd === 'publish') onMessage(packet);
@@ -106,7 +106,7 @@ export class MqttConnection {
         connection?.hear();
         packets.parse(chunk);
       });
-      timer = setTimeout(() => reject(new MqttError('the MQTT broker does not answer')), CONNECT_MS);
+      timer = setTimeout(() => reject(new MqttError('Timed out waiting for the MQTT broker to respond')), CONNECT_MS);
     });
     socket.write(
       encode({
@@ -125,7 +125,7 @@ export class MqttConnection {
       const packet = await greeting;
       const code = packet.reasonCode ?? packet.returnCode ?? 0;
       if (code !== 0) {
-        const message = `the MQTT broker has refused the connection: ${reasonOf(code, packet)}`;
+        const message = `The MQTT broker rejected the connection: ${reasonOf(code, packet)}`;
         throw PASSING.includes(code) ? new MqttError(message) : new Error(message);
       }
       connection = new MqttConnection(socket, encode, packet, onFailure);
@@ -151,7 +151,7 @@ export class MqttConnection {
     if (refused.length === 0) return codes.some((code, index) => code < (subscriptions[index]?.qos ?? 0));
     const reasons = new Set(codes.filter((code) => code >= 0x80).map((code) => reasonOf(code, answer)));
     const topics = refused.map(({ topic }) => topic).join(', ');
-    throw new Error(`the MQTT broker refuses to subscribe to ${topics}: ${[...reasons].join('; ')}`);
+    throw new Error(`The MQTT broker rejected the subscription to ${topics}: ${[...reasons].join('; ')}`);
   }
 
   async unsubscribe(unsubscriptions: string[]): Promise<void> {
@@ -174,7 +174,9 @@ export class MqttConnection {
     ]);
     const longest = Math.max(...[topic, ...pairs].map((text) => Buffer.byteLength(text)));
     if (longest > MOST_TEXT_BYTES) {
-      throw new RefusedMessage(`a name or a header has ${longest} bytes, and MQTT takes at most ${MOST_TEXT_BYTES}`);
+      throw new RefusedMessage(
+        `A topic name or header has ${longest} bytes, but MQTT allows at most ${MOST_TEXT_BYTES}`,
+      );
     }
     let packet: Buffer;
     try {
@@ -185,11 +187,11 @@ export class MqttConnection {
         ...(messageId === undefined ? {} : { messageId }),
       });
     } catch (error) {
-      throw new RefusedMessage(`MQTT has no room for the message: ${(error as Error).message}`);
+      throw new RefusedMessage(`The message does not fit in an MQTT packet: ${(error as Error).message}`);
     }
     const most = this.limits.packetBytes;
     if (packet.length <= most) return packet;
-    throw new RefusedMessage(`the message has ${packet.length} bytes, and the MQTT broker takes at most ${most}`);
+    throw new RefusedMessage(`The message has ${packet.length} bytes, but the MQTT broker accepts at most ${most}`);
   }
 
   /** Resolves once the broker has the message. */
@@ -205,7 +207,7 @@ export class MqttConnection {
     const answer = await this.#ask((messageId) => this.#packetOf(message, messageId));
     const code = 'reasonCode' in answer ? (answer.reasonCode ?? 0) : 0;
     if (code < 0x80) return;
-    const text = `the MQTT broker has refused a message: ${reasonOf(code, answer)}`;
+    const text = `The MQTT broker rejected a message: ${reasonOf(code, answer)}`;
     throw PASSING.includes(code) ? new MqttError(text) : new RefusedMessage(text);
   }
 
@@ -217,7 +219,7 @@ export class MqttConnection {
   async close(): Promise<void> {
     clearInterval(this.#timer);
     if (this.#failure !== undefined || this.socket.destroyed) return;
-    this.#failure = new MqttError('the connection is closed');
+    this.#failure = new MqttError('The MQTT connection is closed');
     await new Promise<void>((resolve) => {
       this.socket.once('close', () => resolve());
       this.socket.end(this.encode({ cmd: 'disconnect', reasonCode: 0 }), () => this.socket.destroy());
@@ -231,7 +233,7 @@ export class MqttConnection {
   receive(packet: Packet): void {
     if (packet.cmd === 'disconnect') {
       const code = packet.reasonCode ?? 0;
-      this.fail(new MqttError(`the MQTT broker has ended the connection: ${reasonOf(code, packet)}`), code);
+      this.fail(new MqttError(`The MQTT broker disconnected the client: ${reasonOf(code, packet)}`), code);
     }
     const waiting = packet.messageId === undefined ? undefined : this.#answers.get(packet.messageId);
     if (waiting === undefined || packet.messageId === undefined) return;
@@ -267,7 +269,8 @@ export class MqttConnection {
 
   #beat(): void {
     // A paused socket hears nothing.
-    if (!this.socket.isPaused() && this.#beats++ >= MOST_BEATS) this.fail(new MqttError('the MQTT broker is silent'));
+    if (!this.socket.isPaused() && this.#beats++ >= MOST_BEATS)
+      this.fail(new MqttError('The MQTT broker stopped responding to pings'));
     else this.socket.write(this.encode({ cmd: 'pingreq' }));
   }
 }
@@ -283,9 +286,9 @@ function dial({ url, files }: MqttOptions): Promise<net.Socket> {
       : net.connect(place);
     const fail = (error: Error): void => {
       socket.destroy();
-      reject(new MqttError(`${url} cannot be reached: ${error.message}`, { cause: error }));
+      reject(new MqttError(`Cannot connect to ${url}: ${error.message}`, { cause: error }));
     };
-    socket.setTimeout(CONNECT_MS, () => fail(new Error('no answer')));
+    socket.setTimeout(CONNECT_MS, () => fail(new Error('connection timed out')));
     socket.once('error', fail);
     socket.once(isSecure ? 'secureConnect' : 'connect', () => {
       socket.setTimeout(0);
@@ -298,43 +301,43 @@ function dial({ url, files }: MqttOptions): Promise<net.Socket> {
 
 /** By the numbers of both versions. */
 const REASONS: Readonly<Record<number, string>> = {
-  1: 'it does not speak this version: set mqtt.version=3.1.1 or 5',
-  2: 'it does not take the client id',
-  3: 'it is not available',
-  4: 'the user or the password is wrong',
-  5: 'the user may not do this, or the password is wrong',
-  0x80: 'it gives no reason',
-  0x81: 'it cannot read what was sent',
-  0x82: 'what was sent is against the protocol',
-  0x83: 'what was sent is against its own rules',
-  0x84: 'it does not speak this version: set mqtt.version=3.1.1',
-  0x85: 'it does not take the client id',
-  0x86: 'the user or the password is wrong',
-  0x87: 'the user may not do this, or the password is wrong',
-  0x88: 'it is not available',
-  0x89: 'it is busy',
-  0x8a: 'it has banned the client',
-  0x8b: 'it shuts down',
-  0x8c: 'it does not take this way to log in',
-  0x8d: 'it has heard nothing for too long',
-  0x8e: 'another client with the same id has taken over: give each its own mqtt.client.id',
-  0x8f: 'the filter of topics is not valid',
-  0x90: 'the name of the topic is not valid',
-  0x91: 'the number of the packet is in use',
-  0x93: 'it got more messages at once than it takes',
-  0x95: 'the message is too large',
-  0x96: 'messages come too fast',
-  0x97: 'a quota is exceeded',
-  0x98: 'somebody has ended the connection there',
-  0x99: 'the payload has the wrong format',
-  0x9a: 'it retains no messages: set mqtt.retain=false',
-  0x9b: 'it does not take this QoS: set mqtt.qos=0',
-  0x9c: 'another broker is to be used for now',
-  0x9d: 'it has moved',
-  0x9e: 'it has no shared subscriptions',
-  0x9f: 'clients connect too fast',
-  0xa0: 'the connection was open for as long as it may be',
-  0xa2: 'it does not take filters with + or #',
+  1: 'unsupported protocol version; set mqtt.version=3.1.1 or 5',
+  2: 'client id rejected',
+  3: 'server unavailable',
+  4: 'wrong username or password',
+  5: 'not authorized, or wrong password',
+  0x80: 'unspecified error',
+  0x81: 'malformed packet',
+  0x82: 'protocol error',
+  0x83: 'implementation-specific error',
+  0x84: 'unsupported protocol version; set mqtt.version=3.1.1',
+  0x85: 'client id rejected',
+  0x86: 'wrong username or password',
+  0x87: 'not authorized, or wrong password',
+  0x88: 'server unavailable',
+  0x89: 'server busy',
+  0x8a: 'client banned',
+  0x8b: 'server shutting down',
+  0x8c: 'unsupported authentication method',
+  0x8d: 'keep-alive timeout',
+  0x8e: 'session taken over by another client with the same id; give each client its own mqtt.client.id',
+  0x8f: 'invalid topic filter',
+  0x90: 'invalid topic name',
+  0x91: 'packet identifier in use',
+  0x93: 'too many unacknowledged messages',
+  0x95: 'message too large',
+  0x96: 'message rate too high',
+  0x97: 'quota exceeded',
+  0x98: 'disconnected by an administrator',
+  0x99: 'invalid payload format',
+  0x9a: 'retained messages are not supported; set mqtt.retain=false',
+  0x9b: 'the QoS level is not supported; set mqtt.qos=0',
+  0x9c: 'temporarily redirected to another server',
+  0x9d: 'server moved',
+  0x9e: 'shared subscriptions are not supported',
+  0x9f: 'connection rate too high',
+  0xa0: 'maximum connection time reached',
+  0xa2: 'subscriptions with the wildcards + and # are not supported',
 };
 
 /** Refusals that the broker takes back by itself. */
@@ -346,6 +349,6 @@ const UNEXPLAINED = [0x80, 0x83];
 function reasonOf(code: number, packet: Packet): string {
   const { reasonString, serverReference } =
     'properties' in packet ? ((packet.properties ?? {}) as { reasonString?: string; serverReference?: string }) : {};
-  const more = [reasonString, serverReference && `mqtt.url should be that of ${serverReference}`].filter(Boolean);
+  const more = [reasonString, serverReference && `set mqtt.url to the URL of ${serverReference}`].filter(Boolean);
   return `${REASONS[code] ?? `reason ${code}`}${more.length === 0 ? '' : ` (${more.join('; ')})`}`;
 }

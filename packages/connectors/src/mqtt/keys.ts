@@ -12,9 +12,9 @@ export const connectionKeys: readonly ConfigKey[] = [
     importance: 'high',
     documentation: 'The broker: `mqtt://HOST:1883`, or `mqtts://HOST:8883` for TLS.',
     validate: (value) =>
-      /^(mqtts?|tcp|ssl|tls):\/\/[^/]/.test(String(value)) ? undefined : 'must begin with mqtt:// or mqtts://',
+      /^(mqtts?|tcp|ssl|tls):\/\/[^/]/.test(String(value)) ? undefined : 'must start with mqtt:// or mqtts://',
   },
-  { name: 'mqtt.user', type: 'string', default: '', importance: 'high', documentation: 'The user.' },
+  { name: 'mqtt.user', type: 'string', default: '', importance: 'high', documentation: 'The username for the broker.' },
   { name: 'mqtt.password', type: 'password', default: '', importance: 'high', documentation: "The user's password." },
   {
     name: 'mqtt.client.id',

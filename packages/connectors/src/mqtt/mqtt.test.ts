@@ -39,7 +39,7 @@ test('payloads and names', () => {
     ...['plant.a_b._', '_', 'a'.repeat(20)],
   ]);
   expect(fill('plant-${2}', (part) => ['x', 'y'][Number(part) - 1])).toBe('plant-y');
-  expect(() => fill('${3}', () => undefined)).toThrow('there is no ${3}');
+  expect(() => fill('${3}', () => undefined)).toThrow('placeholder ${3}');
 });
 
 const record = (key: unknown, value: unknown): SinkRecord => ({
@@ -63,7 +63,7 @@ test('records as messages', () => {
     retain: true,
     properties: { userProperties: { unit: ['C'] } },
   });
-  expect(() => messageOf(record('a/#', 1), settings)).toThrow('no MQTT topic');
+  expect(() => messageOf(record('a/#', 1), settings)).toThrow('not a valid MQTT topic');
   expect(() => messageOf(record(undefined, 1), settings)).toThrow('there is no ${key}');
 });
 
@@ -199,9 +199,7 @@ test('the sink heeds what the broker says that it takes', async () => {
   await task.put([record('large', 'x'.repeat(200)), record('small', 'x')]);
   await broker.until(() => published().length === 1);
   expect(published()).toMatchObject([{ qos: 0, retain: false, payload: Buffer.from('x') }]);
-  expect(reported).toEqual([
-    expect.stringMatching(/^large: the message has 2\d\d bytes, and the MQTT broker takes at most 200/),
-  ]);
+  expect(reported).toEqual([expect.stringMatching(/^large: .* 2\d\d bytes, .* at most 200/)]);
   expect(logged).toHaveLength(2);
   await task.stop();
   await broker.stop();
@@ -225,8 +223,8 @@ test('a quota that is exceeded passes, other refusals are the fault of a message
     );
   while (!(await put()) && errors < 10);
   expect(reported.sort()).toEqual([
-    expect.stringMatching(/^breaks: the broker ends the connection when it gets this record/),
-    'invalid: the MQTT broker has refused a message: the payload has the wrong format',
+    expect.stringMatching(/^breaks: The broker closes the connection/),
+    'invalid: The MQTT broker rejected a message: invalid payload format',
   ]);
   const count = (text: string): number => published().filter(({ payload }) => payload.toString() === text).length;
   expect([count('invalid'), count('breaks')]).toEqual([1, 4]);
@@ -246,7 +244,9 @@ test('a message without the level that names the topic is an error of its own', 
   broker.publish(1, '1');
   let records: readonly SourceRecord[] = [];
   while (records.length === 0) records = await task.poll();
-  expect(records[0]?.error?.message).toBe('the message of plant/a has no topic here: ${3}: there is no ${3}');
+  expect(records[0]?.error?.message).toBe(
+    'Cannot determine the destination topic for a message from plant/a: No value for placeholder ${3} in ${3}',
+  );
   await task.stop();
   await broker.stop();
 });

@@ -85,12 +85,15 @@ class MqttSinkTask implements SinkTask {
       const { qos, isRetaining } = connection.limits;
       if (qos < this.#settings.number('mqtt.qos')) {
         this.#context?.log(
-          'the MQTT broker takes messages with QoS 0 only: some may be lost with a connection',
+          'The MQTT broker accepts only QoS 0, so messages may be lost if the connection fails',
           'warn',
         );
       }
       if (!isRetaining && this.#settings.boolean('mqtt.retain')) {
-        this.#context?.log('the MQTT broker retains no messages, though mqtt.retain=true', 'warn');
+        this.#context?.log(
+          'The MQTT broker does not support retained messages, so mqtt.retain=true has no effect',
+          'warn',
+        );
       }
     }
     return this.#connection;
@@ -109,7 +112,7 @@ export function messageOf(record: SinkRecord, settings: Settings): Message {
     throw new RefusedMessage((error as Error).message);
   }
   if (topic === '' || /[+#\0]|\p{Surrogate}/u.test(topic))
-    throw new RefusedMessage(`${JSON.stringify(topic)} is no MQTT topic`);
+    throw new RefusedMessage(`${JSON.stringify(topic)} is not a valid MQTT topic`);
   const userProperties: Record<string, string[]> = {};
   let contentType: string | undefined;
   for (const { key: name, value } of record.headers) {

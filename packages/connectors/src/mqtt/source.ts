@@ -153,8 +153,8 @@ class MqttSourceTask implements SourceTask {
     this.#failure = this.#connection?.failure;
     const pauseMs = this.#backoff.afterEnd(performance.now());
     this.#schedule.rest(pauseMs);
-    context.log(`${error.message}: connecting again in ${Math.round(pauseMs)} ms`);
-    context.retrying?.(`connects again: ${error.message}`);
+    context.log(`Reconnecting in ${Math.round(pauseMs)} ms: ${error.message}`);
+    context.retrying?.(`reconnecting: ${error.message}`);
   }
 
   async #connect(context: SourceTaskContext): Promise<void> {
@@ -174,7 +174,10 @@ class MqttSourceTask implements SourceTask {
     this.#connection = connection;
     if (!connection.greeting.sessionPresent) {
       if (this.#filters.length > 0)
-        context.log('the MQTT broker has no session any more: what came meanwhile is lost', 'warn');
+        context.log(
+          'The MQTT broker no longer has the session, so messages published while disconnected are lost',
+          'warn',
+        );
       this.#deliveries = new Deliveries();
     }
     for (const packet of early) this.#receive(packet);
@@ -184,10 +187,11 @@ class MqttSourceTask implements SourceTask {
     if (connection.greeting.sessionPresent && old.length > 0) await connection.unsubscribe(old);
     // 1: the broker sends what it has retained for new subscriptions only.
     const isLower = await connection.subscribe(filters.map((topic) => ({ topic, qos: 1, rh: 1 })));
-    if (isLower) context.log('the MQTT broker sends with QoS 0 only: messages may be lost with a connection', 'warn');
+    if (isLower)
+      context.log('The MQTT broker delivers only with QoS 0, so messages may be lost if the connection fails', 'warn');
     const keptS = connection.greeting.properties?.sessionExpiryInterval ?? options.sessionS;
     if (keptS < options.sessionS)
-      context.log(`the MQTT broker keeps messages for ${keptS} s only while no worker runs`, 'warn');
+      context.log(`The MQTT broker keeps messages for only ${keptS} s while the connector is disconnected`, 'warn');
     this.#filters = filters;
   }
 
@@ -213,7 +217,9 @@ class MqttSourceTask implements SourceTask {
     try {
       name = fill(this.#settings.text('topic'), (part) => (part === 'topic' ? topic : levels[Number(part) - 1]));
     } catch (thrown) {
-      const error = new Error(`the message of ${topic} has no topic here: ${(thrown as Error).message}`);
+      const error = new Error(
+        `Cannot determine the destination topic for a message from ${topic}: ${(thrown as Error).message}`,
+      );
       return { sourcePartition: this.#partition, sourceOffset, topic: topicName(topic), error };
     }
     const text = (key: string, value: string): ConnectHeader => ({ key, value, schema: { type: 'string' } });

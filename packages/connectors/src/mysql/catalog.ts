@@ -106,16 +106,16 @@ export async function serverOf({ query }: Connection): Promise<Server> {
   const values = new Map(variables.rows.map(([name, value]) => [name, value ?? '']));
   const isMariaDb = (values.get('version') ?? '').toLowerCase().includes('mariadb');
   if (values.get('log_bin') !== 'ON') {
-    throw new Error('the server writes no binary log: start it with log_bin, and a server_id');
+    throw new Error('Binary logging is disabled on the server. Start it with log_bin and a server_id.');
   }
   if (!values.has('binlog_row_metadata')) {
-    throw new Error('the server is too old to be followed: MariaDB 10.5 or MySQL 8.0 is needed');
+    throw new Error('The server is too old for change data capture. MariaDB 10.5 or MySQL 8.0 or later is required.');
   }
   const wrong = NEEDED.filter(([name, value]) => values.get(name) !== value);
   if (wrong.length > 0) {
     const set = wrong.map(([name, value]) => `${name} = ${value}`).join(', GLOBAL ');
     throw new Error(
-      `the binary log does not have what is needed. Run: SET GLOBAL ${set}; and write it to the server's configuration. Sessions that are open then must connect again`,
+      `The server’s binary log settings do not support change data capture. Run: SET GLOBAL ${set}; and add the same settings to the server's configuration. Open sessions must then reconnect.`,
     );
   }
   const [table, id] = isMariaDb ? ['COLLATION_CHARACTER_SET_APPLICABILITY', 'id'] : ['COLLATIONS', 'id'];
@@ -163,7 +163,7 @@ export async function logEnd({ query }: Connection, { isMariaDb, hasGtids }: Ser
     return query('SHOW BINARY LOG STATUS');
   });
   const [file, position, , , executed] = rows[0] ?? [];
-  if (file === undefined || file === null) throw new Error('the server does not say where its binary log ends');
+  if (file === undefined || file === null) throw new Error('The server did not report its current binary log position');
   const place = { file, position: Number(position) };
   if (!hasGtids) return place;
   if (!isMariaDb) return { ...place, gtids: (executed ?? '').replaceAll('\n', '') };
@@ -176,7 +176,7 @@ export async function snapshotPlace({ query }: Connection): Promise<LogPosition>
   const values = new Map(rows.map(([name, value]) => [name?.toLowerCase(), value ?? '']));
   const file = values.get('binlog_snapshot_file');
   if (file === undefined || file === '')
-    throw new Error('the server does not say where its snapshot is in the binary log');
+    throw new Error('The server did not report the binary log position of the snapshot');
   return withGtids(query, { file, position: Number(values.get('binlog_snapshot_position')) });
 }
 

@@ -143,7 +143,7 @@ class CdcTask implements SourceTask {
       }
       if ((await this.#findTables(connection)).length === 0) {
         throw new Error(
-          `no table matches table.include.list=${settings.text('table.include.list')}, or the user may not read it`,
+          `No table matches table.include.list=${settings.text('table.include.list')}, or the user lacks permission to read it`,
         );
       }
       return this.#follow(await logEnd(connection, server));
@@ -232,14 +232,14 @@ class CdcTask implements SourceTask {
       }
       if (SAME_SERVER_ID.test((error as Error).message)) {
         throw new Error(
-          `another replica or connector has the server.id ${this.#serverId}, and the server ends one when the other connects. Give each its own, or leave server.id out`,
+          `Another replica or connector uses server.id ${this.#serverId}, so the server disconnects one whenever the other connects. Give each a unique server.id, or omit it.`,
           { cause: error },
         );
       }
       const { file, position, gtids } = this.#transactions?.position ?? { file: '', position: 0 };
       const place = gtids === undefined ? `${file}:${position}` : `${file}:${position}, GTIDs ${gtids}`;
       throw new Error(
-        `the server's binary log cannot be read on from ${place}: ${(error as Error).message.replace(/\.+$/, '')}. If it was purged, changes are lost: delete the connector's offsets to begin again with all rows, and have the server keep its log for longer (binlog_expire_logs_seconds)`,
+        `Cannot resume reading the binary log at ${place}: ${(error as Error).message.replace(/\.+$/, '')}. If the log was purged, changes are lost. Delete the connector's offsets to take a new snapshot, and increase the server’s binlog_expire_logs_seconds.`,
         { cause: error },
       );
     }
@@ -252,7 +252,7 @@ class CdcTask implements SourceTask {
     for (const pattern of this.#settings.list('table.include.list')) {
       if (found.some((table) => matches(table, [pattern], this.#database))) continue;
       this.#warnOnce(
-        `no table is called ${pattern}, as table.include.list has it, or the user may not read it. Views have no log`,
+        `No table matches ${pattern} in table.include.list, or the user lacks permission to read it. Views cannot be captured.`,
       );
     }
     if (!server.logsCascades) await this.#warnOfCascades(found, connection);
@@ -266,7 +266,8 @@ class CdcTask implements SourceTask {
     this.#unread = unknown.filter(
       ({ fullName }) => !this.#read.has(fullName) && this.#aside?.isResting(fullName) !== true,
     );
-    if (this.#unread.length > 0) context.log(`reading ${this.#unread.map(({ fullName }) => fullName).join(', ')}`);
+    if (this.#unread.length > 0)
+      context.log(`Taking a snapshot of ${this.#unread.map(({ fullName }) => fullName).join(', ')}`);
   }
 
   async #warnOfCascades(tables: readonly Table[], connection: Connection): Promise<void> {
@@ -275,7 +276,7 @@ class CdcTask implements SourceTask {
       const parent = parents.get(fullName);
       if (parent === undefined) continue;
       this.#warnOnce(
-        `a foreign key to ${parent} changes or deletes rows of ${fullName} (ON DELETE or ON UPDATE): the binary log does not have that, and the topic keeps these rows as they were. Let the application change them itself`,
+        `A foreign key to ${parent} updates or deletes rows of ${fullName} (ON DELETE or ON UPDATE). The binary log omits these changes, so the topic keeps the old rows. Make the changes in the application instead.`,
       );
     }
   }
@@ -345,7 +346,7 @@ class CdcTask implements SourceTask {
     this.#aside?.add(fullName, error);
     if (this.#read.delete(fullName)) {
       this.#context?.log(
-        `all rows of ${fullName} are read again then. Those that are deleted until then stay in the topic`,
+        `A new snapshot of ${fullName} will be taken on retry. Rows deleted before then remain in the topic.`,
         'warn',
       );
     }
@@ -366,7 +367,7 @@ class CdcTask implements SourceTask {
     if (place !== undefined) this.#ready.push(...(await this.#readPrepared(place, before, context)));
     else
       context.log(
-        `the XA transaction ${decision.id} was prepared before this connector began: its changes are missing`,
+        `The changes of XA transaction ${decision.id} are missing, because it was prepared before this connector started`,
       );
   }
 
@@ -467,7 +468,7 @@ class CdcTask implements SourceTask {
     const { names, key } = map;
     if (names === undefined) {
       throw new Error(
-        `the binary log does not name the columns of ${table.fullName}: it was written before binlog_row_metadata=FULL was set. Delete the connector's offsets to begin again with all rows`,
+        `The binary log lacks the column names of ${table.fullName}, because it was written before binlog_row_metadata=FULL was set. Delete the connector's offsets to take a new snapshot.`,
       );
     }
     const now = new Map((await columnsOf(connection, table.sql))?.map((column) => [column.name, column]));
@@ -493,7 +494,7 @@ class CdcTask implements SourceTask {
   #onNumber({ fullName, sql }: Table): OnNumber {
     return (column) =>
       this.#warnOnce(
-        `${fullName} has other numbers than 0 and 1 in ${column}, which is a TINYINT(1): they become true. To keep them, run: ALTER TABLE ${sql} MODIFY ${quoteName(column)} TINYINT, and begin again with all rows`,
+        `TINYINT(1) column ${column} of ${fullName} contains values other than 0 and 1, which are converted to true. To preserve them, run: ALTER TABLE ${sql} MODIFY ${quoteName(column)} TINYINT, and take a new snapshot.`,
       );
   }
 
@@ -502,7 +503,7 @@ class CdcTask implements SourceTask {
     const topic = topicOf(this.#settings.text('topic.prefix'), schema === this.#database ? name : fullName);
     if (!columns.some(({ isKey }) => isKey)) {
       this.#warnOnce(
-        `${fullName} has no primary key: its records have no key, and with output=rows nothing tells of deleted rows. Add one with ALTER TABLE ${table.sql} ADD PRIMARY KEY`,
+        `${fullName} has no primary key, so its records have no key and deletes are not reported with output=rows. Add one with ALTER TABLE ${table.sql} ADD PRIMARY KEY`,
       );
     }
     return new TableEvents(
@@ -537,7 +538,7 @@ function whole(row: LoggedRow, before: LoggedRow | undefined, map: TableMap): Lo
     const known = value === undefined ? before?.[index] : value;
     if (known !== undefined) return known;
     throw new Error(
-      `the binary log lacks ${map.names?.[index] ?? 'a column'} of a row of ${map.schema}.${map.name}: SET GLOBAL binlog_row_image = FULL, connect all sessions again, and delete the connector's offsets to begin again with all rows`,
+      `The binary log lacks ${map.names?.[index] ?? 'a column'} in a row of ${map.schema}.${map.name}. Run SET GLOBAL binlog_row_image = FULL, reconnect all sessions, and delete the connector's offsets to take a new snapshot.`,
     );
   });
 }

@@ -18,7 +18,7 @@ export const connectionKeys: readonly ConfigKey[] = [
       'The database URL: `mysql://HOST:PORT/DATABASE`, with an optional `jdbc:` prefix. `?sslMode=VERIFY_IDENTITY` enables TLS, and `&sslCa=FILE` sets the trusted CA.',
     validate: (value, config) =>
       notEmpty(value, config) ??
-      (SCHEME.test(String(value)) ? undefined : 'must begin with mysql:// or mariadb://') ??
+      (SCHEME.test(String(value)) ? undefined : 'must start with mysql:// or mariadb://') ??
       (databaseOf(String(value)) === undefined ? 'must name a database: mysql://HOST:PORT/DATABASE' : undefined),
   },
   ...userKeys,
@@ -54,7 +54,7 @@ export function tlsOptions(query: URLSearchParams): NonNullable<ConnectionOption
     case 'VERIFY_FULL':
       return { ...trust, rejectUnauthorized: true, verifyIdentity: true };
     default:
-      throw new Error(`sslMode=${mode} is unknown: DISABLED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY`);
+      throw new Error(`Unknown sslMode=${mode}. Use DISABLED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY.`);
   }
 }
 

@@ -67,7 +67,7 @@ test('texts of the log are read as the server converts them', () => {
 test('addresses', () => {
   const validate = (url: string) => connectionKeys[0]?.validate?.(url, {});
   expect([validate('jdbc:mariadb://db/shop'), validate('mysql://db'), validate('http://db/shop')]).toEqual([
-    ...[undefined, 'must name a database: mysql://HOST:PORT/DATABASE', 'must begin with mysql:// or mariadb://'],
+    ...[undefined, 'must name a database: mysql://HOST:PORT/DATABASE', 'must start with mysql:// or mariadb://'],
   ]);
   expect(databaseOf('mysql://db:3306/my%20shop?sslMode=REQUIRED')).toBe('my shop');
   const tls = (query: string) => tlsOptions(new URLSearchParams(query));
@@ -89,8 +89,8 @@ test('a statement that changes a table without rows in the log', () => {
     told('TRUNCATE `a b`.`c``d`'),
     told('/* app */ truncate table items'),
     told('DROP TABLE `items` /* x */'),
-  ]).toEqual([...['a b.c`d was truncated', 'shop.items was truncated', 'shop.items was dropped: ']]);
-  expect(told('ALTER TABLE log.visits DROP PARTITION p0')).toBe('log.visits has lost or c');
+  ]).toEqual([...['a b.c`d was truncated', 'shop.items was truncated', 'shop.items was dropped, ']]);
+  expect(told('ALTER TABLE log.visits DROP PARTITION p0')).toBe('log.visits had a partiti');
   const changes = [
     'INSERT INTO items VALUES (1)',
     'UPDATE items SET n = (SELECT 1 FROM a)',
@@ -116,7 +116,7 @@ test('after a restart only the records that the topic lacks are written', () => 
   // On another server the same transaction is elsewhere, and another one may be there.
   expect([done('0-1-6', 1, 0, 700), done('0-1-7', 1, 0)]).toEqual([true, false]);
   expect([done(undefined, 1, 0), done(undefined, 1, 0, 700)]).toEqual([true, false]);
-  expect(() => placeOf({ lsn: '0/1' })).toThrow('no place in a binary log');
+  expect(() => placeOf({ lsn: '0/1' })).toThrow('not a binary log position');
 });
 
 test('of a system-versioned table, rows of the past are left out', () => {

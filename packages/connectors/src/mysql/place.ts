@@ -35,7 +35,7 @@ export function placeOf(offset: SourcePosition): Place {
 
 export function positionOf({ file, position, gtids, prepared }: SourcePosition): LogPosition {
   if (typeof file !== 'string' || typeof position !== 'number') {
-    throw new Error('the offset of this connector is no place in a binary log: delete it to begin again with all rows');
+    throw new Error('The connector’s stored offset is not a binary log position. Delete it to take a new snapshot.');
   }
   return {
     file,

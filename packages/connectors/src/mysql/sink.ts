@@ -35,7 +35,7 @@ async function open(settings: Settings): Promise<SinkDatabase> {
       // The server would end the connection.
       if (bytes > mostBytes) {
         throw new StatementTooLarge(
-          `the row takes a statement of ${bytes} bytes, and the server's max_allowed_packet is ${mostBytes}`,
+          `The statement for the row has ${bytes} bytes, but the server's max_allowed_packet is ${mostBytes}`,
         );
       }
       return (await withRights(connection, () => query(statement), rights)).count;

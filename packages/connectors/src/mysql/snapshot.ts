@@ -66,9 +66,12 @@ async function lockTable(lock: Connection, table: Table, signal: AbortSignal): P
     } catch (error) {
       if (codeOf(error) !== 'ER_LOCK_WAIT_TIMEOUT') throw error;
       if (attempt === MOST_LOCKS || signal.aborted) {
-        throw new TableInUse('a long transaction has changed it, and its rows can only be read once that is over', {
-          cause: error,
-        });
+        throw new TableInUse(
+          'a long-running transaction has modified the table, and the snapshot must wait until it ends',
+          {
+            cause: error,
+          },
+        );
       }
       await wait(LOCK_PAUSE_MS, signal);
     }

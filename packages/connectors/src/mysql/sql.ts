@@ -6,7 +6,7 @@ import type { Dialect, TableName } from '../tables/sql.js';
 import { unixTimeFor } from '../tables/unix-time.js';
 
 export function quoteName(name: string): string {
-  if (name === '' || name.includes('\0')) throw new Error(`${JSON.stringify(name)} is no name in MySQL`);
+  if (name === '' || name.includes('\0')) throw new Error(`${JSON.stringify(name)} is not a valid MySQL identifier`);
   return `\`${name.replaceAll('`', '``')}\``;
 }
 
@@ -76,7 +76,7 @@ function timeInUtc(text: string): string {
     .replace(' ', 'T')
     .replace(/([+-]\d\d)$/, '$1:00');
   const date = new Date(plain);
-  if (Number.isNaN(date.getTime())) throw new Error(`${text} is no time`);
+  if (Number.isNaN(date.getTime())) throw new Error(`${text} is not a valid timestamp`);
   return date.toISOString().slice(0, 19).replace('T', ' ') + fraction;
 }
 

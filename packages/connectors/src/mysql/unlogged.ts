@@ -31,15 +31,16 @@ export function unloggedChange(
     return name === undefined ? undefined : named(name, schema);
   };
   const emptied = found(TRUNCATE);
-  if (emptied !== undefined) return { table: emptied, what: 'was truncated: its rows stay in the topic' };
+  if (emptied !== undefined) return { table: emptied, what: 'was truncated, but its rows remain in the topic' };
   const dropped = found(DROP);
-  if (dropped !== undefined) return { table: dropped, what: 'was dropped: its rows stay in the topic' };
+  if (dropped !== undefined) return { table: dropped, what: 'was dropped, but its rows remain in the topic' };
   const cut = found(PARTITION);
-  if (cut !== undefined) return { table: cut, what: 'has lost or changed a partition: its rows stay in the topic' };
+  if (cut !== undefined)
+    return { table: cut, what: 'had a partition removed or changed, but its rows remain in the topic' };
   const changed = found(CHANGE);
   if (changed === undefined) return undefined;
   return {
     table: changed,
-    what: 'was changed by a statement that was logged as text, and no topic has what it did: a session has binlog_format=STATEMENT still, and must connect again',
+    what: 'was modified by a change logged in statement format, which is not captured. A session still uses binlog_format=STATEMENT and must reconnect.',
   };
 }

@@ -262,7 +262,7 @@ export function decode(bytes: Buffer, charset: string, characters?: Server['char
     try {
       decoder = new TextDecoder(ENCODINGS[charset] ?? charset);
     } catch (error) {
-      throw new Error(`texts in the character set ${charset} cannot be read: convert the column to utf8mb4`, {
+      throw new Error(`Character set ${charset} is not supported. Convert the column to utf8mb4.`, {
         cause: error,
       });
     }

@@ -17,7 +17,7 @@ export const contentKey: ConfigKey = {
   default: 'value',
   importance: 'medium',
   documentation:
-    'value writes the values of records; record also writes topic, partition, offset, timestamp, key and headers.',
+    'value writes only record values. record also writes the topic, partition, offset, timestamp, key and headers.',
   validate: oneOf('value', 'record'),
 };
 
@@ -50,7 +50,7 @@ const fileKeys: readonly ConfigKey[] = [
         new Intl.DateTimeFormat('en', { timeZone: String(value) });
         return undefined;
       } catch {
-        return 'is no time zone, such as UTC or Europe/Vienna';
+        return 'must be a time zone, such as UTC or Europe/Vienna';
       }
     },
   },

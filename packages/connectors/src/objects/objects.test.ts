@@ -128,7 +128,7 @@ test('Parquet keeps all digits of numbers, by the type of the column', async () 
   for (const digits of [String(large), '1234567890123456789.25']) expect(json.bytes.includes(digits)).toBe(true);
   const int = { type: 'struct', fields: [{ name: 'n', schema: { type: 'float64' } }] } as const;
   await expect(parquet.encode([record(0, { n: large }, { valueSchema: int })], 'value')).rejects.toThrow(
-    'the column n is double, which cannot hold 9007199254740993',
+    'Column n has type double, which cannot hold 9007199254740993',
   );
 });
 
@@ -266,7 +266,9 @@ test('a field that should hold the time and does not is told once', async () => 
   await task.open([{ topic: 't', partition: 0 }]);
   await task.put([record(0, { at: '1970-01-01T00:00:08Z' }), record(1, { at: '31/01/2024' }), record(2, {})]);
   expect([...store.objects.keys()].filter((name) => name.includes('day')).length).toBe(2);
-  expect(told).toEqual([expect.stringContaining('timestamp.field=at holds no time in a record (t-0, offset 1)')]);
+  expect(told).toEqual([
+    expect.stringContaining('timestamp.field=at is not a timestamp in the record at t-0, offset 1'),
+  ]);
 });
 
 test('a topic that was deleted and made anew does not replace the files of the old one', async () => {
@@ -317,7 +319,7 @@ test('a task that was suspended while another took its partition writes no more'
   const next = await started(store, 2, () => {});
   await next.open(partitions);
   const objects = [...store.objects];
-  await expect(suspended.put([record(3, 3)])).rejects.toThrow('another task writes the files of t-0 by now');
+  await expect(suspended.put([record(3, 3)])).rejects.toThrow('taken over writing the files of t-0');
   expect([...store.objects]).toEqual(objects);
   await next.put([record(2, 2), record(3, 3)]);
   expect([...store.objects.keys()].sort()).toEqual([

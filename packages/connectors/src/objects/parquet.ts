@@ -47,7 +47,7 @@ export function columnFor(name: string, schema: Schema | undefined, values: read
   const data = values.map((value) => {
     if (value === null) return null;
     const converted = convert(type, value);
-    if (converted === undefined) throw new Error(`the column ${name} is ${type}, which cannot hold ${toJson(value)}`);
+    if (converted === undefined) throw new Error(`Column ${name} has type ${type}, which cannot hold ${toJson(value)}`);
     return converted;
   });
   return { name, type, data };

@@ -16,7 +16,13 @@ export const isCustomerKey = (text: string): boolean => Buffer.from(text, 'base6
 export const ASSUME_ROLE_HINT = 'To assume a role, set AWS_PROFILE on the worker to a profile with role_arn';
 
 export const bucketKeys: readonly ConfigKey[] = [
-  { name: 's3.bucket.name', type: 'string', importance: 'high', documentation: 'The bucket.', validate: notEmpty },
+  {
+    name: 's3.bucket.name',
+    type: 'string',
+    importance: 'high',
+    documentation: 'The name of the destination bucket.',
+    validate: notEmpty,
+  },
   {
     name: 's3.region',
     type: 'string',
@@ -28,7 +34,7 @@ export const bucketKeys: readonly ConfigKey[] = [
     ...optionalKey('store.url', 'The endpoint of an S3-compatible store, such as `https://minio.example.org:9000`.'),
     importance: 'high',
     validate: (value) =>
-      value === '' || /^https?:\/\/[^/]/.test(String(value)) ? undefined : 'must be an HTTP address',
+      value === '' || /^https?:\/\/[^/]/.test(String(value)) ? undefined : 'must be an HTTP or HTTPS URL',
   },
   {
     ...optionalKey(
@@ -45,7 +51,7 @@ export const bucketKeys: readonly ConfigKey[] = [
     type: 'string',
     default: 'topics',
     importance: 'medium',
-    documentation: 'The prefix of all objects; empty for none.',
+    documentation: 'The key prefix of all objects. It may be empty.',
   },
   {
     ...optionalKey('s3.ssea.name', "Server-side encryption: AES256, aws:kms or aws:kms:dsse. Default: the bucket's."),
@@ -54,22 +60,22 @@ export const bucketKeys: readonly ConfigKey[] = [
   {
     ...optionalKey('s3.sse.kms.key.id', 'The ID, ARN or alias of the KMS key. Implies s3.ssea.name=aws:kms.'),
     validate: (value, config) =>
-      value !== '' && config['s3.ssea.name']?.trim() === 'AES256' ? 'needs s3.ssea.name=aws:kms' : undefined,
+      value !== '' && config['s3.ssea.name']?.trim() === 'AES256' ? 'requires s3.ssea.name=aws:kms' : undefined,
   },
   {
-    ...optionalKey('s3.sse.customer.key', 'Your own encryption key (SSE-C): 256 bits in base64.'),
+    ...optionalKey('s3.sse.customer.key', 'A customer-provided encryption key (SSE-C): 256 bits, base64-encoded.'),
     type: 'password',
     validate: (value, config) => {
       if (value === '') return undefined;
       if (config['s3.sse.kms.key.id'] || config['s3.ssea.name']?.includes('kms')) return 'cannot be combined with KMS';
-      return isCustomerKey(String(value)) ? undefined : 'must be 256 bits in base64';
+      return isCustomerKey(String(value)) ? undefined : 'must be a base64-encoded 256-bit key';
     },
   },
   { ...optionalKey('s3.acl.canned', 'A canned ACL for new objects.'), validate: oneOf('', ...CANNED_ACLS) },
   {
     ...optionalKey(
       's3.path.style.access.enabled',
-      'Name the bucket in the path, not the host. Default: true with store.url.',
+      'Whether to use path-style instead of virtual-hosted-style bucket URLs. Default: true if store.url is set.',
     ),
     validate: (value) => oneOf('', 'true', 'false')(String(value).toLowerCase(), {}),
   },
@@ -117,7 +123,7 @@ export const bucketKeys: readonly ConfigKey[] = [
   unsupportedKey('s3.wan.mode', 'Set store.url to the accelerated endpoint', /^false$/i),
   unsupportedKey('store.kafka.keys', 'Use content=record', /^false$/i),
   unsupportedKey('store.kafka.headers', 'Use content=record', /^false$/i),
-  unsupportedKey('partitioner.class', 'Use path.format for folders by time', /\.(Default|TimeBased)Partitioner$/),
+  unsupportedKey('partitioner.class', 'Use path.format to partition by time', /\.(Default|TimeBased)Partitioner$/),
   {
     ...optionalKey('format.class', "Confluent's name for the format. It must agree with `format`."),
     validate: (value, { format = 'json' }) =>

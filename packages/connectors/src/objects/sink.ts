@@ -111,7 +111,8 @@ export class ObjectsSinkTask implements SinkTask {
     for (const record of records) {
       const { topic, partition: number } = record.original;
       const partition = this.#partitions.get(keyOf(topic, number));
-      if (partition === undefined) throw new Error(`a record of ${topic}-${number}, which is not open`);
+      if (partition === undefined)
+        throw new Error(`Received a record for ${topic}-${number}, which is not assigned to this task`);
       if (partition.seen !== undefined && record.offset < partition.seen)
         await this.#beginAnew(partition, record.offset);
       partition.seen = record.offset + 1n;
@@ -140,7 +141,7 @@ export class ObjectsSinkTask implements SinkTask {
     partition.generation++;
     const { topic, partition: number, generation } = partition;
     this.#context?.log(
-      `${topic}-${number} begins again: the names of its files have g${generation} from now on`,
+      `The offsets of ${topic}-${number} have restarted, so its file names now include g${generation}`,
       'warn',
     );
   }
@@ -205,7 +206,7 @@ export class ObjectsSinkTask implements SinkTask {
     const { store } = this.#started();
     const name = this.#marker(partition.topic, partition.partition);
     if ((await store.get(name))?.toString('utf8') !== partition.marker) {
-      throw new Error(`another task writes the files of ${partition.topic}-${partition.partition} by now`);
+      throw new Error(`Another task has taken over writing the files of ${partition.topic}-${partition.partition}`);
     }
     const { generation, topicId } = partition;
     const whose = { ...(generation === 0 ? {} : { generation }), ...(topicId && { topicId }), owner: this.#owner };
@@ -227,7 +228,7 @@ export class ObjectsSinkTask implements SinkTask {
       this.#isUntimed = true;
       const { original, offset } = record;
       this.#context?.log(
-        `timestamp.field=${field} holds no time in a record (${original.topic}-${original.partition}, offset ${offset}): its own timestamp chooses the folder, and so for others like it`,
+        `timestamp.field=${field} is not a timestamp in the record at ${original.topic}-${original.partition}, offset ${offset}. The record timestamp determines the directory for this and similar records.`,
         'warn',
       );
     }
@@ -235,7 +236,7 @@ export class ObjectsSinkTask implements SinkTask {
   }
 
   #started(): ObjectsOptions {
-    if (this.#options === undefined) throw new Error('the task has not been started');
+    if (this.#options === undefined) throw new Error('The task has not been started');
     return this.#options;
   }
 }

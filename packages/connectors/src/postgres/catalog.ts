@@ -89,7 +89,7 @@ export async function findTables(client: Client, patterns: readonly string[]): P
 
 /** How to let the user read the table. */
 export const unreadable = ({ user = '' }: Client, { fullName, sql }: Table): string =>
-  `the user may not read ${fullName}. Run: GRANT SELECT ON ${sql} TO "${user.replaceAll('"', '""')}"`;
+  `The user lacks permission to read ${fullName}. Run: GRANT SELECT ON ${sql} TO "${user.replaceAll('"', '""')}"`;
 
 export type NamedTable = Pick<Table, 'schema' | 'name' | 'sql' | 'fullName'>;
 

@@ -15,7 +15,7 @@ export const connectionKeys: readonly ConfigKey[] = [
       'The database URL: `postgresql://HOST:PORT/DATABASE`, with an optional `jdbc:` prefix. `?sslmode=verify-full` enables TLS.',
     validate: (value, config) =>
       notEmpty(value, config) ??
-      (/^(jdbc:)?postgres(ql)?:\/\//.test(String(value)) ? undefined : 'must begin with postgresql://'),
+      (/^(jdbc:)?postgres(ql)?:\/\//.test(String(value)) ? undefined : 'must start with postgresql://'),
   },
   ...userKeys,
 ];
@@ -81,14 +81,14 @@ export function isOfData(error: unknown): boolean {
 
 /** What PostgreSQL says about rights and replication, and what to do. `$1` is what the text names. */
 const REMEDIES: readonly (readonly [RegExp, string])[] = [
-  [/wal_level/, 'Run: ALTER SYSTEM SET wal_level = logical; and start the server again'],
+  [/wal_level/, 'Run: ALTER SYSTEM SET wal_level = logical; and restart the server'],
   [/replication (role|attribute)|must be superuser/i, 'Run: ALTER ROLE "USER" REPLICATION'],
   [/permission denied for schema (\S+)/, 'Run: GRANT USAGE, CREATE ON SCHEMA "$1" TO "USER"'],
   [/permission denied for (?:table|relation|view) (.+)/, 'Run: GRANT SELECT, INSERT, UPDATE, DELETE ON "$1" TO "USER"'],
-  [/replication slots are in use/, 'Drop one that nobody needs, or raise max_replication_slots'],
+  [/replication slots are in use/, 'Drop an unused slot, or increase max_replication_slots'],
   [
     /can no longer get changes|has been invalidated/,
-    "PostgreSQL has dropped log that this slot still needed (max_slot_wal_keep_size), and changes are lost. Drop the slot with pg_drop_replication_slot, and delete the connector's offsets to begin again with all rows",
+    "PostgreSQL removed WAL that this slot still needed (max_slot_wal_keep_size), so changes are lost. Drop the slot with pg_drop_replication_slot, and delete the connector's offsets to take a new snapshot",
   ],
 ];
 

@@ -55,7 +55,10 @@ const keys: readonly ConfigKey[] = [
     importance: 'medium',
     documentation:
       'The replication slot, created if it does not exist. Each connector needs its own. Drop it after deleting the connector, or PostgreSQL retains its WAL indefinitely. By default it is `barnabas_` followed by the connector name.',
-    validate: (value) => (/^[a-z0-9_]{0,63}$/.test(String(value)) ? undefined : 'may have small letters, digits and _'),
+    validate: (value) =>
+      /^[a-z0-9_]{0,63}$/.test(String(value))
+        ? undefined
+        : 'must have at most 63 lowercase letters, digits and underscores',
   },
   {
     name: 'publication.name',
@@ -146,7 +149,7 @@ class LogicalTask implements SourceTask {
     if (found.length === 0 && !isDone) {
       throw new Error(
         [
-          `no table matches table.include.list=${settings.text('table.include.list')} (views have no log)`,
+          `No table matches table.include.list=${settings.text('table.include.list')} (views cannot be captured)`,
           ...this.#told,
         ].join(', or '),
       );
@@ -154,7 +157,7 @@ class LogicalTask implements SourceTask {
     await publication.open(found, slot !== undefined);
     // Later ones are found by the first poll.
     const tables = isDone ? [] : await publication.arrange(found, false);
-    if (tables.length === 0 && !isDone) throw new Error(`the publication ${publication.name} has no table to follow`);
+    if (tables.length === 0 && !isDone) throw new Error(`Publication ${publication.name} has no table to capture`);
     const user = client.user ?? 'USER';
     const remedied = async <T>(action: () => Promise<T>): Promise<T> =>
       action().catch((error: unknown) => {
@@ -164,7 +167,7 @@ class LogicalTask implements SourceTask {
     this.#replication = replication;
     if (slot === undefined && isDone) {
       throw new Error(
-        `the replication slot ${this.#slot} is gone, and with it changes since ${String(offset.lsn)}. Delete the connector's offsets to begin again with all rows`,
+        `Replication slot ${this.#slot} no longer exists, so changes since ${String(offset.lsn)} are lost. Delete the connector's offsets to take a new snapshot.`,
       );
     }
     const created = slot === undefined ? await remedied(() => replication.createSlot(this.#slot)) : undefined;
@@ -198,7 +201,7 @@ class LogicalTask implements SourceTask {
       const [user] = rows;
       if (user === undefined) return;
       throw new Error(
-        `the replication slot ${this.#slot} is in use by "${user.name ?? ''}" (PID ${user.pid}). If that is another connector, set slot.name to a name of its own`,
+        `Replication slot ${this.#slot} is in use by "${user.name ?? ''}" (PID ${user.pid}). If that is another connector, set a unique slot.name.`,
       );
     };
     await retried(look, { ...SLOT_TRIES, ...retrySignals(context) });
@@ -335,7 +338,7 @@ class LogicalTask implements SourceTask {
     if (bytes < 2 * this.#toldLogBytes) return;
     this.#toldLogBytes = bytes;
     context.log(
-      `PostgreSQL keeps ${(bytes / 2 ** 30).toFixed(1)} GB of its log for the slot ${this.#slot}: the connector is behind, or a transaction has been open for long (see pg_stat_activity). max_slot_wal_keep_size limits it, and changes are lost beyond`,
+      `PostgreSQL retains ${(bytes / 2 ** 30).toFixed(1)} GB of WAL for slot ${this.#slot}. Either the connector is lagging or a transaction has been open for a long time (see pg_stat_activity). Changes are lost if the size exceeds max_slot_wal_keep_size.`,
       'warn',
     );
   }
@@ -420,7 +423,7 @@ class LogicalTask implements SourceTask {
       case 'truncate':
         for (const id of message.relations) {
           if (this.#unlisted.has(id)) continue;
-          context.log(`${this.#tables.get(id)?.table.name} was truncated: its rows stay in the topic`, 'warn');
+          context.log(`${this.#tables.get(id)?.table.name} was truncated, but its rows remain in the topic`, 'warn');
         }
         return [];
       case 'other':
@@ -437,7 +440,7 @@ class LogicalTask implements SourceTask {
       this.#unlisted.delete(id);
       return;
     }
-    if (!this.#unlisted.has(id)) context.log(`${fullName} is not in table.include.list: its changes are left out`);
+    if (!this.#unlisted.has(id)) context.log(`Skipping changes to ${fullName}, which is not in table.include.list`);
     this.#unlisted.add(id);
     // Once it is listed again, its rows are read. Other connectors may share a publication that has a name of its own.
     if (this.#settings.optional('publication.name') === undefined) await this.#publication?.unreadAgain([fullName]);
@@ -451,7 +454,7 @@ class LogicalTask implements SourceTask {
     const replication = this.#replication;
     const [events, transaction] = [this.#tables.get(change.relation), this.#transaction];
     if (events === undefined || transaction === undefined || replication === undefined)
-      throw new Error('a change came before its table or transaction');
+      throw new Error('Received a change before its relation or begin message');
     const before = change.kind === 'insert' || change.before === undefined ? undefined : events.row(change.before);
     const { schema, name } = events.table;
     const txId = transaction.origin.source.txId ?? 0;
@@ -485,7 +488,7 @@ class LogicalTask implements SourceTask {
     const generated = found.filter(({ isGenerated }) => isGenerated).map(({ name }) => name);
     if (generated.length > 0) {
       this.#tell(
-        `${table.fullName}: generated columns are left out, since PostgreSQL's log does not have them: ${generated.join(', ')}`,
+        `Generated columns of ${table.fullName} are omitted, because PostgreSQL does not replicate them: ${generated.join(', ')}`,
       );
     }
     const columns = found

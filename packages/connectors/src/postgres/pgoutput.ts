@@ -12,7 +12,7 @@ export function formatLsn(lsn: Lsn): string {
 
 export function parseLsn(text: string): Lsn {
   const match = /^([0-9A-F]{1,8})\/([0-9A-F]{1,8})$/i.exec(text);
-  if (match === null) throw new Error(`${text} is no place in the write-ahead log`);
+  if (match === null) throw new Error(`${text} is not a valid LSN`);
   return (BigInt(`0x${match[1]}`) << 32n) | BigInt(`0x${match[2]}`);
 }
 
@@ -125,7 +125,7 @@ export function readStreamMessage(bytes: Buffer): StreamMessage {
     reader.timeMs();
     return { kind: 'data', message: readLogicalMessage(reader.rest()) };
   }
-  if (kind !== 'k') throw new Error(`a replication message of unknown kind ${JSON.stringify(kind)}`);
+  if (kind !== 'k') throw new Error(`Unknown replication message type ${JSON.stringify(kind)}`);
   const endLsn = reader.lsn();
   reader.timeMs();
   return { kind: 'keepalive', endLsn, wantsReply: reader.uint8() === 1 };

@@ -43,7 +43,7 @@ const keys: readonly ConfigKey[] = [
     importance: 'high',
     documentation: 'Comma-separated tables to read, as NAME or SCHEMA.NAME. The wildcards `*` and `?` are supported.',
     validate: (value, config) =>
-      String(value) === '' && (config.query ?? '') === '' ? 'or query must name what to read' : undefined,
+      String(value) === '' && (config.query ?? '') === '' ? 'is required unless query is set' : undefined,
   },
   {
     name: 'query',
@@ -67,7 +67,7 @@ const keys: readonly ConfigKey[] = [
     documentation:
       'The column that holds the modification time. If several comma-separated columns are given, the latest time is used.',
     validate: (value, config) =>
-      String(value) === '' && (config.mode ?? '').startsWith('timestamp') ? 'is needed by this mode' : undefined,
+      String(value) === '' && (config.mode ?? '').startsWith('timestamp') ? 'is required in this mode' : undefined,
   },
   {
     name: 'db.timezone',
@@ -235,7 +235,7 @@ class PollingTask implements SourceTask {
       }
     }
     if (found.length === 0 && wrong.length > 0) throw new Error(wrong.join('; '));
-    for (const one of wrong) this.#context?.log(`a table is left out: ${one}`, 'warn');
+    for (const one of wrong) this.#context?.log(`Skipped a table: ${one}`, 'warn');
     return found;
   }
 
@@ -359,7 +359,7 @@ async function divide(config: ConnectorConfig, maxTasks: number): Promise<readon
     const names = (await findTables(client, settings.list('table.whitelist'))).map(({ fullName }) => fullName);
     if (names.length === 0)
       throw new Error(
-        `no table matches table.whitelist=${settings.text('table.whitelist')}. Views are read with query`,
+        `No table matches table.whitelist=${settings.text('table.whitelist')}. To read a view, set query.`,
       );
     const count = Math.min(maxTasks, names.length);
     return Array.from({ length: count }, (_, task) => ({

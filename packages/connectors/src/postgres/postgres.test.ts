@@ -20,11 +20,11 @@ import { SOURCE_FIELDS, eventColumn, originOf, valueOf } from './values';
 
 test('names and texts stay names and texts', () => {
   expect(quoteName('a"; DROP TABLE b --')).toBe('"a""; DROP TABLE b --"');
-  expect(() => quoteName('a\0')).toThrow('no name');
+  expect(() => quoteName('a\0')).toThrow('not a valid PostgreSQL identifier');
   expect(quoteText("it's \\ here")).toBe("E'it''s \\\\ here'");
   expect(parseTableName('shop.orders')).toEqual({ schema: 'shop', name: 'orders' });
   expect(quoteTable(parseTableName('"my.shop"."a""b"'))).toBe('"my.shop"."a""b"');
-  for (const text of ['', 'a.b.c', 'a.', '.b', 'a"b']) expect(() => parseTableName(text)).toThrow('is no table');
+  for (const text of ['', 'a.b.c', 'a.', '.b', 'a"b']) expect(() => parseTableName(text)).toThrow('Invalid table name');
 });
 
 test('column types come from schemas; an unknown type name of a record is not taken', () => {
@@ -271,7 +271,7 @@ test('changes of one row become a delete and a row at most, in groups of the sam
     ),
   );
   expect(shown).toEqual([[2, 3], [{ a: 1, b: 2, id: 1 }], [{ b: 3, id: 2 }]]);
-  expect(() => change(1, 'text')).toThrow('no fields');
+  expect(() => change(1, 'text')).toThrow('must be a struct');
   expect(() => rowOf({ ...change(1, {}).record, value: null }, { ...options, deletes: false })).toThrow(
     'delete.enabled',
   );
@@ -298,11 +298,11 @@ test('what a list names and the source cannot see is told', () => {
   expect(unseen(relations, ['orders'], 'ann')).toEqual([]);
   const told = unseen(relations, ['*', 'sums', 'orders_2024', '"Items"'], 'ann').map((text) => text.slice(0, 60));
   expect(told).toEqual([
-    'public.orders_2024 is a partition: its rows are followed wit',
-    'public.sums is a view, which has no log: it is not followed',
-    'public.cache is UNLOGGED, and is not followed. To follow it,',
-    'row-level security hides rows of public.users from the user:',
-    'no table is called "Items", as table.include.list has it: na',
+    'public.orders_2024 is a partition. Its rows are captured thr',
+    'public.sums is not captured: it is a view, which logical rep',
+    'public.cache is UNLOGGED and is not captured. To capture it,',
+    'Row-level security hides rows of public.users from the user,',
+    'No table matches "Items" in table.include.list. Write names ',
   ]);
 });
 

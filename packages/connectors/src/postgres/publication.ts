@@ -127,12 +127,12 @@ export class Publication {
   #warnOfIdentity({ fullName, sql, isPartitioned }: Table, publication: string | undefined): void {
     const what =
       publication === undefined
-        ? 'it is not followed'
+        ? 'it is not captured'
         : publication === this.name
-          ? 'the application cannot change or delete its rows'
-          : 'only its new rows are followed';
+          ? 'the application cannot update or delete its rows'
+          : 'only its inserts are captured';
     this.#tell(
-      `${fullName} has no primary key and no replica identity: ${what}, since PostgreSQL refuses UPDATE and DELETE of such a table where they are published. To follow all changes, run: ALTER TABLE ${sql} REPLICA IDENTITY FULL${isPartitioned ? ', and the same for each of its partitions' : ''}`,
+      `${fullName} has no primary key and no replica identity: ${what}, because PostgreSQL rejects UPDATE and DELETE on such a table if they are published. To capture all changes, run: ALTER TABLE ${sql} REPLICA IDENTITY FULL${isPartitioned ? ', and the same for each of its partitions' : ''}`,
     );
   }
 
@@ -150,18 +150,18 @@ export class Publication {
       this.#since = undefined;
       if (isUnread) {
         if (from === undefined) this.added.add(table.fullName);
-        this.log(`following ${table.fullName}`);
+        this.log(`Capturing ${table.fullName}`);
       }
       return true;
     } catch (error) {
       const { code, message } = error as { readonly code?: unknown; readonly message: string };
       // Without a code the connection has failed.
       if (typeof code !== 'string' || !/^(0A|22|42|55)/.test(code)) throw error;
-      if (code === LOCK_NOT_AVAILABLE) this.log(`${table.fullName} is in use: it is followed later`);
+      if (code === LOCK_NOT_AVAILABLE) this.log(`Postponed capturing ${table.fullName} because it is locked`);
       else {
         const hint = isDenied(error) ? `. Its owner can run: ${statements.join('; ')}` : '';
         this.#tell(
-          `${table.fullName} is not ${from === undefined ? '' : 'as it should be '}in the publication: ${message}${hint}`,
+          `Failed to ${from === undefined ? 'add' : 'update'} ${table.fullName} in the publication: ${message}${hint}`,
         );
       }
       return from !== undefined;
@@ -189,7 +189,7 @@ export class Publication {
       ...create(this.#inserts, others, "publish = 'insert, truncate', "),
     ];
     return new Error(
-      `the user may not make the publication ${this.name}: ${(error as Error).message}. An administrator can run: ${statements.join('; ')}`,
+      `The user lacks permission to create publication ${this.name}: ${(error as Error).message}. An administrator can run: ${statements.join('; ')}`,
       { cause: error },
     );
   }

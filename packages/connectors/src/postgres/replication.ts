@@ -51,7 +51,7 @@ export class Replication {
       `CREATE_REPLICATION_SLOT ${quoteName(slot)} LOGICAL pgoutput EXPORT_SNAPSHOT`,
     );
     const [row] = rows;
-    if (row === undefined) throw new Error(`PostgreSQL did not describe the new slot ${slot}`);
+    if (row === undefined) throw new Error(`PostgreSQL returned no details for the new slot ${slot}`);
     return { start: parseLsn(row.consistent_point), snapshot: row.snapshot_name };
   }
 
@@ -59,7 +59,7 @@ export class Replication {
   async start(slot: string, publications: readonly string[]): Promise<void> {
     const started = new Promise<void>((resolve) => this.wire.once('replicationStart', resolve));
     this.wire.on('copyData', ({ chunk }: { readonly chunk: Buffer }) => this.#receive(chunk));
-    this.wire.once('end', () => this.#fail(new Error('PostgreSQL has closed the replication connection')));
+    this.wire.once('end', () => this.#fail(new Error('PostgreSQL closed the replication connection')));
     const names = publications.map(quoteName).join(',').replaceAll("'", "''");
     // The query is answered only when streaming ends.
     const ended = this.connection.client.query(

@@ -6,14 +6,15 @@ import type { Dialect, TableName } from '../tables/sql.js';
 import { unixTimeFor } from '../tables/unix-time.js';
 
 export function quoteName(name: string): string {
-  if (name === '' || name.includes('\0')) throw new Error(`${JSON.stringify(name)} is no name in PostgreSQL`);
+  if (name === '' || name.includes('\0'))
+    throw new Error(`${JSON.stringify(name)} is not a valid PostgreSQL identifier`);
   return `"${name.replaceAll('"', '""')}"`;
 }
 
 export const quoteTable = (table: TableName): string => quoteTableIn({ quoteName }, table);
 
 export function quoteText(text: string): string {
-  if (text.includes('\0')) throw new Error('PostgreSQL has no text with a zero byte');
+  if (text.includes('\0')) throw new Error('PostgreSQL text cannot contain a zero byte');
   // E'' means the same whatever standard_conforming_strings is.
   return `E'${text.replaceAll('\\', '\\\\').replaceAll("'", "''")}'`;
 }

@@ -31,16 +31,19 @@ export function unseen(relations: readonly Relation[], patterns: readonly string
     const what = WITHOUT_LOG[kind];
     if (what !== undefined || parent !== null) {
       if (!isListed(fullName, names)) return [];
-      if (what !== undefined) return [`${fullName} is ${what}, which has no log: it is not followed`];
-      return [`${fullName} is a partition: its rows are followed with those of ${parent}, which has to be on the list`];
+      if (what !== undefined)
+        return [`${fullName} is not captured: it is ${what}, which logical replication does not support`];
+      return [
+        `${fullName} is a partition. Its rows are captured through ${parent}, which must be in table.include.list`,
+      ];
     }
     if (!isListed(fullName, patterns)) return [];
     if (!isLogged) {
-      return [`${fullName} is UNLOGGED, and is not followed. To follow it, run: ALTER TABLE ${sql} SET LOGGED`];
+      return [`${fullName} is UNLOGGED and is not captured. To capture it, run: ALTER TABLE ${sql} SET LOGGED`];
     }
     if (!isFiltered) return [];
     return [
-      `row-level security hides rows of ${fullName} from the user: those that are there now come only when they change. Run: ALTER ROLE "${user.replaceAll('"', '""')}" BYPASSRLS, and begin again with all rows`,
+      `Row-level security hides rows of ${fullName} from the user, so these rows are captured only when they change. Run: ALTER ROLE "${user.replaceAll('"', '""')}" BYPASSRLS, and take a new snapshot`,
     ];
   });
   const missing = patterns.filter(
@@ -49,8 +52,8 @@ export function unseen(relations: readonly Relation[], patterns: readonly string
   return [
     ...texts,
     ...missing.map((pattern) => {
-      const hint = pattern.includes('"') ? ': names stand there without quotation marks' : '';
-      return `no table is called ${pattern}, as table.include.list has it${hint}`;
+      const hint = pattern.includes('"') ? '. Write names without quotation marks' : '';
+      return `No table matches ${pattern} in table.include.list${hint}`;
     }),
   ];
 }

@@ -65,7 +65,7 @@ export function commandsOf(record: SinkRecord, settings: Settings): Command[] {
   switch (type) {
     case 'HASH': {
       const fields = fieldsOf(value);
-      if (fields === undefined) throw new Error('the value has no fields: a struct or a JSON object is expected');
+      if (fields === undefined) throw new Error('The record value must be a struct or a JSON object');
       // Fields that the value no longer has would stay.
       return fields.length === 0
         ? [['DEL', key]]
@@ -93,12 +93,12 @@ function lasting(key: Argument, commands: readonly Command[], settings: Settings
 function entry(stream: string, value: unknown, settings: Settings): Command {
   const most = settings.number('redis.stream.max.length');
   const fields = fieldsOf(value) ?? ['value', writePayload(value)];
-  if (fields.length === 0) throw new Error('the value has no fields, and an entry of a stream needs one');
+  if (fields.length === 0) throw new Error('The record value has no fields, but a stream entry requires at least one');
   return ['XADD', stream, ...(most < 0 ? [] : ['MAXLEN', '~', String(most)]), '*', ...fields];
 }
 
 function keyOf({ key }: SinkRecord, keyspace: string, settings: Settings): Buffer {
-  if (key === undefined || key === null) throw new Error('the record has no key');
+  if (key === undefined || key === null) throw new Error('The record has no key');
   const prefix = keyspace === '' ? '' : `${keyspace}${settings.text('redis.separator')}`;
   return Buffer.concat([Buffer.from(prefix), writePayload(key)]);
 }

@@ -20,10 +20,16 @@ export const connectionKeys: readonly ConfigKey[] = [
       /^rediss?:\/\/[^/]/.test(String(value)) && URL.canParse(String(value))
         ? /^\/?\d*$/.test(new URL(String(value)).pathname)
           ? undefined
-          : 'must end with the number of a database'
-        : 'must begin with redis:// or rediss://',
+          : 'must end with a database number'
+        : 'must start with redis:// or rediss://',
   },
-  { name: 'redis.username', type: 'string', default: '', importance: 'medium', documentation: 'The user.' },
+  {
+    name: 'redis.username',
+    type: 'string',
+    default: '',
+    importance: 'medium',
+    documentation: 'The username for the server.',
+  },
   { name: 'redis.password', type: 'password', default: '', importance: 'high', documentation: 'The password.' },
   {
     name: 'redis.insecure',
@@ -57,9 +63,10 @@ export class RedisConnection {
     socket.setTimeout(MOST_GREETING_MS);
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', (error) => this.#fail(error));
-    socket.on('close', () => this.#fail(new Error('the Redis server has closed the connection')));
+    socket.on('close', () => this.#fail(new Error('The Redis server closed the connection')));
     socket.on('timeout', () => {
-      if (this.#waiting.length > 0) this.#fail(new Error(`the Redis server was silent for ${socket.timeout} ms`));
+      if (this.#waiting.length > 0)
+        this.#fail(new Error(`The Redis server did not respond within ${socket.timeout} ms`));
     });
   }
 
@@ -119,7 +126,7 @@ export class RedisConnection {
   }
 
   close(): void {
-    this.#fail(new Error('the connection to the Redis server is closed'));
+    this.#fail(new Error('The connection to the Redis server is closed'));
   }
 
   #receive(chunk: Buffer): void {
@@ -129,7 +136,7 @@ export class RedisConnection {
           throw new ProtocolError(reply.message);
         }
         const [first] = this.#waiting;
-        if (first === undefined) throw new Error('the Redis server has sent a reply that no command waits for');
+        if (first === undefined) throw new Error('The Redis server sent an unexpected reply');
         first.replies.push(reply);
         if (first.replies.length < first.left) continue;
         this.#waiting.shift();

@@ -235,9 +235,9 @@ test('the sink goes on from the offset that Redis has, and two tasks cannot both
   const next = await startSink(config);
   expect([old.sought, next.sought]).toEqual([[], [2n]]);
   await next.task.put([record(2, 'a', 'text'), record(3, 'a', null)]);
-  await expect(old.task.put([record(2, 'a', 'text')])).rejects.toThrow('another task has written');
+  await expect(old.task.put([record(2, 'a', 'text')])).rejects.toThrow('Another task has written');
   server.beforeExec = () => void server.strings.set(OFFSET, '9');
-  await expect(next.task.put([record(4, 'a', {})])).rejects.toThrow('another task has written');
+  await expect(next.task.put([record(4, 'a', {})])).rejects.toThrow('Another task has written');
   expect(server.stream('jobs').entries.map(([, fields]) => fields)).toEqual([
     ['n', '1'],
     ['n', '2'],
@@ -330,7 +330,7 @@ test('values become strings, hashes, JSON or entries', () => {
     ...[['DEL jobs:k'], [], ['DEL jobs:k']],
   ]);
   expect(commands('STREAM', { n: 1 }, { 'redis.stream.max.length': '5' })).toEqual(['XADD jobs MAXLEN ~ 5 * n 1']);
-  expect(() => commands('HASH', 'text')).toThrow('has no fields');
+  expect(() => commands('HASH', 'text')).toThrow('must be a struct');
   expect(() => commands('STRING', 'text', {}, null)).toThrow('has no key');
 });
 
@@ -425,13 +425,15 @@ test('replies are read from any pieces', () => {
     expect(replies).toEqual(whole);
   }
   expect(encode([['SET', 'é', Buffer.from([0])]]).toString()).toBe('*3\r\n$3\r\nSET\r\n$2\r\né\r\n$1\r\n\0\r\n');
-  expect(() => new ReplyReader().push(Buffer.from('HTTP/1.1 400 Bad Request\r\n'))).toThrow('does not speak');
+  expect(() => new ReplyReader().push(Buffer.from('HTTP/1.1 400 Bad Request\r\n'))).toThrow(
+    'not in the Redis protocol',
+  );
 });
 
 test('addresses', () => {
   const problem = (value: string) => connectionKeys[0]?.validate?.(value, {});
   expect([problem('redis://h'), problem('rediss://u:p@[::1]:6379/2')]).toEqual([undefined, undefined]);
   expect([problem('h:6379'), problem('redis://h/name')]).toEqual([
-    ...['must begin with redis:// or rediss://', 'must end with the number of a database'],
+    ...['must start with redis:// or rediss://', 'must end with a database number'],
   ]);
 });

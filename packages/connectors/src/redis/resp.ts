@@ -83,7 +83,9 @@ export class ReplyReader {
     if (kind === '-') return new RedisError(text);
     const number = Number(text);
     if (!':$*'.includes(kind) || !Number.isInteger(number)) {
-      throw new Error('the server does not speak the protocol of Redis: is the port right, and does it want TLS?');
+      throw new Error(
+        'The server’s response is not in the Redis protocol. Check the port and whether the server requires TLS.',
+      );
     }
     if (kind === ':') return Number.isSafeInteger(number) ? number : BigInt(text);
     if (number < 0) return null;

@@ -95,7 +95,7 @@ class RedisSinkTask implements SinkTask {
 
   get #running(): { readonly context: SinkTaskContext; readonly connection: RedisConnection } {
     const [context, connection] = [this.#context, this.#connection];
-    if (context === undefined || connection === undefined) throw new Error('the task has not started');
+    if (context === undefined || connection === undefined) throw new Error('The task has not been started');
     return { context, connection };
   }
 
@@ -171,7 +171,8 @@ class RedisSinkTask implements SinkTask {
     const stored = await this.#offsets([...ends.keys()]);
     for (const [name, offset] of stored) {
       // An offset that the server has dropped to make room is no other task's.
-      if (this.#next.get(name) !== offset) throw new Error(`another task has written ${name}: this one begins again`);
+      if (this.#next.get(name) !== offset)
+        throw new Error(`Another task has written ${name}, so this task must restart`);
     }
     const moves = [...ends].map(([name, offset]): Command => ['SET', name, String(offset)]);
     return connection.send([['MULTI'], ...writes.flatMap(({ commands }) => commands), ...moves, ['EXEC']]);
@@ -199,7 +200,7 @@ class RedisSinkTask implements SinkTask {
 function refusedOf(writes: readonly Write[], replies: readonly Reply[]): Write[] {
   // The reason is the reply to the command at fault; that to EXEC only says that there was one.
   const first = replies.find((reply) => reply instanceof RedisError);
-  if (first === undefined) throw new Error('another task has written the same partition: this one begins again');
+  if (first === undefined) throw new Error('Another task has written the same partition, so this task must restart');
   if (mayPass(first) || isOfAll(first)) throw first;
   let at = 1;
   const marked = writes.map((write) => {

@@ -139,7 +139,7 @@ class RedisStreamSourceTask implements SourceTask {
 
   async #read(): Promise<SourceRecord[]> {
     const [connection, group, streams] = [this.#connection, this.#group, this.#streams];
-    if (connection === undefined) throw new Error('the task has not started');
+    if (connection === undefined) throw new Error('The task has not been started');
     const count = this.#settings.text('redis.stream.count');
     const names = streams.map(({ name }) => name);
     if (group !== undefined) {
@@ -162,7 +162,7 @@ class RedisStreamSourceTask implements SourceTask {
     const [first] = (await connection.one('XRANGE', name, '-', '+', 'COUNT', '1')) as [[Buffer]?];
     if (first === undefined || last === '0-0' || !isAfter(first[0].toString(), last)) return;
     this.#context?.log(
-      `the stream ${name} begins behind ${last}, which was read last: entries between may be lost`,
+      `Stream ${name} now starts after ${last}, the last entry read. Entries in between may be lost.`,
       'warn',
     );
   }
@@ -171,7 +171,10 @@ class RedisStreamSourceTask implements SourceTask {
     const { name, topic, partition } = stream;
     const lost = entries.filter(({ fields }) => fields === undefined).length;
     if (lost > 0)
-      this.#context?.log(`${lost} entries of the stream ${name} were deleted before they were read`, 'warn');
+      this.#context?.log(
+        `${lost} ${Number(lost) === 1 ? 'entry was' : 'entries were'} deleted from stream ${name} before being read`,
+        'warn',
+      );
     stream.last = entries.at(-1)?.id ?? stream.last;
     return entries.flatMap((entry) => {
       if (entry.fields === undefined) {

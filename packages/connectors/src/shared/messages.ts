@@ -46,7 +46,7 @@ export function writePayload(value: unknown): Buffer {
 export function fill(pattern: string, part: (name: string) => string | undefined): string {
   return pattern.replace(/\$\{([^}]*)\}/g, (_, name: string) => {
     const text = part(name);
-    if (text === undefined) throw new Error(`${pattern}: there is no \${${name}}`);
+    if (text === undefined) throw new Error(`No value for placeholder \${${name}} in ${pattern}`);
     return text;
   });
 }

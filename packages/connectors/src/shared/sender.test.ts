@@ -61,7 +61,7 @@ test.each([true, false])(
     }
     expect(ends).toHaveLength(isTold ? 3 : 5);
     expect(reported).toEqual([
-      [2, 'the broker ends the connection when it gets this record: the connection has ended'],
+      [2, 'The broker closes the connection whenever it receives this record: the connection has ended'],
     ]);
   },
 );

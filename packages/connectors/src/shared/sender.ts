@@ -90,7 +90,7 @@ export class RecordSender {
       const breaks = (this.#suspects.get(record) ?? 0) + (broken.length === 1 ? 1 : 0);
       this.#suspects.set(record, breaks);
       if (breaks < (error.isAboutMessage ? 1 : MOST_BREAKS)) continue;
-      const reason = `the broker ends the connection when it gets this record: ${error.message}`;
+      const reason = `The broker closes the connection whenever it receives this record: ${error.message}`;
       await this.#refuse(record, new Error(reason, { cause: error }));
     }
     const errors = [...failures.values()];

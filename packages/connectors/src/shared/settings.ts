@@ -28,7 +28,7 @@ export class Settings {
   number(name: string): number {
     const value = Number(this.text(name));
     if (!Number.isFinite(value))
-      throw new Error(`Invalid value ${this.text(name)} for configuration ${name}: a number is expected`);
+      throw new Error(`Invalid value ${this.text(name)} for configuration ${name}: expected a number`);
     return value;
   }
 

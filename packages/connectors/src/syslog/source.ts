@@ -24,7 +24,7 @@ const keys: readonly ConfigKey[] = [
     type: 'list',
     default: 'tcp,udp',
     importance: 'high',
-    documentation: 'tcp, udp, or both.',
+    documentation: 'The protocols to listen on: tcp, udp, or both.',
     validate: (value) =>
       [value]
         .flat()
@@ -32,7 +32,7 @@ const keys: readonly ConfigKey[] = [
         .split(',')
         .every((one) => ['tcp', 'udp'].includes(one.trim()))
         ? undefined
-        : 'must be a list of tcp and udp',
+        : 'must be tcp, udp, or both',
   },
   {
     name: 'syslog.host',
@@ -47,7 +47,7 @@ const keys: readonly ConfigKey[] = [
     default: '5514',
     importance: 'high',
     documentation: 'The port to listen on.',
-    validate: (value) => (Number(value) >= 0 && Number(value) < 65_536 ? undefined : 'must be a port'),
+    validate: (value) => (Number(value) >= 0 && Number(value) < 65_536 ? undefined : 'must be a valid port number'),
   },
   {
     name: 'syslog.max.bytes',
@@ -116,18 +116,24 @@ class SyslogTask implements SourceTask {
       await new Promise<void>((resolve, reject) => socket.once('error', reject).bind(port, host, resolve));
       port = socket.address().port;
     }
-    context.log(`listening for syslog on ${host}:${port}`);
+    context.log(`Listening for syslog on ${host}:${port}`);
   }
 
   async poll(): Promise<readonly SourceRecord[]> {
     const signal = this.#context?.signal;
     if (this.#waiting.length === 0 && signal !== undefined) await this.#bell.wait(signal);
     if (this.#dropped > 0) {
-      this.#context?.log(`dropped ${this.#dropped} messages that came over UDP faster than they were written`, 'warn');
+      this.#context?.log(
+        `Dropped ${this.#dropped} UDP ${this.#dropped === 1 ? 'message' : 'messages'} that arrived faster than the task could write`,
+        'warn',
+      );
       this.#dropped = 0;
     }
     if (this.#cut > 0) {
-      this.#context?.log(`cut ${this.#cut} messages that were longer than syslog.max.bytes`, 'warn');
+      this.#context?.log(
+        `Truncated ${this.#cut} ${this.#cut === 1 ? 'message' : 'messages'} longer than syslog.max.bytes`,
+        'warn',
+      );
       this.#cut = 0;
     }
     const records = this.#waiting.splice(0, this.#settings.number('batch.size'));
@@ -155,7 +161,7 @@ class SyslogTask implements SourceTask {
     });
     connection.on('end', () => this.#take(frames.end()));
     connection.on('error', (error) =>
-      this.#context?.log(`the connection from ${connection.remoteAddress}: ${error.message}`),
+      this.#context?.log(`Connection from ${connection.remoteAddress} failed: ${error.message}`),
     );
     connection.on('close', () => this.#connections.delete(connection));
   }

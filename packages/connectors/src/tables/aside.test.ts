@@ -9,6 +9,6 @@ test('a table that cannot be read rests, and the status says so until it is read
   aside.remove('shop.a');
   aside.remove('shop.b');
   aside.remove('shop.c');
-  const [a, b] = ['shop.a cannot be read: denied', 'shop.b cannot be read: damaged'];
+  const [a, b] = ['Cannot read shop.a: denied', 'Cannot read shop.b: damaged'];
   expect(told).toEqual([a, `${a}; ${b}`, b, undefined]);
 });

@@ -24,9 +24,9 @@ export class TablesAside {
   add(table: string, error: unknown): void {
     const backoff = this.#tables.get(table)?.backoff ?? newBackoff(this.firstMs, MOST_PAUSE_MS);
     const pauseMs = backoff.next();
-    const why = `${table} cannot be read: ${(error as Error).message}`;
+    const why = `Cannot read ${table}: ${(error as Error).message}`;
     this.#tables.set(table, { backoff, untilMs: performance.now() + pauseMs, why });
-    this.context.log(`${why}. It is tried again in ${Math.ceil(pauseMs / 1_000)} s, and other tables go on`, 'warn');
+    this.context.log(`${why}. Retrying in ${Math.ceil(pauseMs / 1_000)} s; other tables are not affected.`, 'warn');
     this.#tell();
   }
 

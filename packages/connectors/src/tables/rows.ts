@@ -35,7 +35,7 @@ export function rowOf(record: SinkRecord, options: RowOptions): RowChange {
   const key = [...keyValues.keys()];
   if (record.value === undefined || record.value === null) {
     if (options.deletes && options.keyMode === 'record_key') return { record, key, keyValues, row: undefined };
-    throw new Error('a record without a value needs delete.enabled=true and pk.mode=record_key');
+    throw new Error('The record has a null value. Set delete.enabled=true and pk.mode=record_key to accept it.');
   }
   const fields = fieldsOf(record.value, record.valueSchema, 'value');
   const chosen = [...fields].filter(([name]) => options.fields.length === 0 || options.fields.includes(name));
@@ -63,12 +63,12 @@ function keyOf(record: SinkRecord, { keyMode, keyFields }: RowOptions): Map<stri
   const [holder, schema] =
     keyMode === 'record_key' ? [record.key, record.keySchema] : [record.value, record.valueSchema];
   if (holder === undefined || holder === null)
-    throw new Error(`the record has no ${keyMode === 'record_key' ? 'key' : 'value'}`);
+    throw new Error(`The record has no ${keyMode === 'record_key' ? 'key' : 'value'}`);
   // A key that is one value, as text, has the name that pk.fields gives it.
   const [only] = keyFields;
   if (keyMode === 'record_key' && !isStruct(holder)) {
     if (only === undefined || keyFields.length > 1)
-      throw new Error('pk.fields must name the one column of a key without fields');
+      throw new Error('pk.fields must name exactly one column if the record key is a primitive value');
     return new Map([[only, { value: holder, schema: schema ?? guessSchema(holder) }]]);
   }
   const fields = fieldsOf(holder, schema, keyMode === 'record_key' ? 'key' : 'value');
@@ -78,7 +78,7 @@ function keyOf(record: SinkRecord, { keyMode, keyFields }: RowOptions): Map<stri
       const field = fields.get(name);
       if (field === undefined || field.value === null || field.value === undefined) {
         throw new Error(
-          `the ${keyMode === 'record_key' ? 'key' : 'value'} has no ${name}, which is part of the primary key`,
+          `The record ${keyMode === 'record_key' ? 'key' : 'value'} has no field ${name}, which is part of the primary key`,
         );
       }
       return [name, field];
@@ -87,7 +87,7 @@ function keyOf(record: SinkRecord, { keyMode, keyFields }: RowOptions): Map<stri
 }
 
 function fieldsOf(value: unknown, schema: Schema | undefined, what: string): Map<string, Field> {
-  if (!isStruct(value)) throw new Error(`the ${what} has no fields: a struct or a JSON object is expected`);
+  if (!isStruct(value)) throw new Error(`The record ${what} must be a struct or a JSON object`);
   if (schema?.fields === undefined) {
     return new Map(Object.entries(value).map(([name, one]) => [name, { value: one, schema: guessSchema(one) }]));
   }

@@ -149,7 +149,7 @@ test('text that may be bytes is told of, once for each column', async () => {
   await task.put([record(0, 'no')]);
   expect(told).toEqual([]);
   await task.put([record(1, 'AP8='), record(2, 'AP8=')]);
-  expect(told).toEqual([expect.stringContaining('the binary column b of "t" gets text that looks like base64')]);
+  expect(told).toEqual([expect.stringContaining('Binary column b of "t" received text that looks like base64')]);
 });
 
 test('errors of a record, and those of the database', () => {

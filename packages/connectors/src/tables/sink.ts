@@ -34,7 +34,9 @@ export const sinkKeys: readonly ConfigKey[] = [
     documentation: 'insert adds a row for each record; upsert replaces the row with the same primary key.',
     validate: (value, config) =>
       oneOf('insert', 'upsert')(value, config) ??
-      (value === 'upsert' && (config['pk.mode'] ?? 'none') === 'none' ? 'upsert needs a pk.mode' : undefined),
+      (value === 'upsert' && (config['pk.mode'] ?? 'none') === 'none'
+        ? 'upsert requires a pk.mode other than none'
+        : undefined),
   },
   {
     name: 'pk.mode',
@@ -53,7 +55,9 @@ export const sinkKeys: readonly ConfigKey[] = [
     documentation:
       'Comma-separated primary key columns. By default all fields of the key are used. For a primitive key, give the name of its column here.',
     validate: (value, config) =>
-      String(value) === '' && config['pk.mode'] === 'record_value' ? 'is needed with pk.mode=record_value' : undefined,
+      String(value) === '' && config['pk.mode'] === 'record_value'
+        ? 'is required with pk.mode=record_value'
+        : undefined,
   },
   {
     name: 'delete.enabled',
@@ -62,7 +66,7 @@ export const sinkKeys: readonly ConfigKey[] = [
     importance: 'medium',
     documentation: 'Whether a record with a null value deletes its row. Requires `pk.mode=record_key`.',
     validate: (value, config) =>
-      String(value) === 'true' && config['pk.mode'] !== 'record_key' ? 'needs pk.mode=record_key' : undefined,
+      String(value) === 'true' && config['pk.mode'] !== 'record_key' ? 'requires pk.mode=record_key' : undefined,
   },
   {
     name: 'table.name.format',
@@ -343,7 +347,7 @@ export class TableSinkTask implements SinkTask {
             `UPDATE ${table} SET ${quoteName('next_offset')} = ${parameter(1, columns[3]?.type ?? '')} WHERE ${OFFSET_COLUMNS.map(([name], index) => where(name, index)).join(' AND ')}`,
             [to.offset.toString(), ...key, from.offset.toString()],
           );
-    if (changed !== 1) throw new Error(`another task has written ${to.topic}-${to.partition}`);
+    if (changed !== 1) throw new Error(`Another task has written records from ${to.topic}-${to.partition}`);
   }
 
   /** What to write, in order. Tables are ready for it then. */
@@ -385,7 +389,8 @@ export class TableSinkTask implements SinkTask {
       const fields = row ?? (changes[0] as RowChange).keyValues;
       const types = [...fields.keys()].flatMap((name) => {
         const column = columns.find((one) => one.name === name);
-        if (column === undefined) throw new DataError(`${table} has no column ${name}, and auto.evolve is off`);
+        if (column === undefined)
+          throw new DataError(`Table ${table} has no column ${name}. Add it, or set auto.evolve=true.`);
         const { cast: type, isGenerated, isNumbered = false } = column;
         return isGenerated === true ? [] : [{ name, type, isNumbered }];
       });
@@ -430,7 +435,7 @@ export class TableSinkTask implements SinkTask {
     let columns = await database.columnsOf(table);
     if (columns === undefined) {
       if (!this.#settings.boolean('auto.create'))
-        throw new DataError(`there is no table ${table}, and auto.create is off`);
+        throw new DataError(`Table ${table} does not exist. Create it, or set auto.create=true.`);
       await database.define(createTable(dialect, table, wanted, change.key));
       columns = (await database.columnsOf(table)) ?? [];
     }
@@ -450,13 +455,13 @@ export class TableSinkTask implements SinkTask {
     if (this.#warned.has(place)) return;
     this.#warned.add(place);
     this.#context?.log(
-      `the binary column ${column} of ${table} gets text that looks like base64, and stores the text itself. If it is bytes, set schemas.enable=true for the JsonConverter of the source and of this sink`,
+      `Binary column ${column} of ${table} received text that looks like base64, which is stored without decoding. If the data is binary, set schemas.enable=true for the JsonConverter of both the source and this sink.`,
       'warn',
     );
   }
 
   #connected(): SinkDatabase {
-    if (this.#database === undefined) throw new Error('the task has not been started');
+    if (this.#database === undefined) throw new Error('The task has not been started');
     return this.#database;
   }
 

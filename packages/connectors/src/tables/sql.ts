@@ -40,7 +40,7 @@ export interface Dialect {
 /** `name`, `schema.name`, or either in double quotes when it has dots of its own. */
 export function parseTableName(text: string): TableName {
   const match = /^(?:("(?:[^"]|"")+"|[^".]+)\.)?("(?:[^"]|"")+"|[^".]+)$/u.exec(text.trim());
-  if (match === null) throw new Error(`${text} is no table: NAME or SCHEMA.NAME is expected`);
+  if (match === null) throw new Error(`Invalid table name ${text}: expected NAME or SCHEMA.NAME`);
   const plain = (name: string): string => (name.startsWith('"') ? name.slice(1, -1).replaceAll('""', '"') : name);
   const [, schema, name = ''] = match;
   return schema === undefined ? { name: plain(name) } : { schema: plain(schema), name: plain(name) };

@@ -68,7 +68,7 @@ class Comparison {
     );
     if (alike !== -1) return found[alike] ?? [];
     return [
-      `${place(path)} may be ${described(writer)} in ${this.names.writer}, which ${this.names.reader} does not allow`,
+      `${place(path)} can be ${described(writer)} in ${this.names.writer}, which ${this.names.reader} does not allow`,
     ];
   }
 
@@ -97,7 +97,7 @@ class Comparison {
     const missing = writer.symbols.filter((symbol) => !reader.symbols.includes(symbol));
     if (missing.length === 0 || reader.hasDefault) return [];
     return [
-      `${place(path)} may be ${missing.join(', ')} in ${this.names.writer}, which enum ${reader.name} of ${this.names.reader} has not, nor a default value`,
+      `${place(path)} can be ${missing.join(', ')} in ${this.names.writer}, but enum ${reader.name} in ${this.names.reader} has no such symbol and no default value`,
     ];
   }
 }

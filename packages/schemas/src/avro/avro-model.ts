@@ -97,7 +97,7 @@ function withoutComments(text: string): string {
     } else if (text[at] === '/' && (text[at + 1] === '/' || text[at + 1] === '*')) {
       const closing = text[at + 1] === '/' ? '\n' : '*/';
       const end = text.indexOf(closing, at + 2);
-      if (end < 0 && closing === '*/') throw new Error('a comment is not closed');
+      if (end < 0 && closing === '*/') throw new Error('unterminated comment');
       parts.push(text.slice(copied, at));
       copied = end < 0 ? text.length : end + closing.length;
       at = copied - 1;
@@ -112,7 +112,7 @@ function jsonOf(text: string): unknown {
   try {
     return parseJson(withoutComments(text));
   } catch (error) {
-    throw new Error(`it is no JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Error(`invalid JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
 
@@ -139,19 +139,19 @@ class Reader {
       return { type, canonical: name };
     }
     if (Array.isArray(json)) return this.#union(json, namespace);
-    if (!isObject(json)) throw new Error(`${stringifyJson(json)} is no schema`);
+    if (!isObject(json)) throw new Error(`${stringifyJson(json)} is not a schema`);
     const { type } = json;
-    if (type === undefined) throw new Error(`a schema has no type: ${shortened(json)}`);
+    if (type === undefined) throw new Error(`missing "type" in ${shortened(json)}`);
     if (typeof type !== 'string') {
       if (Object.keys(json).length > 1 && this.isNew) {
-        throw new Error(`the type of a schema must be a name: ${shortened(json)}`);
+        throw new Error(`"type" must be a type name in ${shortened(json)}`);
       }
       return this.read(type, namespace);
     }
     if (NAMED_KINDS.has(type)) return this.#define(type, json, namespace);
     if (type === 'array' || type === 'map') {
       const key = type === 'array' ? 'items' : 'values';
-      if (json[key] === undefined) throw new Error(`${type === 'array' ? 'an array' : 'a map'} has no ${key}`);
+      if (json[key] === undefined) throw new Error(`${type === 'array' ? 'an array' : 'a map'} requires "${key}"`);
       const inner = this.read(json[key], namespace);
       const canonical = sorted({ ...json, [key]: inner.canonical });
       return {
@@ -172,16 +172,18 @@ class Reader {
       const type = this.#named.get(full);
       if (type !== undefined) return [full, type];
     }
-    throw new Error(`there is no type ${JSON.stringify(name)}: define it before, or refer to its subject`);
+    throw new Error(
+      `undefined type ${JSON.stringify(name)}. Define it before its first use, or add a reference to its subject`,
+    );
   }
 
   #union(json: readonly unknown[], namespace: string): Read {
     const branches = json.map((branch) => this.read(branch, namespace));
     const names = new Set<string>();
     for (const { type } of branches) {
-      if (type.kind === 'union') throw new Error('a union is in another one');
+      if (type.kind === 'union') throw new Error('a union cannot directly contain another union');
       const name = 'name' in type ? type.name : type.kind;
-      if (names.has(name)) throw new Error(`a union has ${name} twice`);
+      if (names.has(name)) throw new Error(`a union contains ${name} twice`);
       names.add(name);
     }
     return {
@@ -197,31 +199,31 @@ class Reader {
     const aliases = namesOf(json['aliases'], `the aliases of ${name}`).map((alias) => qualified(alias, namespace));
     const wrong = aliases.find((alias) => !alias.split('.').every((part) => NAME.test(part)));
     if (this.isNew && wrong !== undefined)
-      throw new Error(`the alias ${JSON.stringify(wrong)} of ${name} is no legal name`);
+      throw new Error(`alias ${JSON.stringify(wrong)} of ${name} is not a valid name`);
     const { namespace: _, ...rest } = json;
     const written = { ...rest, name, ...(json['aliases'] === undefined ? {} : { aliases }) };
     if (kind === 'fixed') {
       const { size } = json;
       if (typeof size !== 'number' || !Number.isInteger(size) || size < 0) {
-        throw new Error(`${name} has no size, which must be a whole number`);
+        throw new Error(`${name} requires a non-negative integer "size"`);
       }
       return this.#remember({ kind, name, aliases, size, ...logicalTypeOf(json) }, sorted(written));
     }
     if (kind === 'enum') {
       const symbols = namesOf(json['symbols'], `the symbols of ${name}`, true);
       const illegal = symbols.find((symbol) => !NAME.test(symbol));
-      if (illegal !== undefined) throw new Error(`${name} has the illegal symbol ${JSON.stringify(illegal)}`);
-      if (new Set(symbols).size < symbols.length) throw new Error(`${name} has a symbol twice`);
+      if (illegal !== undefined) throw new Error(`${name} has the invalid symbol ${JSON.stringify(illegal)}`);
+      if (new Set(symbols).size < symbols.length) throw new Error(`${name} has a duplicate symbol`);
       const fallback = json['default'];
       if (fallback !== undefined && !symbols.some((symbol) => symbol === fallback)) {
-        throw new Error(`the default of ${name} is none of its symbols`);
+        throw new Error(`the default of ${name} is not one of its symbols`);
       }
       return this.#remember({ kind, name, aliases, symbols, hasDefault: fallback !== undefined }, sorted(written));
     }
     const record: AvroRecord = { kind: 'record', name, aliases, fields: [] };
     this.#named.set(name, record);
     const fields = json['fields'];
-    if (!Array.isArray(fields)) throw new Error(`record ${name} has no fields`);
+    if (!Array.isArray(fields)) throw new Error(`record ${name} requires a "fields" array`);
     const names = new Set<string>();
     const canonical = fields.map((field: unknown) => this.#field(record, names, field, namespace));
     return { type: record, canonical: sorted({ ...written, fields: canonical }) };
@@ -236,8 +238,8 @@ class Reader {
     if (!isObject(json) || typeof json['name'] !== 'string') throw new Error(`a field of ${record.name} has no name`);
     const { name, type: given, default: fallback, doc, order } = json;
     const place = `field ${record.name}.${name}`;
-    if (!NAME.test(name)) throw new Error(`${place} has an illegal name`);
-    if (names.has(name)) throw new Error(`${place} is there twice`);
+    if (!NAME.test(name)) throw new Error(`${place} has an invalid name`);
+    if (names.has(name)) throw new Error(`${place} is defined twice`);
     names.add(name);
     if (given === undefined) throw new Error(`${place} has no type`);
     let read: Read;
@@ -252,7 +254,7 @@ class Reader {
       throw new Error(`${place} has the unknown order ${stringifyJson(order)}`);
     }
     if (this.isNew && fallback !== undefined && !isDefault(type, fallback)) {
-      throw new Error(`${place} has the default ${stringifyJson(fallback)}, which its type does not allow`);
+      throw new Error(`${place} has the default ${stringifyJson(fallback)}, which does not match its type`);
     }
     const aliases = namesOf(json['aliases'], `the aliases of ${place}`);
     record.fields.push({ name, aliases, type, hasDefault: fallback !== undefined });
@@ -343,17 +345,18 @@ const qualified = (name: string, namespace: string): string =>
 
 function fullNameOf({ name, namespace, type }: JsonObject, outer: string): string {
   if (typeof name !== 'string') throw new Error(`${type === 'enum' ? 'an' : 'a'} ${String(type)} has no name`);
-  if (namespace !== undefined && typeof namespace !== 'string') throw new Error(`the namespace of ${name} is no text`);
+  if (namespace !== undefined && typeof namespace !== 'string')
+    throw new Error(`the namespace of ${name} must be a string`);
   const full = qualified(name, namespace ?? outer).replace(/^\./, '');
-  if (!full.split('.').every((part) => NAME.test(part))) throw new Error(`${JSON.stringify(full)} is no legal name`);
-  if (isPrimitive(full)) throw new Error(`${full} is the name of a type of Avro's own`);
+  if (!full.split('.').every((part) => NAME.test(part))) throw new Error(`${JSON.stringify(full)} is not a valid name`);
+  if (isPrimitive(full)) throw new Error(`${full} is reserved for a primitive Avro type`);
   return full;
 }
 
 function namesOf(value: unknown, what: string, isNeeded = false): readonly string[] {
   if (value === undefined && !isNeeded) return [];
   if (Array.isArray(value) && value.every((one) => typeof one === 'string')) return value;
-  throw new Error(`${what} must be a list of texts`);
+  throw new Error(`${what} must be an array of strings`);
 }
 
 /** Members in the order of their names, on all levels that are not sorted yet. */

@@ -41,13 +41,13 @@ function toAvro(type: AvroType, value: unknown, path: string): unknown {
     case 'boolean':
     case 'string':
       if (typeof value === type.kind) return value;
-      throw refuse(type.kind === 'string' ? 'a text' : 'true or false');
+      throw refuse(type.kind === 'string' ? 'a string' : 'true or false');
     case 'int':
     case 'long': {
       const given =
         value instanceof Date && type.unitMs !== undefined ? Math.floor(value.getTime() / type.unitMs) : value;
       const whole = wholeOf(given, type.kind === 'int' ? 32 : 64);
-      if (whole === undefined) throw refuse(`a whole number (${type.kind})`);
+      if (whole === undefined) throw refuse(`an integer (${type.kind})`);
       return type.kind === 'int' ? Number(whole) : whole;
     }
     case 'float':
@@ -60,17 +60,19 @@ function toAvro(type: AvroType, value: unknown, path: string): unknown {
         type.kind === 'bytes' && type.scale !== undefined ? decimalBytes(value, type.scale) : bytesOf(value);
       if (bytes === undefined) {
         throw refuse(
-          type.kind === 'bytes' && type.scale !== undefined ? `a decimal with ${type.scale} digits` : 'bytes in base64',
+          type.kind === 'bytes' && type.scale !== undefined
+            ? `a decimal with scale ${type.scale}`
+            : 'base64-encoded bytes',
         );
       }
-      if (type.kind === 'fixed' && bytes.length !== type.size) throw refuse(`${type.size} bytes in base64`);
+      if (type.kind === 'fixed' && bytes.length !== type.size) throw refuse(`${type.size} base64-encoded bytes`);
       return bytes;
     }
     case 'enum':
       if (typeof value === 'string' && type.symbols.includes(value)) return value;
       throw refuse(`one of ${type.symbols.join(', ')}`);
     case 'array':
-      if (!Array.isArray(value)) throw refuse('a list');
+      if (!Array.isArray(value)) throw refuse('an array');
       return value.map((item, at) => toAvro(type.items, item, `${path}[${at}]`));
     case 'map':
       if (!isFields(value)) throw refuse('an object');
@@ -78,7 +80,7 @@ function toAvro(type: AvroType, value: unknown, path: string): unknown {
     case 'record': {
       if (!isFields(value)) throw refuse(`an object (${type.name})`);
       const unknown = Object.keys(value).find((name) => !type.fields.some((field) => field.name === name));
-      if (unknown !== undefined) throw new Error(`there is no field ${within(path, unknown)} in ${type.name}`);
+      if (unknown !== undefined) throw new Error(`Unknown field ${within(path, unknown)} in ${type.name}`);
       return Object.fromEntries(
         type.fields.map((field) => {
           const given = value[field.name];

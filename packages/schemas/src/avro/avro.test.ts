@@ -41,9 +41,9 @@ test.each<[what: string, reader: object, writer: object, problem: string | undef
     of(['null', 'string']),
     'field f is string in the new schema and null in version 1',
   ],
-  ['a branch that is gone', of(['null', 'int']), of(['null', 'string']), 'field f may be string in version 1, which'],
+  ['a branch that is gone', of(['null', 'int']), of(['null', 'string']), 'field f can be string in version 1, which'],
   ['a new symbol', of(choice('ABC')), of(choice('AB')), undefined],
-  ['a symbol less', of(choice('A')), of(choice('ABC')), 'field f may be B, C in version 1, which enum E'],
+  ['a symbol less', of(choice('A')), of(choice('ABC')), 'field f can be B, C in version 1, but enum E'],
   ['a symbol less with a default value', of(choice('A', { default: 'A' })), of(choice('ABC')), undefined],
   ['another namespace', { ...of('int'), namespace: 'a' }, of('int'), undefined],
   ['another name', { ...of('int'), name: 'S' }, of('int'), 'the schema is record S in the new schema and record R in'],
@@ -78,16 +78,16 @@ test('records may contain themselves', () => {
 });
 
 test.each<[what: string, schema: unknown, why: string]>([
-  ['no JSON', '{', 'no JSON'],
-  ['an unknown type', of('Missing'), 'field R.f: there is no type "Missing"'],
+  ['no JSON', '{', 'invalid JSON'],
+  ['an unknown type', of('Missing'), 'field R.f: undefined type "Missing"'],
   ['no name', { type: 'record', fields: [] }, 'has no name'],
-  ['an illegal name', { ...record(), name: 'a-b' }, 'no legal name'],
-  ['an illegal alias', { ...record(), aliases: ['a-b'] }, 'the alias "a-b" of R is no legal name'],
-  ['a field twice', record({ name: 'f', type: 'int' }, { name: 'f', type: 'int' }), 'field R.f is there twice'],
+  ['an illegal name', { ...record(), name: 'a-b' }, 'not a valid name'],
+  ['an illegal alias', { ...record(), aliases: ['a-b'] }, 'alias "a-b" of R is not a valid name'],
+  ['a field twice', record({ name: 'f', type: 'int' }, { name: 'f', type: 'int' }), 'field R.f is defined twice'],
   ['a type twice', record({ name: 'f', type: choice('A') }, { name: 'g', type: choice('B') }), 'E is defined twice'],
-  ['a default value of another type', of('int', { default: 'x' }), 'the default "x", which its type does not allow'],
-  ['a union in a union', of(['null', ['int']]), 'a union is in another one'],
-  ['a branch twice', of(['int', 'int']), 'a union has int twice'],
+  ['a default value of another type', of('int', { default: 'x' }), 'the default "x", which does not match its type'],
+  ['a union in a union', of(['null', ['int']]), 'cannot directly contain another union'],
+  ['a branch twice', of(['int', 'int']), 'contains int twice'],
 ])('%s is refused', (_what, schema, why) => {
   expect(() => parse(schema)).toThrow(why);
 });
@@ -185,5 +185,5 @@ test('comments are ignored, except inside of strings', () => {
     expect(parse(`// ${comment}\n{/*${block}*/${plain.slice(1)}//${comment}`).text).toBe(plain);
   });
   fc.assert(check, { seed: 1 });
-  expect(() => parse('"int" /* open')).toThrow('a comment is not closed');
+  expect(() => parse('"int" /* open')).toThrow('unterminated comment');
 });

@@ -80,7 +80,7 @@ test('Avro: a map whose only member is called as a type of the union is a map', 
   const codec = avroCodec({ references: [], text: JSON.stringify(['null', 'string', map]) });
   const same = (value: unknown): unknown => codec.decode(codec.encode(value));
   expect([{ map: 1 }, { string: 2 }, { map: { map: 3 } }].map(same)).toEqual([{ map: 1 }, { string: 2 }, { map: 3 }]);
-  expect(() => codec.encode({ map: { a: 'x' } })).toThrow('field a must be a whole number (int)');
+  expect(() => codec.encode({ map: { a: 'x' } })).toThrow('field a must be an integer (int)');
 });
 
 test('Protobuf: a value is the same when it comes back', () => {
@@ -116,19 +116,19 @@ test('JSON: numbers keep their digits', () => {
 });
 
 test.each<[value: unknown, codec: ValueCodec, why: string]>([
-  [{ amount: '1' }, avro, 'field id must be a whole number (long), and is missing'],
-  [{ id: 1, amount: '1.234' }, avro, 'field amount must be a decimal with 2 digits, and is "1.234"'],
-  [{ id: 1, amount: '1', customr: 'x' }, avro, 'there is no field customr in shop.Order'],
+  [{ amount: '1' }, avro, 'field id must be an integer (long), but is missing'],
+  [{ id: 1, amount: '1.234' }, avro, 'field amount must be a decimal with scale 2, but is "1.234"'],
+  [{ id: 1, amount: '1', customr: 'x' }, avro, 'Unknown field customr in shop.Order'],
   [
     { id: 1, amount: '1', tags: { a: true } },
     avro,
-    'field tags.a must be one of int, string, shop.Order, and is a boolean',
+    'field tags.a must be one of int, string, shop.Order, but is a boolean',
   ],
-  [{ id: 1, amount: '1', status: 'GONE' }, avro, 'field status must be one of NEW, PAID, and is "GONE"'],
-  [7, avro, 'the record must be an object (shop.Order), and is a number'],
-  [{ items: [{ nam: 'x' }] }, proto('Order'), 'there is no field items[0].nam in Item'],
-  [{ id: 1.5 }, proto('Order'), 'field id must be a whole number (int64), and is a number'],
-  [{ some_count: -1 }, proto('Order'), 'field some_count must be a whole number (uint32), and is a number'],
+  [{ id: 1, amount: '1', status: 'GONE' }, avro, 'field status must be one of NEW, PAID, but is "GONE"'],
+  [7, avro, 'the record must be an object (shop.Order), but is a number'],
+  [{ items: [{ nam: 'x' }] }, proto('Order'), 'Unknown field items[0].nam in Item'],
+  [{ id: 1.5 }, proto('Order'), 'field id must be an integer (int64), but is a number'],
+  [{ some_count: -1 }, proto('Order'), 'field some_count must be an integer (uint32), but is a number'],
   [{ at: 'soon' }, proto('Order'), 'field at must be a time'],
   [{ id: 'x' }, json, 'field /id must be integer'],
   [{}, json, "the record must have required property 'id'"],
@@ -165,5 +165,5 @@ test('Protobuf: a time without a zone is UTC, and what is none is refused', () =
   const at = (text: string) => (order.decode(order.encode({ at: text })) as { readonly at: unknown }).at;
   const noon = new Date('2026-01-31T12:00:00Z');
   expect(['2026-01-31 12:00:00', '2026/01/31 13:00 +01', '2026-01-31T12:00:00Z'].map(at)).toEqual([noon, noon, noon]);
-  expect(() => at('order 1')).toThrow('a time, as 2026-01-31T12:00:00Z');
+  expect(() => at('order 1')).toThrow('a timestamp such as 2026-01-31T12:00:00Z');
 });

@@ -41,9 +41,9 @@ export function readIndexes(bytes: Uint8Array): { readonly indexes: readonly num
       number |= (byte & 0x7f) << shift;
       if (byte < 0x80) return number >>> 1;
     }
-    throw new Error('the record does not say which message of its schema it is');
+    throw new Error('The record has invalid Protobuf message indexes');
   };
   const count = next();
-  if (count > bytes.length) throw new Error('the record does not say which message of its schema it is');
+  if (count > bytes.length) throw new Error('The record has invalid Protobuf message indexes');
   return { indexes: count === 0 ? [0] : Array.from({ length: count }, next), end };
 }

@@ -63,7 +63,8 @@ export class SchemaSerde {
   async decode<T = unknown>(bytes: Uint8Array | null): Promise<T | null> {
     if (bytes === null) return null;
     const id = headerOf(bytes)?.id;
-    if (id === undefined) throw new Error('the record does not begin with the id of a registered schema');
+    if (id === undefined)
+      throw new Error('The record does not start with a schema id, so it is not in the schema registry wire format');
     return (await this.reader(id)).decode(bytes) as T;
   }
 

@@ -17,9 +17,9 @@ export const isFields = (value: unknown): value is Fields =>
 
 export function wrong(path: string, expected: string, value: unknown): Error {
   const what =
-    value === null ? 'null' : value === undefined ? 'missing' : Array.isArray(value) ? 'a list' : `a ${typeof value}`;
+    value === null ? 'null' : value === undefined ? 'missing' : Array.isArray(value) ? 'an array' : `a ${typeof value}`;
   const given = typeof value === 'string' ? JSON.stringify(value.slice(0, 50)) : what;
-  return new Error(`${path === '' ? 'the record' : `field ${path}`} must be ${expected}, and is ${given}`);
+  return new Error(`${path === '' ? 'the record' : `field ${path}`} must be ${expected}, but is ${given}`);
 }
 
 export const within = (path: string, name: string): string => (path === '' ? name : `${path}.${name}`);

@@ -142,7 +142,7 @@ class Comparison {
       const missing = values && [...values].filter((value) => !allowed.has(value));
       if (missing?.length === 0) return [];
       const what = missing === undefined ? 'other values' : missing.slice(0, 10).join(', ');
-      return [`${place(path)} may have ${what} in ${this.names.writer}, which ${this.names.reader} does not allow`];
+      return [`${place(path)} can have ${what} in ${this.names.writer}, which ${this.names.reader} does not allow`];
     }
     if (own['not'] !== undefined) {
       const forbidden: Located = { node: own['not'] as Node, document: reader.document };
@@ -154,7 +154,8 @@ class Comparison {
           forbidden,
           path,
         ).length === 0;
-      if (!isForbidden) return [`${place(path)} must not be what "not" says in ${this.names.reader}`];
+      if (!isForbidden)
+        return [`${place(path)} can have values that the "not" keyword excludes in ${this.names.reader}`];
       if (Object.keys(own).length === 1) return [];
     }
     const [readerTypes, writerTypes] = [typesOf(own), typesOf(other)];
@@ -215,7 +216,7 @@ class Comparison {
       const found = this.compare(now, then, at);
       if (found.length === 0 || !isNew || !allowsAll(then.node)) return found;
       return [
-        `property ${at} of ${this.names.reader} could have any value in ${this.names.writer}, whose additionalProperties are allowed`,
+        `property ${at} is constrained in ${this.names.reader}, but can have any value in ${this.names.writer}, which allows additionalProperties`,
       ];
     });
     const [needed, given] = [textsOf(own['required']), new Set(textsOf(before['required']))];
@@ -265,7 +266,7 @@ class Comparison {
   /** Of keywords that are not looked into. */
   #same(keyword: string, own: JsonObject, before: JsonObject, path: string): readonly string[] {
     if (own[keyword] === undefined || JSON.stringify(own[keyword]) === JSON.stringify(before[keyword])) return [];
-    return [`${place(path)} has another ${keyword} in ${this.names.reader} than in ${this.names.writer}`];
+    return [`${place(path)} has a different ${keyword} in ${this.names.reader} than in ${this.names.writer}`];
   }
 
   #arrays(reader: Located, writer: Located, path: string): readonly string[] {

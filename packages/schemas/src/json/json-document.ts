@@ -71,7 +71,7 @@ const metaValidators = new Map<string, Validator>();
 
 export function parseJsonSchema({ text, references }: SchemaSource, isNew: boolean): JsonSchema {
   const root = parseJson(text);
-  if (!isNode(root)) throw new Error('a JSON schema is an object, true or false');
+  if (!isNode(root)) throw new Error('a JSON schema must be an object or a boolean');
   if (isNew) checkByDraft(root);
   const document = documentOf(root);
   const others = new Map(
@@ -92,9 +92,9 @@ function checkByDraft(root: Node): void {
   for (const { enum: values, pattern, patternProperties } of nodesIn(root)) {
     const named = isObject(patternProperties) ? Object.keys(patternProperties) : [];
     const broken = [...(typeof pattern === 'string' ? [pattern] : []), ...named].find((one) => !isPattern(one));
-    if (broken !== undefined) throw new Error(`the pattern ${JSON.stringify(broken)} is no regular expression`);
+    if (broken !== undefined) throw new Error(`pattern ${JSON.stringify(broken)} is not a valid regular expression`);
     if (Array.isArray(values) && values.length > MAX_VALUES) {
-      throw new Error(`an enum has at most ${MAX_VALUES} values, not ${values.length}`);
+      throw new Error(`an enum can have at most ${MAX_VALUES} values, but has ${values.length}`);
     }
   }
   const known = withKnownDraft(root);
@@ -168,7 +168,7 @@ function find(reference: string, from: Document, others: ReadonlyMap<string, Doc
     const node = found ?? document.named.get(`#${fragment}`);
     if (isNode(node)) return { node, document };
   }
-  throw new Error(`$ref ${JSON.stringify(reference)} leads nowhere: add it to the references`);
+  throw new Error(`cannot resolve $ref ${JSON.stringify(reference)}. Add it to the schema’s references`);
 }
 
 function pointed(start: Node, pointer: string): unknown {

@@ -22,7 +22,7 @@ test.each<[what: string, reader: unknown, writer: unknown, problem: string | und
     'a new property of an open model',
     object({ a: text }),
     object({}),
-    'property a of the new schema could have any value',
+    'property a is constrained in the new schema, but can have any value',
   ],
   ['a new property of a closed model', object({ a: text }, closed), object({}, closed), undefined],
   [
@@ -66,7 +66,7 @@ test.each<[what: string, reader: unknown, writer: unknown, problem: string | und
   ['a longer text', { ...text, maxLength: 9 }, { ...text, maxLength: 3 }, undefined],
   ['another pattern', { ...text, pattern: 'a' }, { ...text, pattern: 'b' }, 'the schema has a narrower pattern'],
   ['a value more', { enum: ['a', 'b'] }, { enum: ['a'] }, undefined],
-  ['a value less', { enum: ['a'] }, { enum: ['a', 'b'] }, 'the schema may have "b" in version 1'],
+  ['a value less', { enum: ['a'] }, { enum: ['a', 'b'] }, 'the schema can have "b" in version 1'],
   [
     'other items',
     { items: text },
@@ -93,14 +93,14 @@ test('references are followed, also round and round', () => {
   const user = object({ customer: { $ref: 'customer.json' } });
   const customer = (id: object) => ({ 'customer.json': object({ id }) });
   expect(json.problems(parse(user, customer(number)), parse(user, customer(text)), names)).toHaveLength(1);
-  expect(() => parse(user)).toThrow('$ref "customer.json" leads nowhere');
+  expect(() => parse(user)).toThrow('cannot resolve $ref "customer.json"');
 });
 
 test.each([
   ['no JSON', '{', 'JSON'],
-  ['no schema', '7', 'an object, true or false'],
+  ['no schema', '7', 'an object or a boolean'],
   ['an unknown type', '{"type":"text"}', 'schema/type must be'],
-  ['a broken pattern', '{"properties":{"a":{"pattern":"("}}}', 'the pattern "(" is no regular expression'],
+  ['a broken pattern', '{"properties":{"a":{"pattern":"("}}}', 'pattern "(" is not a valid regular expression'],
   [
     'what draft 4 has not',
     '{"$schema":"http://json-schema.org/draft-04/schema#","exclusiveMinimum":1}',

@@ -53,7 +53,7 @@ function collect(
     if (found.has(path)) continue;
     const reference = references.find(({ name }) => name === path);
     if (reference === undefined && !isBuiltIn(path) && isNew) {
-      throw new Error(`it imports ${path}, which is none of its references`);
+      throw new Error(`import ${path} is not among the schema’s references`);
     }
     const text = reference?.text;
     const other = text === undefined ? builtIn(path) : BASE64.test(text) ? undefined : readProtoText(text);

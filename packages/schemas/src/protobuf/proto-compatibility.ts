@@ -71,7 +71,7 @@ class Comparison {
       const isKnown = own.fields.some(({ oneof }) => oneof !== undefined && oneof === field.oneof);
       if (!isSplit && !isKnown) return [];
       return [
-        `field ${name}.${field.name} of ${writer} is missing in ${reader}, which has others of oneof ${field.oneof}`,
+        `field ${name}.${field.name} of ${writer} is missing in ${reader}, which has other fields of oneof ${field.oneof}`,
       ];
     });
     const required = own.fields.filter(
@@ -97,7 +97,7 @@ class Comparison {
       if (origins.size < 2) return [];
       const all = earlier.map((field) => field.name).join(', ');
       return [
-        `fields ${all} of ${name} exclude each other in oneof ${oneof} of ${this.names.reader}, and not in ${this.names.writer}`,
+        `fields ${all} of ${name} are mutually exclusive in oneof ${oneof} of ${this.names.reader}, but not in ${this.names.writer}`,
       ];
     });
   }

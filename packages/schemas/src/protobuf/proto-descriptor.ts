@@ -62,7 +62,7 @@ function decoded(bytes: Uint8Array): Descriptor {
   try {
     return FileDescriptorProto.toObject(FileDescriptorProto.decode(bytes), { enums: String, longs: Number });
   } catch {
-    throw new Error('it is neither a .proto text nor a FileDescriptorProto in base64');
+    throw new Error('expected .proto source or a base64-encoded FileDescriptorProto');
   }
 }
 

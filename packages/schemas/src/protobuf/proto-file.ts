@@ -85,7 +85,7 @@ const MAX_FIELDS = 3_000;
 
 export function readProtoText(text: string): ProtoFile {
   if (text.split(/[{}]/).some((part) => part.split(';').length > MAX_FIELDS)) {
-    throw new Error(`a message has at most ${MAX_FIELDS} fields`);
+    throw new Error(`a message can have at most ${MAX_FIELDS} fields`);
   }
   const { root, package: name = '', imports = [], weakImports = [] } = parse(text, new Root(), { keepCase: true });
   const space = name === '' ? root : (root.lookup(name) as NamespaceBase | null);
@@ -236,7 +236,7 @@ export function withFullNames(file: ProtoFile, known: Types, isComplete: boolean
       }
       if (!isComplete) return name;
     }
-    throw new Error(`there is no type ${name} for ${scope.slice(1)}`);
+    throw new Error(`undefined type ${name} in ${scope.slice(1)}`);
   };
   const message = (one: ProtoMessage, outer: string): ProtoMessage => {
     const scope = `${outer}.${one.name}`;

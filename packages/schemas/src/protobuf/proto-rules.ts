@@ -38,7 +38,7 @@ const OPTIONS = {
 function checkOptions(options: Options, kind: keyof typeof OPTIONS, place: string): void {
   const known: readonly string[] = OPTIONS[kind];
   const unknown = Object.keys(options).find((name) => /^[a-z_]\w*$/i.test(name) && !known.includes(name));
-  if (unknown !== undefined) throw new Error(`${place}: option ${JSON.stringify(unknown)} is unknown`);
+  if (unknown !== undefined) throw new Error(`${place}: unknown option ${JSON.stringify(unknown)}`);
 }
 
 class Rules {
@@ -107,7 +107,7 @@ class Rules {
     if (number > LAST_NUMBER) throw new Error(`${place}: field numbers cannot be greater than ${LAST_NUMBER}`);
     if (number >= FIRST_OWN && number <= LAST_OWN) {
       throw new Error(
-        `${place} has the number ${number}: those from ${FIRST_OWN} to ${LAST_OWN} are reserved for the protocol buffer library`,
+        `${place} has the number ${number}: field numbers ${FIRST_OWN} to ${LAST_OWN} are reserved for the protocol buffer library`,
       );
     }
     for (const one of reserved) {
@@ -120,13 +120,13 @@ class Rules {
       throw new Error(`${place}: ${number} is ${isExtension ? 'not in' : 'in'} an extension range of ${message}`);
     }
     if (keyType !== undefined && !KEY_TYPES.test(keyType)) {
-      throw new Error(`${place}: a key of a map must be a string, a bool or a whole number, not ${keyType}`);
+      throw new Error(`${place}: a map key must be a string, a bool or an integer type, not ${keyType}`);
     }
     if (keyType !== undefined && oneof !== undefined) throw new Error(`${place}: a map cannot be in a oneof`);
     checkOptions(options, 'field', place);
     this.#defaultValue(field, place);
     if (options['packed'] === true && !(label === 'repeated' && this.#isPackable(field.type))) {
-      throw new Error(`${place}: packed is for repeated fields of numbers, bools and enums`);
+      throw new Error(`${place}: only repeated numeric, bool and enum fields can be packed`);
     }
     if (!this.#isProto3) return;
     if (label === 'required') throw new Error(`${place}: required fields are not allowed in proto3`);
@@ -156,7 +156,9 @@ class Rules {
               ? typeof value === 'number' && Number.isInteger(value) && (value >= 0 || !/^(?:uint|fixed)/.test(type))
               : true;
     if (!isRight)
-      throw new Error(`${place} has the default ${JSON.stringify(value)}, which is no ${type.replace(/^\./, '')}`);
+      throw new Error(
+        `${place} has the default ${JSON.stringify(value)}, which is not a valid ${type.replace(/^\./, '')}`,
+      );
   }
 
   #enum({ name, values, reserved = [], options }: ProtoEnum, scope: string): void {
@@ -179,7 +181,7 @@ class Rules {
         );
       }
       numbers.set(number, value);
-      if (number !== (number | 0)) throw new Error(`${full}.${value}: ${number} is out of the range of int32`);
+      if (number !== (number | 0)) throw new Error(`${full}.${value}: ${number} is outside the int32 range`);
       for (const one of reserved) {
         if (one === value) throw new Error(`${full}.${value}: the name is reserved`);
         if (typeof one !== 'string' && isIn(number, one))
@@ -187,7 +189,7 @@ class Rules {
       }
     }
     if (options['allow_alias'] === true && numbers.size === values.length) {
-      throw new Error(`enum ${full} has allow_alias, and no two values with the same number: remove the option`);
+      throw new Error(`enum ${full} sets allow_alias, but has no aliases. Remove the option`);
     }
   }
 
@@ -198,7 +200,8 @@ class Rules {
     const numbers = reserved.filter((one) => typeof one !== 'string');
     const ranges = [...numbers, ...extensions].toSorted(([one], [other]) => one - other);
     for (const [index, [from, to]] of ranges.entries()) {
-      if (from < 1 || to < from) throw new Error(`message ${message}: ${from} to ${to} is no range of field numbers`);
+      if (from < 1 || to < from)
+        throw new Error(`message ${message}: ${from} to ${to} is not a valid range of field numbers`);
       const next = ranges[index + 1];
       if (next !== undefined && next[0] <= to) {
         throw new Error(`message ${message}: the ranges ${from} to ${to} and ${next[0]} to ${next[1]} overlap`);
@@ -218,7 +221,7 @@ class Rules {
         typeof own === 'string' ? own : name.replaceAll(/_+(.?)/g, (_, letter: string) => letter.toUpperCase());
       const other = known.get(json);
       if (other !== undefined && (this.#isProto3 || typeof own === 'string')) {
-        throw new Error(`fields ${other} and ${name} of ${message} have the same name in JSON, ${json}`);
+        throw new Error(`fields ${other} and ${name} of ${message} have the same JSON name, ${json}`);
       }
       known.set(json, name);
     }

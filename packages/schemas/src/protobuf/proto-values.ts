@@ -26,7 +26,7 @@ export function protoCodec({ text, references }: SchemaSource, message?: string)
       found = inner[index];
       inner = found === undefined ? [] : messagesIn(found);
     }
-    if (found === undefined) throw new Error(`the schema has no message ${indexes.join('.')}`);
+    if (found === undefined) throw new Error(`The schema has no message at index ${indexes.join('.')}`);
     return root.lookupType(found.fullName);
   };
   const indexes = message === undefined ? [0] : indexesOf(own, message, name);
@@ -63,7 +63,7 @@ function indexesOf(own: readonly Type[], message: string, name: string): readonl
   return path.map((part) => {
     const index = inner.findIndex((type) => type.name === part);
     const found = inner[index];
-    if (found === undefined) throw new Error(`the schema has no message ${message}`);
+    if (found === undefined) throw new Error(`The schema has no message ${message}`);
     inner = messagesIn(found);
     return index;
   });
@@ -75,7 +75,7 @@ function toMessage(type: Type, value: unknown, path: string): Record<string, unk
   if (!isFields(value)) throw wrong(path, `an object (${type.name})`, value);
   const entries = Object.entries(value).flatMap(([name, given]) => {
     const field = type.fields[name] ?? type.fieldsArray.find((one) => camelCase(one.name) === name);
-    if (field === undefined) throw new Error(`there is no field ${within(path, name)} in ${type.name}`);
+    if (field === undefined) throw new Error(`Unknown field ${within(path, name)} in ${type.name}`);
     if (given === null || given === undefined) return [];
     return [[field.name, toField(field, given, within(path, name))] as const];
   });
@@ -89,13 +89,13 @@ function toField(field: Field, value: unknown, path: string): unknown {
     if (!isFields(value)) throw wrong(path, 'an object', value);
     const entries = Object.entries(value).map(([key, item]) => {
       const isWhole = /int|fixed/.test((field as unknown as MapField).keyType);
-      if (isWhole && !/^-?\d+$/.test(key)) throw wrong(within(path, key), 'called by a whole number', key);
+      if (isWhole && !/^-?\d+$/.test(key)) throw wrong(within(path, key), 'keyed by an integer', key);
       return [key, toValue(field, item, within(path, key))];
     });
     return Object.fromEntries(entries);
   }
   if (!field.repeated) return toValue(field, value, path);
-  if (!Array.isArray(value)) throw wrong(path, 'a list', value);
+  if (!Array.isArray(value)) throw wrong(path, 'an array', value);
   return value.map((item, at) => toValue(field, item, `${path}[${at}]`));
 }
 
@@ -114,7 +114,7 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
   switch (type) {
     case 'string':
       if (typeof value === 'string') return value;
-      throw wrong(path, 'a text', value);
+      throw wrong(path, 'a string', value);
     case 'bool':
       if (typeof value === 'boolean') return value;
       throw wrong(path, 'true or false', value);
@@ -125,12 +125,12 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
     case 'bytes': {
       const bytes = bytesOf(value);
       if (bytes !== undefined) return bytes;
-      throw wrong(path, 'bytes in base64', value);
+      throw wrong(path, 'base64-encoded bytes', value);
     }
     default: {
       const bits = type.endsWith('64') ? 64 : 32;
       const whole = wholeOf(value, bits, UNSIGNED.test(type));
-      if (whole === undefined) throw wrong(path, `a whole number (${type})`, value);
+      if (whole === undefined) throw wrong(path, `an integer (${type})`, value);
       return bits === 64 ? String(whole) : Number(whole);
     }
   }
@@ -138,7 +138,7 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
 
 function toTimestamp(value: unknown, path: string): object {
   const ms = value instanceof Date || typeof value === 'string' ? timeOfField(value) : undefined;
-  if (ms === undefined) throw wrong(path, 'a time, as 2026-01-31T12:00:00Z', value);
+  if (ms === undefined) throw wrong(path, 'a timestamp such as 2026-01-31T12:00:00Z', value);
   const seconds = Math.floor(ms / 1_000);
   return { seconds: String(seconds), nanos: (ms - seconds * 1_000) * 1e6 };
 }

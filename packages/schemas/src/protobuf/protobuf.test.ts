@@ -49,9 +49,9 @@ test('proto2, groups of fields and names from outside', () => {
 
 test.each([
   ['no .proto file', 'hello, world', 'illegal'],
-  ['no descriptor', 'hello', 'neither a .proto text nor a FileDescriptorProto'],
-  ['an unknown type', 'syntax = "proto3"; message M { N n = 1; }', 'there is no type N for M'],
-  ['an import without a reference', 'syntax = "proto3"; import "x.proto";', 'it imports x.proto, which is none of its'],
+  ['no descriptor', 'hello', '.proto source or a base64-encoded FileDescriptorProto'],
+  ['an unknown type', 'syntax = "proto3"; message M { N n = 1; }', 'undefined type N in M'],
+  ['an import without a reference', 'syntax = "proto3"; import "x.proto";', 'import x.proto is not among'],
 ])('%s is refused', (_what, text, why) => {
   expect(() => parse(text)).toThrow(why);
 });

@@ -47,21 +47,21 @@ function chosenOf(state: RegistryState, subject: string, isPermanent: boolean): 
     if (current.length > 0) return current;
     throw registryError(
       'subjectSoftDeleted',
-      `subject ${subject} is already soft-deleted. It can be deleted permanently.`,
+      `Subject ${subject} is already soft-deleted. It can be deleted permanently.`,
     );
   }
   if (current.length === 0) return state.versions(subject, true);
   throw registryError(
     'subjectNotSoftDeleted',
-    `subject ${subject} must be soft-deleted before it is deleted permanently`,
+    `Subject ${subject} must be soft-deleted before it can be deleted permanently.`,
   );
 }
 
 function one(state: RegistryState, subject: string, version: number, isPermanent: boolean): StoredSchema {
   const stored = versionOf(state, subject, version, version !== -1);
-  const what = `version ${stored.version} of subject ${subject}`;
+  const what = `Version ${stored.version} of subject ${subject}`;
   if (isPermanent && !stored.deleted) {
-    throw registryError('versionNotSoftDeleted', `${what} must be soft-deleted before it is deleted permanently`);
+    throw registryError('versionNotSoftDeleted', `${what} must be soft-deleted before it can be deleted permanently.`);
   }
   if (!isPermanent && stored.deleted) {
     throw registryError('versionSoftDeleted', `${what} is already soft-deleted. It can be deleted permanently.`);
@@ -77,6 +77,6 @@ function refuseReferred(state: RegistryState, stored: StoredSchema, areAll: bool
   if (user === undefined) return;
   throw registryError(
     'referenceExists',
-    `version ${user.version} of subject ${user.subject} refers to version ${stored.version} of subject ${stored.subject}`,
+    `Cannot delete version ${stored.version} of subject ${stored.subject}: version ${user.version} of subject ${user.subject} refers to it.`,
   );
 }

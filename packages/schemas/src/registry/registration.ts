@@ -50,7 +50,8 @@ export function register(state: RegistryState, given: Registration): StateDecisi
   if (known !== undefined) return { records: [], answer: known };
   const mode = state.mode(subject);
   if (id === undefined ? mode !== 'READWRITE' : mode !== 'IMPORT' && mode !== 'FORWARD') {
-    const wanted = id === undefined ? 'New schemas need mode READWRITE' : 'An explicit id needs mode IMPORT';
+    const wanted =
+      id === undefined ? 'Registering a new schema requires mode READWRITE' : 'An explicit id requires mode IMPORT';
     throw registryError('notPermitted', `Subject ${subject} is in mode ${mode}. ${wanted}.`);
   }
   checkRuleSet(asked.ruleSet);
@@ -99,7 +100,7 @@ function nextVersion(state: RegistryState, asked: Registration): StoredSchema {
   if (problems.length > 0) {
     throw registryError(
       'incompatible',
-      `the schema is not ${state.compatibility(subject)} compatible with subject ${subject}: ${problems.join('; ')}`,
+      `The schema is not ${state.compatibility(subject)} compatible with subject ${subject}: ${problems.join('; ')}`,
     );
   }
   return storedOf(state, content, parsed, { subject, version, id: state.idOf(content, parsed) ?? state.highestId + 1 });
@@ -108,7 +109,7 @@ function nextVersion(state: RegistryState, asked: Registration): StoredSchema {
 /** Imports are stored as they are: without inheritance, compatibility checks or the rules for new schemas. */
 function importedVersion(state: RegistryState, asked: Registration, id: number): StoredSchema {
   const { subject } = asked;
-  if (!(id >= 1)) throw registryError('notPermitted', `Schema id ${id} is invalid. Use a whole number from 1.`);
+  if (!(id >= 1)) throw registryError('notPermitted', `Schema id ${id} is invalid. Use a positive integer.`);
   const parsed = parsedOf(state, asked, false);
   const [same] = state.withId(id);
   if (same !== undefined && !state.isSame(same, asked, parsed)) {
@@ -183,7 +184,7 @@ export function lookup(
   if (versions.length === 0) throw noSubject(subject);
   const content = withReferenceVersions(state, given);
   const found = findVersion(state, versions, content, [content, inheritedBy(state, subject, content)]);
-  if (found === undefined) throw registryError('schemaNotFound', `subject ${subject} has no such schema`);
+  if (found === undefined) throw registryError('schemaNotFound', `Schema not found in subject ${subject}.`);
   return found;
 }
 

@@ -115,14 +115,14 @@ function formatted(
 
 function withId(state: RegistryState, id: number): readonly StoredSchema[] {
   const versions = state.withId(id);
-  if (versions.length === 0) throw registryError('schemaNotFound', `there is no schema with id ${id}`);
+  if (versions.length === 0) throw registryError('schemaNotFound', `Schema ${id} does not exist`);
   return versions;
 }
 
 function contentOf(schema: v1.Schema | undefined): SchemaContent {
   const type = schema === undefined ? undefined : TYPES[schema.type];
   if (schema === undefined || type === undefined) {
-    throw new BarnabasError('INVALID_REQUEST', 'the request has no schema of a known type');
+    throw new BarnabasError('INVALID_REQUEST', 'The request must contain a schema of a known type.');
   }
   const { text, references, metadata, ruleSet } = schema;
   return { type, text, references, metadata: jsonObject(metadata), ruleSet: jsonObject(ruleSet) };

@@ -252,7 +252,7 @@ export class RegistryState {
         const stored = this.version(subject, version);
         if (stored === undefined) {
           const where = `version ${version} of subject ${subject}`;
-          throw registryError('invalidSchema', `the schema refers to ${where}, which is not there`);
+          throw registryError('invalidSchema', `The schema refers to ${where}, which does not exist.`);
         }
         visit(stored.references);
         found.push({ name, text: stored.text });

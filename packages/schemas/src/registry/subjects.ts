@@ -29,8 +29,8 @@ export function versionOf(state: RegistryState, subject: string, version: number
   return found;
 }
 
-export const noSubject = (subject: string) => registryError('subjectNotFound', `there is no subject ${subject}`);
+export const noSubject = (subject: string) => registryError('subjectNotFound', `Subject ${subject} does not exist`);
 export const noVersion = (subject: string, version: number) =>
-  registryError('versionNotFound', `subject ${subject} has no version ${version}`);
+  registryError('versionNotFound', `Version ${version} of subject ${subject} does not exist`);
 export const invalidVersion = (version: number) =>
-  registryError('invalidVersion', `Version ${version} is invalid. Use a whole number from 1, or "latest".`);
+  registryError('invalidVersion', `Version ${version} is invalid. Use a positive integer or "latest".`);

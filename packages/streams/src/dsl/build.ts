@@ -78,7 +78,7 @@ export class Build {
     if (!/^[A-Za-z0-9._-]{1,200}$/.test(given)) {
       throw new StreamsError(
         'TOPOLOGY',
-        `the name ${JSON.stringify(given)} is not made of letters, digits, '.', '_' and '-'`,
+        `Invalid name ${JSON.stringify(given)}: only letters, digits, '.', '_' and '-' are allowed`,
       );
     }
     return given;
@@ -110,7 +110,7 @@ export class Build {
     if (historyMs !== undefined && !(Number.isSafeInteger(historyMs) && historyMs >= 0)) {
       throw new StreamsError(
         'TOPOLOGY',
-        `a history's retention is a whole number of milliseconds, 0 or more, not ${historyMs}`,
+        `History retention must be a non-negative integer number of milliseconds, not ${historyMs}`,
       );
     }
     const make = (buffer: StateBuffer): StateStore =>
@@ -259,7 +259,7 @@ function retention(of: AnyMaterialized | undefined, needMs: number): number {
   if (given >= needMs) return given;
   throw new StreamsError(
     'TOPOLOGY',
-    `a retention of ${given} ms is shorter than the window with its grace, ${needMs} ms`,
+    `Retention of ${given} ms is shorter than the window size plus its grace period (${needMs} ms). Increase the retention.`,
   );
 }
 

@@ -48,7 +48,7 @@ function optimizationsOf({ topologyOptimization: given = 'none' }: StreamsBuilde
   if (strange === undefined) return given;
   throw new StreamsError(
     'TOPOLOGY',
-    `topologyOptimization is none, all, or a list of ${OPTIMIZATIONS.join(' and ')}, not ${String(strange)}`,
+    `topologyOptimization must be none, all, or a list of ${OPTIMIZATIONS.join(', ')}; got ${String(strange)}`,
   );
 }
 
@@ -144,7 +144,8 @@ export class StreamsBuilder {
     materialized?: Materialized<K, V>,
   ): GlobalKTable<K, V>;
   globalTable(topic: string, consumed: AnySettings = {}, materialized: AnyMaterialized = {}): never {
-    if (isVersioned(materialized)) throw new StreamsError('TOPOLOGY', 'a global table has no history');
+    if (isVersioned(materialized))
+      throw new StreamsError('TOPOLOGY', 'A global table cannot be versioned. Remove historyRetentionMs.');
     const build = this.#build;
     const generated = build.next(`${topic}-STATE-STORE-`);
     const name = materialized.name ?? generated;

@@ -163,6 +163,6 @@ test.each([
 });
 
 test('a map is refused, of which JSON would make an empty object', () => {
-  expect(() => Serdes.json().serialize(new Map([['a', 1]]))).toThrow('Object.fromEntries makes an object of it');
-  expect(() => Serdes.json().serialize(new Set([1]))).toThrow('a Set: send an array');
+  expect(() => Serdes.json().serialize(new Map([['a', 1]]))).toThrow('Object.fromEntries');
+  expect(() => Serdes.json().serialize(new Set([1]))).toThrow('a Set. Convert it to an array');
 });

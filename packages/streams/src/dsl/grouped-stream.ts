@@ -205,7 +205,10 @@ export class TimeWindowedKStream<K, V> {
   /** Chooses whether to emit a result on every update, or once when its window closes. */
   emitStrategy(emit: EmitStrategy): TimeWindowedKStream<K, V> {
     if (emit === 'on-window-close' && this.windows instanceof UnlimitedWindows)
-      throw new StreamsError('TOPOLOGY', 'an unlimited window never closes: its results leave with every update');
+      throw new StreamsError(
+        'TOPOLOGY',
+        'An unlimited window never closes, so its results can only be emitted on every update',
+      );
     return new TimeWindowedKStream(this.build, this.state, this.name, this.windows, emit);
   }
 

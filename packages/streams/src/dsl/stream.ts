@@ -270,11 +270,14 @@ export class KStream<K, V> {
     if (!table.isVersioned) {
       throw new StreamsError(
         'TOPOLOGY',
-        `${node} has a grace period, for which its table needs a history: set historyRetentionMs`,
+        `${node} has a grace period, which requires a versioned table. Set historyRetentionMs on the table.`,
       );
     }
     if (!Number.isSafeInteger(graceMs) || graceMs < 0) {
-      throw new StreamsError('TOPOLOGY', `a grace period is a whole number of milliseconds, 0 or more, not ${graceMs}`);
+      throw new StreamsError(
+        'TOPOLOGY',
+        `The grace period must be a non-negative integer number of milliseconds, not ${graceMs}`,
+      );
     }
     return { graceMs, store: `${node}-buffer`, key: from.key ?? internalSerde, value: from.value ?? internalSerde };
   }

@@ -111,10 +111,9 @@ export class KTable<K, V> {
   suppress(suppressed: Suppression | Omit<Suppression, 'waitMs'>): KTable<K, V> {
     const { build, state } = this;
     if (suppressed.kind === 'window-closes' && this.windowGraceMs === undefined) {
-      throw new StreamsError('TOPOLOGY', 'only a windowed table can be suppressed until its windows close');
+      throw new StreamsError('TOPOLOGY', 'Only a windowed table can be suppressed until its windows close');
     }
-    if (this.view.isVersioned === true)
-      throw new StreamsError('TOPOLOGY', 'a table with a history cannot be suppressed');
+    if (this.view.isVersioned === true) throw new StreamsError('TOPOLOGY', 'A versioned table cannot be suppressed');
     const waitMs = 'waitMs' in suppressed ? suppressed.waitMs : (this.windowGraceMs ?? 0);
     const node = build.named(suppressed.name, 'KTABLE-SUPPRESS-');
     const generated = build.next('KTABLE-SUPPRESS-STATE-STORE-');

@@ -168,7 +168,11 @@ export const requestSerde: Serde<unknown> = {
   deserialize(bytes): Request {
     const hashEnd = 6 + checked(bytes, 6).readUInt8(5);
     const instruction = INSTRUCTIONS[bytes.readUInt8()];
-    if (instruction === undefined) throw new StreamsError('DESERIALIZATION', 'a subscription of a later version');
+    if (instruction === undefined)
+      throw new StreamsError(
+        'DESERIALIZATION',
+        'Cannot decode a foreign-key join subscription written by a newer version',
+      );
     const [hash, primaryKey] = [bytes.subarray(6, hashEnd), bytes.subarray(hashEnd)];
     return { instruction, partition: bytes.readUInt32BE(1), hash, primaryKey };
   },
@@ -193,5 +197,5 @@ export const responseSerde: Serde<unknown> = {
 
 function checked(bytes: Buffer, least: number): Buffer {
   if (bytes.length >= least) return bytes;
-  throw new StreamsError('DESERIALIZATION', `a message of a join by foreign key has ${least} bytes or more`);
+  throw new StreamsError('DESERIALIZATION', `A foreign-key join message must have at least ${least} bytes`);
 }

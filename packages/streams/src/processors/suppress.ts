@@ -78,7 +78,7 @@ export const suppress = (
         if (limit.whenFull === 'shut-down') {
           throw new StreamsError(
             'PROCESSING',
-            `suppress holds ${buffer.size} updates and ${buffer.bytes} bytes, more than its buffer may: raise its limits or emit early`,
+            `The suppress buffer is full (updates: ${buffer.size}, bytes: ${buffer.bytes}). Increase its limits, or emit early when it is full.`,
           );
         }
         release(buffer.takeFirst(1));

@@ -132,7 +132,7 @@ export class GlobalStores {
     }
     const state = (name: string) => {
       const found = states.get(name);
-      if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `there is no global store ${name}`);
+      if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `Global store ${name} does not exist`);
       return found;
     };
     const task = new StreamTask({

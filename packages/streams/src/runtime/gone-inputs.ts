@@ -23,8 +23,8 @@ export class GoneInputs {
       else if (!this.#told.has(topic)) {
         this.#told.add(topic);
         this.notices.error(
-          `The topic ${topic}, which ${this.applicationId} reads, is gone`,
-          'make it again, and start the application again',
+          `Input topic ${topic} of application ${this.applicationId} no longer exists`,
+          'recreate the topic and restart the application',
         );
       }
     }

@@ -116,7 +116,10 @@ export async function discover(topology: Topology, names: TopicNames, admin: Adm
   for (const sub of topology.subTopologies()) {
     if (sourceTopics(sub).length > 0) continue;
     const { pattern } = sub.nodes.find((node) => node.kind === 'source') ?? {};
-    throw new StreamsError('TOPOLOGY', `there is no topic that matches ${String(pattern)}: create one first`);
+    throw new StreamsError(
+      'TOPOLOGY',
+      `No topic matches ${String(pattern)}. Create one before starting the application.`,
+    );
   }
   return isNew;
 }
@@ -142,7 +145,7 @@ async function describeAll(admin: Admin, topics: readonly string[]) {
     if (!(error instanceof BarnabasError) || error.errorName !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error;
     throw new StreamsError(
       'TOPOLOGY',
-      `the topics that the topology reads cannot be described: ${String(error)}; create them first`,
+      `Cannot describe the topology’s input topics: ${String(error)}. Create them before starting the application.`,
       { cause: error },
     );
   }
@@ -190,7 +193,7 @@ function checkCopartitioned(topology: Topology, subTopologies: readonly SubTopol
     const list = group.map((topic) => `${topic} (${counts.get(topic) ?? 0})`).join(', ');
     throw new StreamsError(
       'TOPOLOGY',
-      `these topics meet in one task and need equally many partitions: ${list}; repartition() one of the streams`,
+      `Topics that one task reads must be co-partitioned, but their partition counts differ: ${list}. Call repartition() on one of the streams.`,
     );
   }
 }
@@ -206,7 +209,7 @@ async function createMissing(admin: Admin, topics: readonly NewTopic[]): Promise
       if (there?.partitions.length === topic.partitions) continue;
       throw new StreamsError(
         'TOPOLOGY',
-        `topic ${topic.name} has ${there?.partitions.length ?? 0} partitions and the topology needs ${topic.partitions ?? 1}: reset the application, or give it another id`,
+        `Internal topic ${topic.name} has a partition count of ${there?.partitions.length ?? 0}, but the topology requires ${topic.partitions ?? 1}. Reset the application, or use a different application id.`,
       );
     }
   }

@@ -140,7 +140,7 @@ export class MemoryTopology {
 
   store(name: string): StateStore {
     const found = this.#tasks.find(({ stores }) => stores.has(name))?.stores.get(name);
-    if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `the topology has no store named ${name}`);
+    if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `The topology has no store named ${name}`);
     return found;
   }
 
@@ -207,7 +207,7 @@ export class MemoryTopology {
     const offset = this.#offsets.get(topic) ?? 0;
     this.#offsets.set(topic, offset + 1);
     const task = this.#tasks.find((each) => each.reads(topic));
-    if (task === undefined) throw new StreamsError('ILLEGAL_STATE', `the topology does not read topic ${topic}`);
+    if (task === undefined) throw new StreamsError('ILLEGAL_STATE', `The topology does not read topic ${topic}`);
     task.process({ topic, partition: 0, offset, key: bufferOf(key), value: bufferOf(value), timestamp, headers });
     task.punctuate('stream-time');
     if (this.#commitsEachRecord) this.#commit(task);
@@ -225,7 +225,7 @@ export class MemoryTopology {
     if (this.#maxStateBytes === Number.POSITIVE_INFINITY) return;
     const bytes = [...this.#state.values()].reduce((sum, state) => sum + state.bytes, 0);
     if (bytes > this.#maxStateBytes) {
-      throw new StreamsError('ILLEGAL_STATE', `the stores hold more than ${this.#maxStateBytes} bytes`);
+      throw new StreamsError('ILLEGAL_STATE', `The state stores exceed the limit of ${this.#maxStateBytes} bytes`);
     }
   }
 }

@@ -44,7 +44,7 @@ test('a program with other topics under the same application id is told of once'
   await others.look(['apples', 'shop-counts-repartition']);
   await others.look(['apples', 'shop-counts-repartition']);
   expect(said).toEqual([
-    'Another program uses the application id shop: shop at here reads pears, shop-counts-repartition, this one apples, shop-counts-repartition',
+    'Another program uses the application id shop: shop at here reads pears, shop-counts-repartition, but this instance reads apples, shop-counts-repartition',
   ]);
 });
 
@@ -55,7 +55,7 @@ test('a topic that is gone is told once, until it is there again', async () => {
     topics = now;
     await gone.look(['apples']);
   }
-  const text = 'The topic apples, which shop reads, is gone';
+  const text = 'Input topic apples of application shop no longer exists';
   expect(said).toEqual([text, text]);
 });
 
@@ -64,13 +64,13 @@ test('a cluster that does not answer is told by its address', async () => {
   const reaching = reachCluster({ describeCluster }, { bootstrap: ['a:1', 'b:2'] });
   await expect(reaching).rejects.toMatchObject({
     errorName: 'NETWORK_EXCEPTION',
-    message: 'the cluster at a:1,b:2 cannot be asked: refused; start it, or mend client.bootstrap',
+    message: 'Cannot connect to the cluster at a:1,b:2: refused. Start the cluster, or correct client.bootstrap.',
   });
 });
 
 test('a refused login is told as that', async () => {
   const describeCluster = () => Promise.reject(new BarnabasError('SASL_AUTHENTICATION_FAILED', 'wrong password'));
   await expect(reachCluster({ describeCluster }, { bootstrap: 'a:1' })).rejects.toThrow(
-    'the cluster at a:1 cannot be asked: wrong password; give client.security the keys sasl.username and sasl.password',
+    'a:1: wrong password. Set sasl.username and sasl.password in client.security',
   );
 });

@@ -30,7 +30,7 @@ export function tellOfFailure(notices: Notices, application: string, error: unkn
   const why = error instanceof Error ? error.message : String(error);
   notices.error(
     `${application} has stopped: ${why}`,
-    'mend the cause, and start it again; `failed` rejects with the error',
+    'fix the cause and restart the application; its `failed` promise rejects with the error',
   );
   process.exitCode ||= 1;
 }

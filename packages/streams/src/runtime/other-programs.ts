@@ -27,8 +27,8 @@ export class OtherPrograms {
       if (others.length === 0 || id === own.join(' ') || this.#told.has(id)) continue;
       this.#told.add(id);
       this.notices.warn(
-        `Another program uses the application id ${this.applicationId}: ${clientId} at ${clientHost} reads ${others.join(', ')}, this one ${own.join(', ')}`,
-        'give each program an id of its own, or both count what the other should; ignore this while you upgrade one program',
+        `Another program uses the application id ${this.applicationId}: ${clientId} at ${clientHost} reads ${others.join(', ')}, but this instance reads ${own.join(', ')}`,
+        'give each program a unique application id, or their results will be mixed; ignore this warning during an upgrade of a single program',
       );
     }
   }

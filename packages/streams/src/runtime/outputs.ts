@@ -89,7 +89,7 @@ export class Outputs {
     //   3. The records arrive, the transaction is committed, and B goes on behind records that its state lacks.
     await this.#producer.flush();
     if (this.#underWay > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    if (this.#hasRefused) throw new RecordsRefused('the cluster has refused records of a transaction');
+    if (this.#hasRefused) throw new RecordsRefused('The cluster rejected records in the transaction');
     if (this.#failure !== undefined) throw this.#failure;
     if (!this.isTransactional || (!this.#isOpen && offsets.length === 0)) return;
     const member = committer();

@@ -68,13 +68,13 @@ export class Queries {
     const { topology, names, instances, server: own, numStandbyReplicas, tasks, counts } = this.parts;
     const spec = topology.store(store);
     if (spec?.key === undefined) {
-      throw new StreamsError('ILLEGAL_STATE', `the topology has no store named ${store} that can be queried`);
+      throw new StreamsError('ILLEGAL_STATE', `The topology has no queryable store named ${store}`);
     }
     if (topology.isGlobalStore(store)) return { partition: 0, isLocal: true, server: undefined, standbyServers: [] };
     const sub = topology.subTopologies().find(({ stores }) => stores.includes(spec));
     const [topic] = sub === undefined ? [] : sourceTopics(sub);
     if (sub === undefined || topic === undefined) {
-      throw new StreamsError('ILLEGAL_STATE', `no operator keeps its state in ${store}`);
+      throw new StreamsError('ILLEGAL_STATE', `Store ${store} is not connected to any operator`);
     }
     const count = Math.max(1, taskCount(sub, counts()));
     const isByDefault = spec.key === internalSerde && topology.internalTopics.some(({ name }) => name === topic);
@@ -93,4 +93,4 @@ export class Queries {
 }
 
 const noStore = (name: string): StreamsError =>
-  new StreamsError('ILLEGAL_STATE', `the topology has no store named ${name}`);
+  new StreamsError('ILLEGAL_STATE', `The topology has no store named ${name}`);

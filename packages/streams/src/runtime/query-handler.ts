@@ -60,11 +60,11 @@ async function answer(
   request: IncomingMessage,
   parseKey: (text: string, store: string) => unknown,
 ): Promise<Answer> {
-  if (request.method !== 'GET') return { status: 405, body: { error: 'queries are GET requests' } };
+  if (request.method !== 'GET') return { status: 405, body: { error: 'Queries must use the GET method' } };
   const { pathname, searchParams } = new URL(request.url ?? '/', 'http://localhost');
   const [, name = '', text, ...rest] = pathname.split('/').map(decoded);
   if (name === '' || text === undefined || rest.length > 0) {
-    return { status: 404, body: { error: 'ask for /STORE/KEY' } };
+    return { status: 404, body: { error: 'The request path must have the form /STORE/KEY' } };
   }
   const key = parseKey(text, name);
   const { partition, isLocal, server } = await streams.queryMetadataForKey(name, key);
@@ -82,7 +82,7 @@ async function answer(
   }
   const store = streams.storeOf(name, partition);
   if (store === undefined) {
-    const error = `partition ${partition} of ${name} is moving or being restored: ask again`;
+    const error = `Partition ${partition} of store ${name} is being reassigned or restored. Retry the request.`;
     return { status: 503, body: { error }, headers: { 'retry-after': '1' } };
   }
   return read(store, name, key, searchParams);
@@ -96,9 +96,9 @@ function read(store: StateStore, name: string, key: unknown, searchParams: URLSe
     const sessions = store.findSessions(key, from, to).map(([{ window }, value]) => ({ ...window, value }));
     return { status: 200, body: { key, windows: sessions } };
   }
-  if (!('getWithTimestamp' in store)) return { status: 404, body: { error: `${name} cannot be queried` } };
+  if (!('getWithTimestamp' in store)) return { status: 404, body: { error: `Store ${name} cannot be queried` } };
   const found = (store as StateStore & TableStore).getWithTimestamp(key);
-  if (found === undefined) return { status: 404, body: { error: `${name} has no such key` } };
+  if (found === undefined) return { status: 404, body: { error: `Key not found in store ${name}` } };
   return { status: 200, body: { key, ...found } };
 }
 
@@ -106,7 +106,7 @@ function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    throw new StreamsError('ILLEGAL_STATE', `${part} is no part of a URL`);
+    throw new StreamsError('ILLEGAL_STATE', `Invalid URL encoding in ${part}`);
   }
 }
 
@@ -114,5 +114,5 @@ function timeOf(parameters: URLSearchParams, name: string, byDefault: number): n
   const text = parameters.get(name);
   if (text === null) return byDefault;
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw new StreamsError('ILLEGAL_STATE', `${name} is a time in milliseconds, not ${text}`);
+  throw new StreamsError('ILLEGAL_STATE', `${name} must be a timestamp in milliseconds, not ${text}`);
 }

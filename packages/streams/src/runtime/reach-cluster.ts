@@ -21,10 +21,15 @@ export async function reachCluster(
     const { errorName, message, facts } = toBarnabasError(error);
     const advice =
       errorName === 'SASL_AUTHENTICATION_FAILED'
-        ? 'give client.security the keys sasl.username and sasl.password'
-        : 'start it, or mend client.bootstrap';
-    throw new BarnabasError(errorName, `the cluster at ${address} cannot be asked: ${message}; ${advice}`, facts, {
-      cause: error,
-    });
+        ? 'Set sasl.username and sasl.password in client.security.'
+        : 'Start the cluster, or correct client.bootstrap.';
+    throw new BarnabasError(
+      errorName,
+      `Cannot connect to the cluster at ${address}: ${message.replace(/\.$/, '')}. ${advice}`,
+      facts,
+      {
+        cause: error,
+      },
+    );
   }
 }

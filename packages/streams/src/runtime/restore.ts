@@ -131,7 +131,7 @@ function canContinue(position: Position, changelog: ChangelogFacts, startOffset:
 /** A cluster that does not answer must not hold up an application that stops. */
 async function orAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   const aborted = deferred<never>();
-  const abort = () => aborted.reject(new StreamsError('ILLEGAL_STATE', 'the task was closed while it was restored'));
+  const abort = () => aborted.reject(new StreamsError('ILLEGAL_STATE', 'The task was closed during state restoration'));
   signal.addEventListener('abort', abort, { once: true });
   if (signal.aborted) abort();
   try {

@@ -109,7 +109,7 @@ export class RunningTask {
     if (this.#closing.signal.aborted) return;
     const state = (name: string): StateReader => {
       const found = this.#states.get(name);
-      if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `task ${this.id} has no store ${name}`);
+      if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `Task ${this.id} has no store named ${name}`);
       return found;
     };
     const made = new StreamTask({ ...task, subTopology, partition, state });

@@ -160,7 +160,7 @@ test('another instance keeps a copy of a store that is filled from a topic', asy
 test('other processors cannot write to a store that is only read', () => {
   const driver = new TopologyTestDriver(pricing(undefined, true));
   driver.createInputTopic('prices').pipeInput('tea', '5');
-  expect(() => driver.createInputTopic('orders').pipeInput('tea', 'one')).toThrow('only read here');
+  expect(() => driver.createInputTopic('orders').pipeInput('tea', 'one')).toThrow('read-only');
   expect(driver.getKeyValueStore('prices').get('tea')).toBe('5');
 });
 
@@ -205,5 +205,7 @@ test('an application that does not ask for optimization keeps its topics and its
 
 test('optimizations that do not exist are refused', () => {
   const topologyOptimization = ['merge'] as never;
-  expect(() => new StreamsBuilder({ topologyOptimization })).toThrow('topologyOptimization is none, all, or a list of');
+  expect(() => new StreamsBuilder({ topologyOptimization })).toThrow(
+    'topologyOptimization must be none, all, or a list of',
+  );
 });

@@ -13,7 +13,7 @@ async function main({ module, thread, isPaused }: ThreadData): Promise<void> {
     const loaded = (await import(module)) as Partial<StreamsModule> & { readonly default?: Partial<StreamsModule> };
     const { topology, options } = { ...loaded.default, ...loaded };
     if (topology === undefined || options === undefined) {
-      throw new StreamsError('TOPOLOGY', `${module} does not export topology and options`);
+      throw new StreamsError('TOPOLOGY', `Module ${module} must export topology and options`);
     }
     const { stateDir = './streams-state', groupInstanceId } = options;
     const streams = new Streams(topology, {

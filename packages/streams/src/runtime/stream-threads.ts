@@ -75,7 +75,7 @@ export class StreamThreads {
   /** `module` is the path or URL of a module that exports `topology` and `options`. */
   constructor(module: string | URL, { numStreamThreads = 1 }: StreamThreadsOptions = {}) {
     if (!Number.isSafeInteger(numStreamThreads) || numStreamThreads < 1) {
-      throw new StreamsError('TOPOLOGY', `numStreamThreads is a whole number above 0, not ${numStreamThreads}`);
+      throw new StreamsError('TOPOLOGY', `numStreamThreads must be a positive integer, not ${numStreamThreads}`);
     }
     this.#module = typeof module === 'string' ? pathToFileURL(module).href : module.href;
     this.#count = numStreamThreads;
@@ -111,7 +111,10 @@ export class StreamThreads {
 
   start(): void {
     if (this.#state !== 'CREATED') {
-      throw new StreamsError('ILLEGAL_STATE', `the application is ${this.#state}: it starts once`);
+      throw new StreamsError(
+        'ILLEGAL_STATE',
+        `Cannot start the application in state ${this.#state}: it can be started only once`,
+      );
     }
     this.#become('REBALANCING');
     while (this.#threads.size < this.#count) this.#add();
@@ -135,7 +138,7 @@ export class StreamThreads {
   /** Adds a thread, which takes over tasks from other threads and instances. */
   addStreamThread(): void {
     if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING') {
-      throw new StreamsError('ILLEGAL_STATE', `the application is ${this.#state}: no thread can be added`);
+      throw new StreamsError('ILLEGAL_STATE', `Cannot add a thread while the application is in state ${this.#state}`);
     }
     this.#add();
     this.#progress();
@@ -182,7 +185,7 @@ export class StreamThreads {
       }
     });
     worker.on('error', (error) => this.#threadFailed(number, thread, String(error)));
-    void exited.then(() => this.#threadFailed(number, thread, `thread ${number} has ended`));
+    void exited.then(() => this.#threadFailed(number, thread, `Stream thread ${number} exited`));
   }
 
   #threadFailed(number: number, thread: Thread, message: string): void {

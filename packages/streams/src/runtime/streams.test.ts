@@ -443,7 +443,7 @@ test('a pattern that matches nothing is told at once', async () => {
   const builder = new StreamsBuilder();
   builder.stream(/nothing-.*/).to('words');
   expect(String(builder.build().describe())).toContain('(topics: nothing-.*)');
-  await expect(start(builder.build())).rejects.toThrow('no topic that matches');
+  await expect(start(builder.build())).rejects.toThrow('No topic matches');
 });
 
 test.each(['at_least_once', 'exactly_once_v2'] as const)(
@@ -506,7 +506,7 @@ test('an instance whose state was deleted restores it from the changelogs', asyn
   await say('a a b');
   const first = await start(wordCount());
   await newest('words', (values) => values.get('a') === 2 && values.get('b') === 1);
-  await expect(first.cleanUp()).rejects.toThrow('close it before');
+  await expect(first.cleanUp()).rejects.toThrow('Close it first');
   await first.close();
   const tasks = () => fs.readdirSync(path.join(directory, 'a', 'app')).filter((name) => name !== 'instance-id');
   expect(tasks()).not.toEqual([]);

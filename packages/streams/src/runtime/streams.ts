@@ -108,7 +108,7 @@ export class Streams {
     if (!/^[A-Za-z0-9._-]{1,200}$/.test(options.applicationId)) {
       throw new StreamsError(
         'TOPOLOGY',
-        `the application id ${JSON.stringify(options.applicationId)} is not made of letters, digits, '.', '_' and '-'`,
+        `Invalid application id ${JSON.stringify(options.applicationId)}: only letters, digits, '.', '_' and '-' are allowed`,
       );
     }
     if (options.ensureExplicitInternalResourceNaming === true) mustHaveExplicitNames(topology);
@@ -117,7 +117,7 @@ export class Streams {
     this.#isExactlyOnce = options.processingGuarantee === 'exactly_once_v2';
     const { statestoreCacheMaxBytes: cacheBytes = 0 } = options;
     if (!Number.isSafeInteger(cacheBytes) || cacheBytes < 0) {
-      throw new StreamsError('TOPOLOGY', `statestoreCacheMaxBytes is a whole number, 0 or more, not ${cacheBytes}`);
+      throw new StreamsError('TOPOLOGY', `statestoreCacheMaxBytes must be a non-negative integer, not ${cacheBytes}`);
     }
     this.#cache = cacheBytes === 0 ? undefined : new CacheMemory(cacheBytes);
     this.#names = new TopicNames(options.applicationId, topology);
@@ -185,7 +185,10 @@ export class Streams {
   /** Creates the internal topics, restores global tables, and joins the group. */
   async start(): Promise<void> {
     if (this.#state !== 'CREATED') {
-      throw new StreamsError('ILLEGAL_STATE', `the application is ${this.#state}: it starts once`);
+      throw new StreamsError(
+        'ILLEGAL_STATE',
+        `Cannot start the application in state ${this.#state}: it can be started only once`,
+      );
     }
     this.#become('REBALANCING');
     try {
@@ -226,7 +229,7 @@ export class Streams {
     if (this.#state !== 'CREATED' && this.#state !== 'NOT_RUNNING' && this.#state !== 'ERROR') {
       throw new StreamsError(
         'ILLEGAL_STATE',
-        `the application is ${this.#state}: close it before its state is deleted`,
+        `Cannot delete local state while the application is in state ${this.#state}. Close it first.`,
       );
     }
     await deleteState(this.#localState.directory);

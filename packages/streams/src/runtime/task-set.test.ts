@@ -88,7 +88,7 @@ test('a transaction is not committed in the name of a later life of the member',
   await tasks.commit();
   // The group has dropped it, and it has the partition again, before `lost` has its turn.
   consumer.incarnation = 2;
-  await expect(tasks.commit()).rejects.toThrow('has dropped this instance');
+  await expect(tasks.commit()).rejects.toThrow('was removed from group');
   expect(committed).toEqual([1]);
 });
 

@@ -130,7 +130,7 @@ export class TaskSet {
     if (this.#life !== undefined && this.#life === lifeOf(member)) return member;
     throw new BarnabasError(
       'UNKNOWN_MEMBER_ID',
-      `group ${member.groupId} has dropped this instance: its tasks go on from the last commit, here or elsewhere`,
+      `This instance was removed from group ${member.groupId}. Its tasks resume from the last commit, on this or another instance.`,
     );
   }
 

@@ -37,7 +37,7 @@ export class Warmups {
     for (const [name, least] of Object.entries(LEAST)) {
       const given = settings[name as keyof WarmupSettings];
       if (Number.isSafeInteger(given) && given >= least) continue;
-      throw new StreamsError('TOPOLOGY', `${name} is a whole number, ${least} or more, not ${given}`);
+      throw new StreamsError('TOPOLOGY', `${name} must be an integer of at least ${least}, not ${given}`);
     }
   }
 

@@ -16,6 +16,6 @@ export function mustHaveExplicitNames(topology: Topology): void {
   if (lists.length === 0) return;
   throw new StreamsError(
     'TOPOLOGY',
-    `these names would change with the topology: ${lists.join('; ')}. Give the operators, and what they materialize, names`,
+    `These generated names would change if the topology changed: ${lists.join('; ')}. Name the operators and their stores explicitly.`,
   );
 }

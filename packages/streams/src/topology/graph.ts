@@ -43,13 +43,13 @@ export class Topology {
       }
       return this.#add({ kind: 'source', name, topics: [], pattern: topics, options, parents: [], children: [] });
     }
-    if (topics.length === 0) throw new StreamsError('TOPOLOGY', `source ${name} reads no topic`);
+    if (topics.length === 0) throw new StreamsError('TOPOLOGY', `Source ${name} must read at least one topic`);
     for (const topic of topics) {
       const other = this.sourceOf(topic);
       if (other !== undefined) {
         throw new StreamsError(
           'TOPOLOGY',
-          `Source ${other.name} already reads topic ${topic}. Only streams of exactly the same topics can share one: use the existing stream or table.`,
+          `Source ${other.name} already reads topic ${topic}. Only streams with exactly the same topics can share a source. Use the existing stream or table.`,
         );
       }
     }
@@ -71,7 +71,7 @@ export class Topology {
     if (one !== undefined && other !== undefined && one !== other) {
       throw new StreamsError(
         'TOPOLOGY',
-        `Sources ${source} and ${name} read the same topics with offsetReset ${one} and ${other}. Give both the same.`,
+        `Sources ${source} and ${name} read the same topics with offsetReset ${one} and ${other}. Use the same value for both.`,
       );
     }
     topology.#nodes.set(source, { ...first, options: { ...first.options, offsetReset: one ?? other } });
@@ -113,7 +113,7 @@ export class Topology {
   }
 
   addProcessor(name: string, supply: () => AnyProcessor, ...parents: string[]): this {
-    if (parents.length === 0) throw new StreamsError('TOPOLOGY', `processor ${name} has no parent`);
+    if (parents.length === 0) throw new StreamsError('TOPOLOGY', `Processor ${name} must have at least one parent`);
     return this.#add({
       kind: 'processor',
       name,
@@ -126,17 +126,14 @@ export class Topology {
   }
 
   addSink(name: string, topic: string | TopicNameExtractor, options: SinkOptions, ...parents: string[]): this {
-    if (parents.length === 0) throw new StreamsError('TOPOLOGY', `sink ${name} has no parent`);
+    if (parents.length === 0) throw new StreamsError('TOPOLOGY', `Sink ${name} must have at least one parent`);
     return this.#add({ kind: 'sink', name, topic, options, parents, children: [] });
   }
 
   addStateStore(store: StoreSpec, ...processors: string[]): this {
     const known = this.#stores.get(store.name);
     if (known !== undefined && known !== store) {
-      throw new StreamsError(
-        'TOPOLOGY',
-        `there is a store named ${store.name} already: give each store a name of its own`,
-      );
+      throw new StreamsError('TOPOLOGY', `A store named ${store.name} already exists. Give each store a unique name.`);
     }
     this.#stores.set(store.name, store);
     for (const processor of processors) this.connectProcessorAndStateStores(processor, store.name);
@@ -186,10 +183,9 @@ export class Topology {
 
   connectProcessorAndStateStores(name: string, ...stores: string[]): this {
     const node = this.#nodes.get(name);
-    if (node?.kind !== 'processor') throw new StreamsError('TOPOLOGY', `there is no processor named ${name}`);
+    if (node?.kind !== 'processor') throw new StreamsError('TOPOLOGY', `Processor ${name} does not exist`);
     for (const store of stores) {
-      if (!this.#stores.has(store))
-        throw new StreamsError('TOPOLOGY', `there is no store named ${store}: add it first`);
+      if (!this.#stores.has(store)) throw new StreamsError('TOPOLOGY', `Store ${store} does not exist. Add it first.`);
       node.stores.add(store);
     }
     return this;
@@ -344,10 +340,7 @@ export class Topology {
 
   #add(node: GraphNode): this {
     if (this.#nodes.has(node.name)) {
-      throw new StreamsError(
-        'TOPOLOGY',
-        `there is a node named ${node.name} already: give each operator a name of its own`,
-      );
+      throw new StreamsError('TOPOLOGY', `A node named ${node.name} already exists. Give each operator a unique name.`);
     }
     // A stream that is merged with itself gives each record once.
     for (const parent of new Set(node.parents)) {
@@ -355,7 +348,7 @@ export class Topology {
       if (found === undefined || found.kind === 'sink') {
         throw new StreamsError(
           'TOPOLOGY',
-          `${node.name} has the parent ${parent}, which ${found === undefined ? 'is not there' : 'is a sink'}`,
+          `Cannot add node ${node.name}: its parent ${parent} ${found === undefined ? 'does not exist' : 'is a sink'}`,
         );
       }
       found.children.push(node.name);

@@ -14,7 +14,7 @@ export class Punctuations {
 
   add(intervalMs: number, type: PunctuationType, nextAt: number, callback: (timestamp: number) => void): Cancellable {
     if (!Number.isSafeInteger(intervalMs) || intervalMs < 1) {
-      throw new StreamsError('TOPOLOGY', `a punctuation interval is 1 ms or more, not ${intervalMs}`);
+      throw new StreamsError('TOPOLOGY', `The punctuation interval must be at least 1 ms, not ${intervalMs}`);
     }
     const punctuation: Punctuation = { type, intervalMs, callback, nextAt };
     this.#all.add(punctuation);

@@ -166,7 +166,7 @@ export class StreamTask {
     this.#throwFailure();
     const sources = this.#sourcesOf(input.topic);
     if (sources === undefined)
-      throw new StreamsError('ILLEGAL_STATE', `task ${this.id} does not read topic ${input.topic}`);
+      throw new StreamsError('ILLEGAL_STATE', `Task ${this.id} does not read topic ${input.topic}`);
     for (const { node, running } of sources) {
       const record = this.#read(node, input);
       if (record !== undefined) {
@@ -203,7 +203,10 @@ export class StreamTask {
   /** What a commit has to write for each store. `committed` follows. */
   changes(): StoreChanges[] {
     if (this.#pending > 0)
-      throw new StreamsError('ILLEGAL_STATE', `task ${this.id} has ${this.#pending} asynchronous steps under way`);
+      throw new StreamsError(
+        'ILLEGAL_STATE',
+        `Cannot commit task ${this.id} while asynchronous steps are in flight (${this.#pending} pending)`,
+      );
     return [...this.#stores.values()].map((store) => ({ store: store.name, ...store.take() }));
   }
 
@@ -272,7 +275,7 @@ export class StreamTask {
         if (store === undefined || (!isConnected && globalStore(name) === undefined)) {
           throw new StreamsError(
             'TOPOLOGY',
-            `processor ${self.node.name} has no access to the store ${name}: connect them`,
+            `Processor ${self.node.name} has no access to store ${name}. Connect the store to the processor.`,
           );
         }
         const source = this.#parts.subTopology.stores.find((spec) => spec.name === name)?.source;
@@ -367,7 +370,10 @@ function readOnly(store: StateStore): StateStore {
   return new Proxy(store, {
     get: (target, property) => {
       if (WRITES.includes(property)) {
-        throw new StreamsError('ILLEGAL_STATE', `the store ${store.name} is filled from its topic and only read here`);
+        throw new StreamsError(
+          'ILLEGAL_STATE',
+          `Store ${store.name} is populated from its topic and is read-only for this processor`,
+        );
       }
       const value: unknown = Reflect.get(target, property, target);
       return typeof value === 'function' ? (value.bind(target) as unknown) : value;
@@ -424,7 +430,7 @@ class RunningProcessor implements Running {
       return;
     }
     const found = this.children.find(({ node }) => node.name === child);
-    if (found === undefined) throw new StreamsError('TOPOLOGY', `${this.node.name} has no child named ${child}`);
+    if (found === undefined) throw new StreamsError('TOPOLOGY', `Node ${this.node.name} has no child named ${child}`);
     found.receive(record);
   }
 

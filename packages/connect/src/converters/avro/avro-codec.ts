@@ -59,8 +59,8 @@ export class CodecFactory {
     if (codec !== undefined) return codec;
     throw new Error(
       known === undefined
-        ? `the schema has no type ${name}`
-        : `${name} contains itself, which Connect has no schema for`,
+        ? `The schema does not define type ${name}`
+        : `Type ${name} is recursive, which Connect schemas do not support`,
     );
   }
 
@@ -282,7 +282,7 @@ function checked(type: string, value: unknown, { symbols, size }: Partial<AvroOb
     const double = type === 'float' || type === 'double' ? asDouble(value) : undefined;
     if (double !== undefined) return double;
     if (typeof value === 'bigint' || value instanceof ExactNumber) {
-      throw new Error(`${type} cannot hold ${String(value)}`);
+      throw new Error(`Value ${String(value)} does not fit in type ${type}`);
     }
   } else if (type === 'bytes' || type === 'fixed') {
     if (value instanceof Uint8Array && (size === undefined || value.length === size)) return Buffer.from(value);

@@ -92,11 +92,11 @@ function toJson(text: string): AvroSchema {
 }
 
 function encode(form: Form | undefined, value: unknown): Buffer {
-  if (form === undefined) throw new Error('there is no schema');
+  if (form === undefined) throw new Error('No Avro schema is available for the record');
   return form.type.toBuffer(form.codec.write(value));
 }
 
 function decode(form: Form | undefined, bytes: Buffer): SchemaAndValue {
-  if (form === undefined) throw new Error('there is no schema');
+  if (form === undefined) throw new Error('No Avro schema is available for the record');
   return { schema: form.codec.schema, value: form.codec.read(form.type.fromBuffer(bytes)) };
 }

@@ -117,7 +117,9 @@ class Writer {
     });
     const names = new Set(fields.map(({ name }) => name));
     if (names.size < fields.length)
-      throw new Error(`${schema.name ?? 'a struct'} has fields with the same name in Avro`);
+      throw new Error(
+        `Cannot convert ${schema.name ?? 'a struct'} to Avro: several of its fields map to the same Avro name`,
+      );
     return this.#named(avroName(schema.name ?? DEFAULT_NAME), fields, own);
   }
 

@@ -24,7 +24,9 @@ export class JsonSchemaConverter implements Converter {
   constructor(config: ConnectorConfig, use: 'key' | 'value' | 'header') {
     const read = new ConfigReader(JSON_SCHEMA_KEYS, config);
     if (read.list('schema.registry.url').length === 0) {
-      throw new Error('schema.registry.url must say where schemas are; JsonConverter needs none');
+      throw new Error(
+        'JsonSchemaConverter requires schema.registry.url. Set it, or use JsonConverter, which needs no registry.',
+      );
     }
     this.#registry = new SchemaRegistry(config, use === 'key' ? 'key' : 'value', 'JSON');
     const format = read.text('decimal.format').toUpperCase();

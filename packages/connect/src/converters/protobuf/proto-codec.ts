@@ -39,7 +39,8 @@ const LONGS = ['int64', 'sint64', 'sfixed64', 'uint64', 'fixed64'];
 const WRAPPER = /^\.google\.protobuf\.(?:Double|Float|U?Int64|U?Int32|Bool|String|Bytes)Value$/;
 
 export function messageCodec(type: Type, outer: readonly Type[] = []): Codec {
-  if (outer.includes(type)) throw new Error(`${type.fullName} contains itself, which Connect has no schema for`);
+  if (outer.includes(type))
+    throw new Error(`Message ${type.fullName} is recursive, which Connect schemas do not support`);
   const logical = logicalCodec(type.fullName);
   if (logical !== undefined) return logical;
   const fields = type.fieldsArray.map((field) => {
@@ -61,7 +62,7 @@ export function messageCodec(type: Type, outer: readonly Type[] = []): Codec {
         if (member === null || member === undefined) continue;
         const name = names.has(given) ? given : protoName(given);
         const field = fields.find((one) => one.name === name);
-        if (field === undefined) throw new Error(`${type.fullName.slice(1)} has no field ${name}`);
+        if (field === undefined) throw new Error(`Message ${type.fullName.slice(1)} has no field ${name}`);
         try {
           written[name] = field.codec.write(member);
         } catch (error) {
@@ -149,7 +150,7 @@ function scalarCodec(type: string): Codec {
       const double = schemaType.startsWith('float') ? asDouble(value) : undefined;
       if (double !== undefined) return double;
       if (typeof value === 'bigint' || value instanceof ExactNumber) {
-        throw new Error(`${type} cannot hold ${String(value)}`);
+        throw new Error(`Value ${String(value)} does not fit in type ${type}`);
       }
       if (schemaType === 'bytes' && value instanceof Uint8Array) return value;
       if (typeof value === schemaType) return value;
@@ -179,7 +180,7 @@ function logicalCodec(name: string): Codec | undefined {
   const number = (parts: Struct, part: string) => Number(parts[part] ?? 0);
   const date = (value: unknown): Date => {
     if (value instanceof Date) return value;
-    throw wrong('a time', value);
+    throw wrong('a timestamp', value);
   };
   switch (name) {
     case '.google.protobuf.Timestamp':

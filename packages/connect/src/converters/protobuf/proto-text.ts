@@ -31,7 +31,9 @@ export const protoName = (name: string): string => name.replace(/[^A-Za-z0-9_]/g
 /** Throws an Error if the schema cannot be represented as a message. */
 export function toProtoText(schema: Schema): string {
   if (schema.type !== 'struct')
-    throw new Error(`a message is a struct, not ${schema.type}: HoistField$Value makes one`);
+    throw new Error(
+      `A Protobuf message requires a struct, not ${schema.type}. Wrap the value with the HoistField$Value transformation.`,
+    );
   const parts = (schema.name ?? DEFAULT_NAME).split('.').map(protoName);
   const imports = new Set<string>();
   const body = message(parts.at(-1) ?? DEFAULT_NAME, schema, imports, '');
@@ -49,7 +51,7 @@ function message(name: string, schema: Schema, imports: Set<string>, indent: str
   const names = new Set<string>();
   const lines = (schema.fields ?? []).flatMap(({ name: given, schema: of }, at) => {
     const field = protoName(given);
-    if (names.has(field)) throw new Error(`${name} has two fields ${field}`);
+    if (names.has(field)) throw new Error(`Message ${name} has duplicate field ${field}`);
     names.add(field);
     const own: string[] = [];
     const type = typeOf(of, `${field[0]?.toUpperCase()}${field.slice(1)}Value`, own, imports, inner);
@@ -68,7 +70,8 @@ function typeOf(schema: Schema, name: string, own: string[], imports: Set<string
     }
     const scalar = SCALARS[of.type];
     if (scalar !== undefined) return scalar;
-    if (of.type !== 'struct') throw new Error(`${name}: Protocol Buffers have no ${of.type} within an array or a map`);
+    if (of.type !== 'struct')
+      throw new Error(`Cannot convert ${name}: Protobuf does not support a nested ${of.type} in an array or a map`);
     own.push(message(name, of, imports, indent));
     return name;
   };

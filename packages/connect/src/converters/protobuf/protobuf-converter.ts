@@ -55,7 +55,7 @@ export class ProtobufConverter implements Converter {
   }
 
   #registered(): SchemaRegistry {
-    if (this.#registry === undefined) throw new Error('there is no schema registry');
+    if (this.#registry === undefined) throw new Error('No schema registry is configured');
     return this.#registry;
   }
 
@@ -103,7 +103,7 @@ class ProtoFile {
   at([first = 0, ...others]: readonly number[]): Message {
     let type = this.#own[first];
     for (const index of others) type = type === undefined ? undefined : typesIn(type)[index];
-    if (type === undefined) throw new Error(`the schema has no message ${[first, ...others].join('.')}`);
+    if (type === undefined) throw new Error(`The schema has no message at index ${[first, ...others].join('.')}`);
     return this.named(type.fullName);
   }
 
@@ -116,7 +116,7 @@ class ProtoFile {
       const builtIn = common.get(file)?.nested;
       if (known !== undefined) this.#add(known, files, added);
       else if (builtIn !== undefined) this.#root.addJSON(builtIn);
-      else throw new Error(`the schema imports ${file}, which it does not refer to`);
+      else throw new Error(`The schema imports ${file}, which is not among its references`);
     }
   }
 }

@@ -18,8 +18,7 @@ export class Bytes {
   }
 
   take(length: number): Buffer {
-    if (length > this.left)
-      throw new BinlogError(`an event of the binary log ends ${length - this.left} bytes too early`);
+    if (length > this.left) throw new BinlogError(`A binary log event is truncated by ${length - this.left} bytes`);
     this.#at += length;
     return this.buffer.subarray(this.#at - length, this.#at);
   }
@@ -43,7 +42,8 @@ export class Bytes {
   }
 
   #number(length: number): Buffer {
-    if (length < 1 || length > 6) throw new BinlogError(`the binary log has a number of ${length} bytes`);
+    if (length < 1 || length > 6)
+      throw new BinlogError(`The binary log contains an integer with an unsupported length of ${length} bytes`);
     return this.take(length);
   }
 
@@ -58,14 +58,15 @@ export class Bytes {
     if (first === 252) return this.uint(2);
     if (first === 253) return this.uint(3);
     const value = first === 254 ? this.uint64() : -1n;
-    if (value < 0n || value > BigInt(Number.MAX_SAFE_INTEGER)) throw new BinlogError(`${first} begins no length`);
+    if (value < 0n || value > BigInt(Number.MAX_SAFE_INTEGER))
+      throw new BinlogError(`The binary log contains an invalid length that starts with byte ${first}`);
     return Number(value);
   }
 
   /** With its header, which has its length. */
   event(): Buffer {
     const length = this.left < 13 ? 0 : this.buffer.readUInt32LE(this.#at + 9);
-    if (length < 19) throw new BinlogError(`an event of the binary log has ${length} bytes`);
+    if (length < 19) throw new BinlogError(`A binary log event is too short: ${length} bytes`);
     return this.take(length);
   }
 

@@ -11,7 +11,7 @@ function inflated(data: Buffer, isRaw: boolean): Buffer {
   try {
     return isRaw ? zlib.inflateRawSync(data, options) : zlib.inflateSync(data, options);
   } catch (error) {
-    throw new BinlogError(`compressed data of the binary log cannot be read: ${(error as Error).message}`);
+    throw new BinlogError(`Cannot decompress binary log data: ${(error as Error).message}`);
   }
 }
 
@@ -19,7 +19,7 @@ function inflated(data: Buffer, isRaw: boolean): Buffer {
 export function eventContent(data: Buffer): Buffer {
   const bytes = new Bytes(data);
   const head = bytes.uint(1);
-  if ((head & 0xe0) !== 0x80) throw new BinlogError(`an event is compressed in the unknown way ${head}`);
+  if ((head & 0xe0) !== 0x80) throw new BinlogError(`A binary log event has unknown compression header ${head}`);
   bytes.take(head & 7);
   return inflated(bytes.rest(), false);
 }
@@ -30,7 +30,7 @@ export function columnContent(data: Buffer): Buffer {
   const bytes = new Bytes(data);
   const head = bytes.uint(1);
   if (head === 0) return bytes.rest();
-  if (head >> 4 !== 8) throw new BinlogError(`a column is compressed in the unknown way ${head}`);
+  if (head >> 4 !== 8) throw new BinlogError(`A column value has unknown compression header ${head}`);
   bytes.take(head & 7);
   return inflated(bytes.rest(), (head & 8) !== 0);
 }
@@ -47,7 +47,7 @@ export function payloadEvents(data: Buffer): Buffer[] {
     if (field === PAYLOAD.compression) compression = content.length();
   }
   if (compression !== COMPRESSION.zstd && compression !== COMPRESSION.none) {
-    throw new BinlogError(`a transaction is compressed in the unknown way ${compression}`);
+    throw new BinlogError(`A transaction has unknown compression type ${compression}`);
   }
   const events = new Bytes(compression === COMPRESSION.none ? bytes.rest() : unpacked(bytes.rest()));
   const found: Buffer[] = [];
@@ -59,6 +59,6 @@ function unpacked(data: Buffer): Buffer {
   try {
     return decompress('zstd', data, MOST_BYTES);
   } catch (error) {
-    throw new BinlogError(`a compressed transaction cannot be read: ${(error as Error).message}`);
+    throw new BinlogError(`Cannot decompress a transaction: ${(error as Error).message}`);
   }
 }

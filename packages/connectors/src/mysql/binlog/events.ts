@@ -90,7 +90,8 @@ export class EventReader {
     const size = header.uint(4);
     const end = header.uint(4);
     header.take(2);
-    if (size !== packet.length) throw new BinlogError(`an event of ${size} bytes came with ${packet.length}`);
+    if (size !== packet.length)
+      throw new BinlogError(`A binary log event declares ${size} bytes, but ${packet.length} were received`);
     const body = header.take(header.left - this.#checksumSize(type, packet));
     if (type !== TYPE.transactionPayload) return { event: readBody(type, body, server), seconds, size, end };
     // They have no checksums, and their places are not those of the file.
@@ -158,7 +159,7 @@ function readBody(type: number, body: Buffer, server: number): BinlogEvent {
       return { kind: 'gtid', gtid: `${domain}-${server}-${sequence}`, isOpen };
     }
     case TYPE.taggedGtid:
-      throw new BinlogError('the binary log has GTIDs with tags, which are not supported: use AUTOMATIC ones');
+      throw new BinlogError('The binary log contains tagged GTIDs, which are not supported. Use gtid_next=AUTOMATIC.');
     case TYPE.partialUpdate:
       return { ...rowsEvent(['update', 2], bytes, false), isPartial: true };
     default:

@@ -75,7 +75,8 @@ const memberOf = (holder: Json | undefined, step: string | number): Json | undef
 
 function apply(holder: Json | undefined, step: string | number, value: Json | undefined, isNew: boolean): void {
   if (Array.isArray(holder)) holder.splice(Number(step), isNew ? 0 : 1, ...(value === undefined ? [] : [value]));
-  else if (!(holder instanceof Map)) throw new BinlogError('a change of a JSON value names a member that is not there');
+  else if (!(holder instanceof Map))
+    throw new BinlogError('A partial JSON update refers to a member that does not exist');
   else if (value === undefined) holder.delete(String(step));
   else {
     holder.set(String(step), value);
@@ -89,7 +90,7 @@ function apply(holder: Json | undefined, step: string | number, value: Json | un
 }
 
 function read(kind: number, value: Buffer, depth: number): Json {
-  if (depth > MOST_DEPTH) throw new BinlogError('a JSON value is nested too deeply');
+  if (depth > MOST_DEPTH) throw new BinlogError('A JSON value is nested too deeply');
   const bytes = new Bytes(value);
   switch (kind) {
     case KIND.smallObject:
@@ -121,7 +122,7 @@ function read(kind: number, value: Buffer, depth: number): Json {
       return opaque(type, bytes.take(variableLength(bytes)));
     }
     default:
-      throw new BinlogError(`a JSON value has the unknown type ${kind}`);
+      throw new BinlogError(`A JSON value has unknown type ${kind}`);
   }
 }
 
@@ -145,7 +146,7 @@ function variableLength(bytes: Bytes): number {
     length += (byte & 0x7f) * 2 ** shift;
     if (byte < 0x80) return length;
   }
-  throw new BinlogError('a JSON value has a length without an end');
+  throw new BinlogError('A JSON value has an unterminated length field');
 }
 
 /** An object or array: sizes, places of the keys, places of the values, and both. Places count from its beginning. */
@@ -154,7 +155,7 @@ function container(value: Buffer, isLarge: boolean, isObject: boolean, depth: nu
   const bytes = new Bytes(value);
   const count = bytes.uint(size);
   const whole = bytes.uint(size);
-  if (whole > value.length || count * (size + 1) > whole) throw new BinlogError('a JSON value is cut off');
+  if (whole > value.length || count * (size + 1) > whole) throw new BinlogError('A JSON value is truncated');
   const keys = isObject
     ? Array.from({ length: count }, () => {
         const at = bytes.uint(size);

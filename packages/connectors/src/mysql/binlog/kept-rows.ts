@@ -77,7 +77,7 @@ export class KeptRows {
   #undo(length: number): void {
     if (this.#isCut) {
       this.warn(
-        'a transaction of over 64 MB has undone changes, and some of them are in the topics already: rows there may differ from the table until they change again',
+        'A transaction larger than 64 MB rolled back changes, some of which were already written to the topics. The affected rows may differ from the table until they change again.',
       );
     }
     this.#held.length = Math.min(length, this.#held.length);

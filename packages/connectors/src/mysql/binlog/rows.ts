@@ -24,12 +24,14 @@ export function* readRows(kind: RowsKind, body: Buffer, table: TableMap, isParti
   const bytes = new Bytes(body);
   const count = bytes.length();
   if (count !== table.columns.length) {
-    throw new BinlogError(`rows of ${table.schema}.${table.name} have ${count} columns, not ${table.columns.length}`);
+    throw new BinlogError(
+      `A row event for ${table.schema}.${table.name} has ${count} columns, but the table has ${table.columns.length}`,
+    );
   }
   const first = bytes.bits(count);
   const second = kind === 'update' ? bytes.bits(count) : first;
   // Rows of no bytes would never end.
-  if (!first.includes(true)) throw new BinlogError(`rows of ${table.schema}.${table.name} have no columns`);
+  if (!first.includes(true)) throw new BinlogError(`A row event for ${table.schema}.${table.name} has no columns`);
   while (bytes.left > 0) {
     const json = new Map<LoggedColumn, Buffer>();
     const row = readRow(bytes, table.columns, first, (column, value) => {
@@ -146,12 +148,14 @@ function readValue(bytes: Bytes, { type, size, scale, isUnsigned, values }: Logg
     case TYPE.geometry:
       return bytes.take(bytes.uint(size));
     default:
-      throw new BinlogError(`a column has the unknown type ${type}`);
+      throw new BinlogError(`A column has unknown type ${type}`);
   }
 }
 
 function missing(type: string): never {
-  throw new BinlogError(`the log does not name the value of a column of type ${type}: set binlog_row_metadata=FULL`);
+  throw new BinlogError(
+    `The binary log lacks the value names for a column of type ${type}. Set binlog_row_metadata=FULL.`,
+  );
 }
 
 const decimalClock = (clock: number): string =>

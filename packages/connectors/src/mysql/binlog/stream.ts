@@ -54,7 +54,9 @@ class Dump extends EventEmitter {
     }
     if (packet === undefined) return false;
     if (packet.isError() || packet.isEOF()) {
-      this.listener.onEnd(packet.isError() ? packet.asError('utf8') : new Error('the server has ended its binary log'));
+      this.listener.onEnd(
+        packet.isError() ? packet.asError('utf8') : new Error('The server ended the binary log stream'),
+      );
       return true;
     }
     // The first byte behind the packet's header says that there is no error.
@@ -113,7 +115,7 @@ export class BinlogStream {
       }),
     );
     this.connection.driver.on('error', (error: Error) => this.#fail(error));
-    this.connection.driver.on('end', () => this.#fail(new Error('the server has closed the connection')));
+    this.connection.driver.on('end', () => this.#fail(new Error('The server closed the connection')));
   }
 
   /** The next events: those that are there, or what comes first; none after a while. */
@@ -122,7 +124,7 @@ export class BinlogStream {
     if (this.#waiting.length === 0 && !signal.aborted) {
       if (this.#failure !== undefined) throw this.#failure;
       if (performance.now() - this.#heardMs > 6 * HEARTBEAT_S * 1_000) {
-        throw new Error(`the server has sent nothing for ${6 * HEARTBEAT_S} s`);
+        throw new Error(`Received no data from the server for ${6 * HEARTBEAT_S} s`);
       }
     }
     const events = this.#waiting.splice(0, most);

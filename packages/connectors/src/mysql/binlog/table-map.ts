@@ -98,7 +98,7 @@ function metadataSize(type: number): number {
     case TYPE.year:
       return 0;
     default:
-      throw new BinlogError(`the binary log has a column of type ${type}, which is not known here`);
+      throw new BinlogError(`The binary log contains a column of unknown type ${type}`);
   }
 }
 
@@ -192,7 +192,9 @@ export function readTableMap(body: Buffer, isMariaDb: boolean): TableMap {
   const names = parts.get(PART.names);
   const listed = names === undefined ? undefined : all(names, () => names.text(names.length()));
   if (listed !== undefined && listed.length !== columns.length) {
-    throw new BinlogError(`${schema}.${table} has ${columns.length} columns and ${listed.length} names`);
+    throw new BinlogError(
+      `The table map for ${schema}.${table} has ${columns.length} columns, but ${listed.length} column names`,
+    );
   }
   return { id, schema, name: table, columns, names: listed, key: keyOf(parts) };
 }
