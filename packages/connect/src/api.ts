@@ -11,6 +11,7 @@
 /** The configuration of a connector or task. Values are strings, as in Kafka Connect, with secrets already resolved. */
 export type ConnectorConfig = Readonly<Record<string, string>>;
 
+/** The type of a configuration value, as in Kafka's ConfigDef. A `list` is comma-separated. */
 export type ConfigType = 'string' | 'int' | 'long' | 'double' | 'boolean' | 'list' | 'password' | 'class';
 
 /** The definition of a configuration key, used for validation, defaults, the REST API and the documentation. */
@@ -26,6 +27,7 @@ export interface ConfigKey {
   readonly validate?: (value: unknown, config: ConnectorConfig) => string | undefined;
 }
 
+/** The primitive and composite types of Kafka Connect's data model. */
 export type SchemaType =
   | 'int8'
   | 'int16'
@@ -40,6 +42,7 @@ export type SchemaType =
   | 'map'
   | 'struct';
 
+/** A field of a struct schema. */
 export interface SchemaField {
   readonly name: string;
   readonly schema: Schema;
@@ -64,6 +67,7 @@ export interface Schema {
   readonly parameters?: Readonly<Record<string, string>>;
 }
 
+/** A record header, before serialization or after deserialization by the header converter. */
 export interface ConnectHeader {
   readonly key: string;
   readonly value: unknown;
@@ -75,7 +79,9 @@ export interface ConnectHeader {
  */
 export type SourcePosition = Readonly<Record<string, unknown>>;
 
+/** A record that a source task has read from an external system, to be written to `topic`. */
 export interface SourceRecord {
+  /** The part of the source that the record came from, such as a file or table. */
   readonly sourcePartition: SourcePosition;
   /** The position from which to resume after this record. */
   readonly sourceOffset: SourcePosition;
@@ -95,6 +101,7 @@ export interface SourceRecord {
   readonly error?: Error;
 }
 
+/** A record that is delivered to a sink task, after conversion and transformations. */
 export interface SinkRecord {
   readonly topic: string;
   readonly partition: number;
@@ -125,6 +132,7 @@ interface TaskContext {
   retrying?(message?: string): void;
 }
 
+/** A source task's interface to the runtime. */
 export interface SourceTaskContext extends TaskContext {
   /** Returns the last committed offset of each source partition, in the order given, or undefined if it has none. */
   offsets(partitions: readonly SourcePosition[]): Promise<readonly (SourcePosition | undefined)[]>;
@@ -137,19 +145,23 @@ export interface SourceTaskContext extends TaskContext {
 
 /** A task that reads from an external system. Calls never overlap, except that `stop` may be called during `poll`. */
 export interface SourceTask {
+  /** Called once, before the first `poll`, with one of the configurations from `Connector.taskConfigs`. */
   start(config: ConnectorConfig, context: SourceTaskContext): Promise<void>;
   /** Waits for data, but no longer than until the signal is aborted. Returns an empty array if there is no data yet. */
   poll(): Promise<readonly SourceRecord[]>;
   /** Called once the record and its offset have been written to the log. */
   commit?(record: SourceRecord): Promise<void>;
+  /** Releases the task's resources. */
   stop(): Promise<void>;
 }
 
+/** A partition of a topic. */
 export interface TopicPartition {
   readonly topic: string;
   readonly partition: number;
 }
 
+/** A partition that is assigned to a sink task. */
 export interface GivenPartition extends TopicPartition {
   /**
    * The topic id, if known. It changes when a topic is deleted and recreated. A target system that stores offsets
@@ -158,11 +170,13 @@ export interface GivenPartition extends TopicPartition {
   readonly topicId?: string;
 }
 
+/** A position in a partition. */
 export interface TopicPartitionOffset extends TopicPartition {
   /** The next offset to read. */
   readonly offset: bigint;
 }
 
+/** A sink task's interface to the runtime. */
 export interface SinkTaskContext extends TaskContext {
   /**
    * Reports a record that the target system rejected. It goes to the dead letter queue if errors.tolerance allows that.
@@ -177,6 +191,7 @@ export interface SinkTaskContext extends TaskContext {
 
 /** A task that writes to an external system. Calls never overlap. */
 export interface SinkTask {
+  /** Called once, before any other method, with one of the configurations from `Connector.taskConfigs`. */
   start(config: ConnectorConfig, context: SinkTaskContext): Promise<void>;
   /** Called when partitions are assigned to the task, before `put` receives their records. */
   open?(partitions: readonly GivenPartition[]): Promise<void>;
@@ -192,21 +207,49 @@ export interface SinkTask {
    * passed to `put`.
    */
   flush?(): Promise<readonly TopicPartitionOffset[] | void>;
+  /** Releases the task's resources. */
   stop(): Promise<void>;
 }
 
-/** The implementation of one `connector.class`. A connector is stateless: state belongs to its tasks. */
+/**
+ * The implementation of one `connector.class`. A connector is stateless: state belongs to its tasks.
+ *
+ * @example
+ * ```ts
+ * import type { Connector } from '@barnabas/connect';
+ *
+ * const printSink: Connector = {
+ *   type: 'sink',
+ *   version: '1.0.0',
+ *   config: [],
+ *   taskConfigs: async (config) => [config],
+ *   createTask: () => ({
+ *     async start() {},
+ *     async put(records) {
+ *       for (const { value } of records) console.log(value);
+ *     },
+ *     async stop() {},
+ *   }),
+ * };
+ * export const connectors = { PrintSinkConnector: printSink };
+ * ```
+ */
 export interface Connector {
   readonly type: 'source' | 'sink';
+  /** The version that the REST API reports for the connector. */
   readonly version: string;
+  /** The connector's own configuration keys. The runtime adds the keys common to all connectors. */
   readonly config: readonly ConfigKey[];
   /** Matches keys that the connector reads but `config` cannot list, such as one per table. Others are reported as unknown. */
   readonly dynamicKeys?: RegExp;
   /** Splits the work into at most `maxTasks` task configurations. `config` includes default values. */
   taskConfigs(config: ConnectorConfig, maxTasks: number): Promise<readonly ConnectorConfig[]>;
+  /** Creates a task of the kind given by `type`. */
   createTask(): SourceTask | SinkTask;
 }
 
+/** The exports of a connector package. */
 export interface ConnectorModule {
+  /** The connectors by class name. */
   readonly connectors: Readonly<Record<string, Connector>>;
 }

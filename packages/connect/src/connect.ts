@@ -17,6 +17,7 @@ import type { RestServer } from './rest/server.js';
 import { Operations } from './worker/operations.js';
 import { Worker } from './worker/worker.js';
 
+/** Options of `ConnectWorker.start`. */
 export interface ConnectOptions {
   /** The worker configuration, using Kafka Connect's keys. */
   readonly config?: ConnectorConfig;
@@ -62,6 +63,7 @@ export class ConnectWorker {
     private readonly rest: RestServer,
   ) {}
 
+  /** Starts the worker and its REST API. Rejects if the configuration is invalid. */
   static async start(options: ConnectOptions = {}): Promise<ConnectWorker> {
     const { isDistributed = true, version = '0.1.0', logger = consoleLogger() } = options;
     const { metrics = new PrometheusMetrics({ processMetrics: false }) } = options;

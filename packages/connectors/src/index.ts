@@ -20,6 +20,24 @@ import { redisSink } from './redis/sink.js';
 import { redisStreamSource } from './redis/source.js';
 import { syslogSource } from './syslog/source.js';
 
+/**
+ * The bundled connectors, by `connector.class` name. A worker loads them from this package as a plugin.
+ *
+ * @example
+ * ```ts
+ * import { ConnectWorker } from '@barnabas/connect';
+ *
+ * const worker = await ConnectWorker.start({
+ *   modules: ['@barnabas/connectors'],
+ *   config: { 'bootstrap.servers': '127.0.0.1:7600', listeners: 'http://127.0.0.1:0' },
+ * });
+ * await worker.operations.create('logs', {
+ *   'connector.class': 'FileSourceConnector',
+ *   files: '/var/log/app/*.log',
+ *   topic: 'logs',
+ * });
+ * ```
+ */
 export const connectors: Readonly<Record<string, Connector>> = {
   FileSourceConnector: fileSource,
   FileSinkConnector: fileSink,

@@ -11,6 +11,7 @@ export type StreamsErrorKind =
   /** The call is not allowed in the current state or on this kind of store. */
   | 'ILLEGAL_STATE';
 
+/** An error in a topology, in its use, or in processing a record. `kind` gives the category. */
 export class StreamsError extends Error {
   override readonly name = 'StreamsError';
 

@@ -10,12 +10,14 @@ import type { StateStore } from './state/stores.js';
 import type { StoreSpec } from './topology/nodes.js';
 import type { Cancellable, ProcessorContext, PunctuationType } from './topology/processor.js';
 
+/** A record that a processor forwarded to a `MockProcessorContext`. */
 export interface CapturedForward<K, V> {
   readonly record: StreamRecord<K, V>;
   /** Undefined if the record was forwarded to all children. */
   readonly childName: string | undefined;
 }
 
+/** A punctuator that a processor scheduled on a `MockProcessorContext`. */
 export interface CapturedPunctuator {
   readonly intervalMs: number;
   readonly type: PunctuationType;
@@ -23,8 +25,11 @@ export interface CapturedPunctuator {
   readonly cancelled: boolean;
 }
 
+/** Options of a `MockProcessorContext`. */
 export interface MockProcessorContextOptions {
+  /** Default `test`. */
   readonly applicationId?: string;
+  /** Default `0_0`. */
   readonly taskId?: string;
 }
 
@@ -33,6 +38,19 @@ const EMPTY: StateReader = {
   read: async function* () {},
 };
 
+/**
+ * A `ProcessorContext` that captures calls, for unit testing a processor without a topology.
+ *
+ * @example
+ * ```ts
+ * import { MockProcessorContext, StreamRecord } from '@barnabas/streams';
+ *
+ * const context = new MockProcessorContext<string, string>();
+ * processor.init?.(context);
+ * await processor.process(new StreamRecord('key', 'value', 0));
+ * console.log(context.forwarded().map(({ record }) => record.value));
+ * ```
+ */
 export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, VOut> {
   readonly applicationId: string;
   readonly taskId: string;
@@ -49,6 +67,7 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
     this.taskId = taskId;
   }
 
+  /** Captures a forwarded record. See `forwarded`. */
   forward(record: StreamRecord<KOut, VOut>, childName?: string): void {
     this.#forwards.push({ record, childName });
   }
@@ -60,10 +79,12 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
     );
   }
 
+  /** Discards the captured records. */
   resetForwards(): void {
     this.#forwards = [];
   }
 
+  /** Captures a commit request. See `committed`. */
   commit(): void {
     this.#isCommitted = true;
   }
@@ -73,16 +94,19 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
     return this.#isCommitted;
   }
 
+  /** Discards the captured commit request. */
   resetCommit(): void {
     this.#isCommitted = false;
   }
 
+  /** Captures a punctuator without running it. See `scheduledPunctuators`. */
   schedule(intervalMs: number, type: PunctuationType, punctuator: (timestamp: number) => void): Cancellable {
     const captured = { intervalMs, type, punctuator, cancelled: false };
     this.#punctuators.push(captured);
     return { cancel: () => void (captured.cancelled = true) };
   }
 
+  /** Returns the captured punctuators, which the test can call. */
   scheduledPunctuators(): readonly CapturedPunctuator[] {
     return this.#punctuators;
   }
@@ -94,32 +118,39 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
     return store as S;
   }
 
+  /** Returns a store that was added with `addStateStore`. Throws if there is none. */
   getStateStore<S extends StateStore>(name: string): S {
     const store = this.#stores.get(name);
     if (store === undefined) throw new StreamsError('TOPOLOGY', `Store ${name} does not exist. Add it first.`);
     return store as S;
   }
 
+  /** Sets the result of `recordMetadata`. */
   setRecordMetadata(metadata: RecordMetadata | undefined): void {
     this.#metadata = metadata;
   }
 
+  /** Returns the metadata that the test has set, if any. */
   recordMetadata(): RecordMetadata | undefined {
     return this.#metadata;
   }
 
+  /** Sets the result of `currentStreamTimeMs`. */
   setCurrentStreamTimeMs(timeMs: number): void {
     this.#streamTimeMs = timeMs;
   }
 
+  /** Returns the stream time. Throws if the test has not set it. */
   currentStreamTimeMs(): number {
     return given(this.#streamTimeMs, 'setCurrentStreamTimeMs');
   }
 
+  /** Sets the result of `currentSystemTimeMs`. */
   setCurrentSystemTimeMs(timeMs: number): void {
     this.#systemTimeMs = timeMs;
   }
 
+  /** Returns the wall-clock time. Throws if the test has not set it. */
   currentSystemTimeMs(): number {
     return given(this.#systemTimeMs, 'setCurrentSystemTimeMs');
   }

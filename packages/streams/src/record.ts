@@ -26,18 +26,22 @@ export class StreamRecord<K, V> {
     readonly metadata: RecordMetadata | undefined = undefined,
   ) {}
 
+  /** Returns a copy with a different key. */
   withKey<K2>(key: K2): StreamRecord<K2, V> {
     return new StreamRecord(key, this.value, this.timestamp, this.headers, this.metadata);
   }
 
+  /** Returns a copy with a different value. */
   withValue<V2>(value: V2): StreamRecord<K, V2> {
     return new StreamRecord(this.key, value, this.timestamp, this.headers, this.metadata);
   }
 
+  /** Returns a copy with a different timestamp. */
   withTimestamp(timestamp: number): StreamRecord<K, V> {
     return new StreamRecord(this.key, this.value, timestamp, this.headers, this.metadata);
   }
 
+  /** Returns a copy with different headers. */
   withHeaders(headers: readonly Header[]): StreamRecord<K, V> {
     return new StreamRecord(this.key, this.value, this.timestamp, headers, this.metadata);
   }

@@ -6,8 +6,11 @@ import { parseCalculableJson, stringifyCalculableJson } from '@barnabas/protocol
 import { StreamsError } from './errors.js';
 import { Windowed } from './record.js';
 
+/** A serializer and deserializer for keys or values of one type. */
 export interface Serde<T> {
+  /** Converts a key or value to bytes. */
   serialize(value: T): Uint8Array;
+  /** Converts bytes to a key or value. Throws if the bytes are invalid. */
   deserialize(bytes: Buffer): T;
 }
 
@@ -186,7 +189,28 @@ function split(value: Buffer, tail: number): number {
 }
 
 /** The built-in serdes. */
-export const Serdes = { string, bytes, number, integer, long, bigint, json, protobuf, timeWindowed, sessionWindowed };
+export const Serdes = {
+  /** UTF-8 text. */
+  string,
+  /** Raw bytes, unchanged. */
+  bytes,
+  /** A 64-bit big-endian floating-point number, compatible with Kafka's DoubleSerializer. */
+  number,
+  /** A 32-bit big-endian integer, compatible with Kafka's IntegerSerializer. */
+  integer,
+  /** A 64-bit big-endian integer as a `number`, compatible with Kafka's LongSerializer. */
+  long,
+  /** A 64-bit big-endian integer as a `bigint`. */
+  bigint,
+  /** Returns a serde for JSON values. */
+  json,
+  /** Returns a serde for a generated Protobuf message type. */
+  protobuf,
+  /** Returns a serde for keys in time windows, given the key's serde and the window size. */
+  timeWindowed,
+  /** Returns a serde for keys in session windows, given the key's serde. */
+  sessionWindowed,
+};
 
 /** For output topics without a serde: text and bytes as they are, everything else as JSON. */
 export const plainSerde: Serde<unknown> = {

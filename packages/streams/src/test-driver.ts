@@ -13,11 +13,13 @@ import type { VersionedKeyValueStore } from './state/versioned-store.js';
 import type { Topology } from './topology/graph.js';
 import type { OutputRecord } from './topology/task.js';
 
+/** Options of a `TopologyTestDriver`. */
 export interface TopologyTestDriverOptions extends Partial<Omit<MemoryTopologyOptions, 'onOutput'>> {
   /** Whether output records are retained so that the test can read them. Default true. */
   readonly keepsOutputs?: boolean;
 }
 
+/** A deserialized record, as read from a `TestOutputTopic`. */
 export interface TestRecord<K, V> {
   readonly key: K | null;
   readonly value: V | null;
@@ -25,6 +27,7 @@ export interface TestRecord<K, V> {
   readonly headers: readonly Header[];
 }
 
+/** The key and value serdes of a test topic. */
 export interface SerdesOf<K, V> {
   readonly key: Serde<K>;
   readonly value: Serde<V>;
@@ -33,6 +36,25 @@ export interface SerdesOf<K, V> {
 const TEXT = Serdes.string as Serde<unknown>;
 const orText = ({ key = TEXT, value = TEXT }: Partial<SerdesOf<unknown, unknown>>) => ({ key, value });
 
+/**
+ * Runs a topology synchronously in a test, without a cluster. The test controls time through record timestamps and
+ * `advanceWallClockTime`.
+ *
+ * @example
+ * ```ts
+ * import { StreamsBuilder, TopologyTestDriver } from '@barnabas/streams';
+ *
+ * const builder = new StreamsBuilder();
+ * builder
+ *   .stream('lines')
+ *   .mapValues((line) => line.toUpperCase())
+ *   .to('uppercase-lines');
+ * const driver = new TopologyTestDriver(builder.build());
+ * driver.createInputTopic('lines').pipeInput('key', 'hello');
+ * console.log(driver.createOutputTopic('uppercase-lines').readValue()); // HELLO
+ * driver.close();
+ * ```
+ */
 export class TopologyTestDriver {
   readonly #running: MemoryTopology;
   readonly #outputs = new Map<string, OutputRecord[]>();
@@ -72,6 +94,7 @@ export class TopologyTestDriver {
     return [...this.#outputs.keys()];
   }
 
+  /** Advances the wall clock and runs the punctuators that are due. */
   advanceWallClockTime(byMs: number): void {
     this.#running.advanceWallClockTime(byMs);
   }
@@ -91,22 +114,27 @@ export class TopologyTestDriver {
     return this.#running.stores;
   }
 
+  /** Returns a key-value store by name. Throws if there is none. */
   getKeyValueStore<K, V>(name: string): KeyValueStore<K, V> {
     return this.#running.store(name) as KeyValueStore<K, V>;
   }
 
+  /** Returns a versioned store by name. Throws if there is none. */
   getVersionedKeyValueStore<K, V>(name: string): VersionedKeyValueStore<K, V> {
     return this.#running.store(name) as VersionedKeyValueStore<K, V>;
   }
 
+  /** Returns a window store by name. Throws if there is none. */
   getWindowStore<K, V>(name: string): WindowStore<K, V> {
     return this.#running.store(name) as WindowStore<K, V>;
   }
 
+  /** Returns a session store by name. Throws if there is none. */
   getSessionStore<K, V>(name: string): SessionStore<K, V> {
     return this.#running.store(name) as SessionStore<K, V>;
   }
 
+  /** Closes the topology's processors. */
   close(): void {
     this.#running.close();
   }
@@ -118,6 +146,7 @@ export class TopologyTestDriver {
   }
 }
 
+/** Pipes records into a topology under test. Create one with `TopologyTestDriver.createInputTopic`. */
 export class TestInputTopic<K, V> {
   #aheadMs = 0;
 
@@ -165,6 +194,7 @@ export class TestInputTopic<K, V> {
   }
 }
 
+/** Reads the output of a topology under test. Create one with `TopologyTestDriver.createOutputTopic`. */
 export class TestOutputTopic<K, V> {
   /** @internal */
   constructor(
@@ -172,10 +202,12 @@ export class TestOutputTopic<K, V> {
     private readonly records: () => OutputRecord[],
   ) {}
 
+  /** Whether all records have been read. */
   isEmpty(): boolean {
     return this.records().length === 0;
   }
 
+  /** Returns the number of unread records. */
   getQueueSize(): number {
     return this.records().length;
   }
@@ -193,25 +225,30 @@ export class TestOutputTopic<K, V> {
     };
   }
 
+  /** Like `readRecord`, but returns only the key and value. */
   readKeyValue(): [key: K | null, value: V | null] {
     const { key, value } = this.readRecord();
     return [key, value];
   }
 
+  /** Like `readRecord`, but returns only the value. */
   readValue(): V | null {
     return this.readRecord().value;
   }
 
+  /** Removes and returns all remaining records. */
   readRecordsToList(): TestRecord<K, V>[] {
     const all: TestRecord<K, V>[] = [];
     while (!this.isEmpty()) all.push(this.readRecord());
     return all;
   }
 
+  /** Like `readRecordsToList`, but returns only keys and values. */
   readKeyValuesToList(): [key: K | null, value: V | null][] {
     return this.readRecordsToList().map(({ key, value }) => [key, value]);
   }
 
+  /** Like `readRecordsToList`, but returns only values. */
   readValuesToList(): (V | null)[] {
     return this.readRecordsToList().map(({ value }) => value);
   }

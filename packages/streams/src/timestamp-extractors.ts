@@ -5,6 +5,7 @@
 import { StreamsError } from './errors.js';
 import type { TimestampExtractor } from './topology/nodes.js';
 
+/** The built-in timestamp extractors. */
 export const TimestampExtractors = {
   /** Uses the processing time. */
   wallclockTimestampExtractor: () => Date.now(),

@@ -30,14 +30,17 @@ export class TimeWindows implements FixedWindows {
     readonly graceMs: number,
   ) {}
 
+  /** Returns tumbling windows that close as soon as stream time passes their end. */
   static ofSizeWithNoGrace(sizeMs: number): TimeWindows {
     return TimeWindows.ofSizeAndGrace(sizeMs, 0);
   }
 
+  /** Returns tumbling windows that accept out-of-order records for `graceMs` after their end. */
   static ofSizeAndGrace(sizeMs: number, graceMs: number): TimeWindows {
     return new TimeWindows(positive('The window size', sizeMs), sizeMs, notNegative('The grace period', graceMs));
   }
 
+  /** Returns hopping windows that start every `advanceMs`, which must not exceed the window size. */
   advanceBy(advanceMs: number): TimeWindows {
     if (positive('The advance interval', advanceMs) > this.sizeMs) {
       throw new StreamsError(
@@ -81,6 +84,7 @@ export class UnlimitedWindows implements FixedWindows {
     return END_OF_TIME - this.startMs;
   }
 
+  /** Returns the window, or no window if the timestamp is before its start. */
   windowsFor(timestamp: number): Window[] {
     return timestamp < this.startMs ? [] : [{ start: this.startMs, end: END_OF_TIME }];
   }
@@ -93,10 +97,12 @@ export class SlidingWindows {
     readonly graceMs: number,
   ) {}
 
+  /** Returns sliding windows without a grace period. */
   static ofTimeDifferenceWithNoGrace(timeDifferenceMs: number): SlidingWindows {
     return SlidingWindows.ofTimeDifferenceAndGrace(timeDifferenceMs, 0);
   }
 
+  /** Returns sliding windows that accept out-of-order records for `graceMs` after their end. */
   static ofTimeDifferenceAndGrace(timeDifferenceMs: number, graceMs: number): SlidingWindows {
     return new SlidingWindows(
       notNegative('The time difference', timeDifferenceMs),
@@ -112,10 +118,14 @@ export class SessionWindows {
     readonly graceMs: number,
   ) {}
 
+  /** Returns sessions that end after `gapMs` without a record, and have no grace period. */
   static ofInactivityGapWithNoGrace(gapMs: number): SessionWindows {
     return SessionWindows.ofInactivityGapAndGrace(gapMs, 0);
   }
 
+  /**
+   * Returns sessions that end after `gapMs` without a record, and accept out-of-order records for another `graceMs`.
+   */
   static ofInactivityGapAndGrace(gapMs: number, graceMs: number): SessionWindows {
     return new SessionWindows(positive('The inactivity gap', gapMs), notNegative('The grace period', graceMs));
   }
@@ -129,10 +139,14 @@ export class JoinWindows {
     readonly graceMs: number,
   ) {}
 
+  /** Returns a window that joins records at most `differenceMs` apart, without a grace period. */
   static ofTimeDifferenceWithNoGrace(differenceMs: number): JoinWindows {
     return JoinWindows.ofTimeDifferenceAndGrace(differenceMs, 0);
   }
 
+  /**
+   * Returns a window that joins records at most `differenceMs` apart, and accepts out-of-order records for `graceMs`.
+   */
   static ofTimeDifferenceAndGrace(differenceMs: number, graceMs: number): JoinWindows {
     const difference = notNegative('The time difference', differenceMs);
     return new JoinWindows(difference, difference, notNegative('The grace period', graceMs));
@@ -148,6 +162,7 @@ export class JoinWindows {
     return this.#checked(this.beforeMs, afterMs);
   }
 
+  /** The total length of the window in milliseconds. */
   get sizeMs(): number {
     return this.beforeMs + this.afterMs;
   }

@@ -48,6 +48,7 @@ export const COMMON_KEYS: readonly ConfigKey[] = [
   ),
 ];
 
+/** Keys common to all source connectors. */
 export const SOURCE_KEYS: readonly ConfigKey[] = [
   key(
     'exactly.once.support',
@@ -101,6 +102,7 @@ export const SOURCE_KEYS: readonly ConfigKey[] = [
   ),
 ];
 
+/** Keys common to all sink connectors. */
 export const SINK_KEYS: readonly ConfigKey[] = [
   key('topics', 'list', '', 'high', 'Comma-separated topics to read.'),
   key(

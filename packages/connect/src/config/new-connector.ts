@@ -8,6 +8,7 @@ import { isObject } from '../data/schema.js';
 import { badRequest } from '../errors.js';
 import type { TargetState } from '../worker/model.js';
 
+/** A parsed connector definition, with the state in which the connector starts. */
 export interface NewConnector {
   readonly name: string;
   readonly config: ConnectorConfig;

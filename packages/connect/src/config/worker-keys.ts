@@ -29,6 +29,7 @@ const key = (
   ...(validate === undefined ? {} : { validate }),
 });
 
+/** The configuration keys of a worker. */
 export const WORKER_KEYS: readonly ConfigKey[] = [
   key('bootstrap.servers', 'string', '127.0.0.1:7600', 'Addresses of the cluster’s gateways or brokers.'),
   key(

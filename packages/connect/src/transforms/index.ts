@@ -35,6 +35,7 @@ const bySide = (name: string, make: SideTransform): readonly (readonly [string, 
   [`${PACKAGE}.${name}$Value`, make('value')],
 ];
 
+/** The built-in single message transformations, by class name. */
 export const TRANSFORMS: ReadonlyMap<string, Kind<Transform>> = new Map([
   ...bySide('Cast', cast),
   [`${PACKAGE}.DropHeaders`, dropHeaders],
@@ -54,6 +55,7 @@ export const TRANSFORMS: ReadonlyMap<string, Kind<Transform>> = new Map([
   [`${PACKAGE}.ValueToKey`, valueToKey],
 ]);
 
+/** The built-in predicates for transformations, by class name. */
 export const PREDICATES: ReadonlyMap<string, Kind<Predicate>> = new Map([
   [`${PACKAGE}.predicates.HasHeaderKey`, hasHeaderKey],
   [`${PACKAGE}.predicates.RecordIsTombstone`, recordIsTombstone],

@@ -19,6 +19,7 @@ import type { Plugin } from './plugins.js';
 import { mustBeValid, validate } from './validation.js';
 import type { Worker } from './worker.js';
 
+/** A connector's configuration and tasks, as returned by `GET /connectors/NAME`. */
 export interface ConnectorInfo {
   readonly name: string;
   readonly config: ConnectorConfig;
@@ -39,6 +40,7 @@ export interface StateInfo {
   readonly restart_at?: string;
 }
 
+/** The state of a connector and its tasks, as returned by `GET /connectors/NAME/status`. */
 export interface StatusInfo {
   readonly name: string;
   readonly connector: StateInfo;
@@ -49,6 +51,10 @@ export interface StatusInfo {
 const STOP_TIMEOUT_MS = 60_000;
 const LOOK_MS = 50;
 
+/**
+ * The operations behind the REST API, available as `ConnectWorker.operations`. Invalid requests fail with a
+ * `ConnectError`.
+ */
 export class Operations {
   constructor(readonly worker: Worker) {
     worker.metrics.sample({
@@ -74,20 +80,24 @@ export class Operations {
     });
   }
 
+  /** Returns the names of all connectors. */
   names(): readonly string[] {
     return this.worker.connectors.names();
   }
 
+  /** Returns a connector's configuration, tasks and type. Passwords are hidden. */
   info(name: string): ConnectorInfo {
     const { properties } = this.#stored(name);
     const tasks = this.#tasks(name).map((_, task) => ({ connector: name, task }));
     return { name, config: this.#shown(properties), tasks, type: this.#type(properties) };
   }
 
+  /** Returns a connector's configuration. Passwords are hidden. */
   config(name: string): ConnectorConfig {
     return this.#shown(this.#stored(name).properties);
   }
 
+  /** Returns the id and configuration of each of a connector's tasks. */
   tasks(name: string): readonly { readonly id: object; readonly config: ConnectorConfig }[] {
     this.#stored(name);
     return this.#tasks(name).map((config, task) => ({
@@ -98,12 +108,14 @@ export class Operations {
 
   // --- status ---
 
+  /** Returns the state of a connector and its tasks. */
   status(name: string): StatusInfo {
     const { properties } = this.#stored(name, `No status found for connector ${name}`);
     const tasks = this.#tasks(name).map((_, id) => ({ id, ...this.#taskState(name, id) }));
     return { name, connector: this.#connectorState(name, tasks), tasks, type: this.#type(properties) };
   }
 
+  /** Returns the state of one task. */
   taskStatus(name: string, task: number): StateInfo & { readonly id: number } {
     const isThere = this.worker.connectors.connector(name) !== undefined && task < this.#tasks(name).length;
     if (!isThere) throw notFound(`No status found for task ${name}-${task}`);
@@ -164,6 +176,7 @@ export class Operations {
     return validate(this.worker.plugins.get(className), config, this.worker.settings);
   }
 
+  /** Validates a configuration and creates the connector. Rejects if the name is taken. */
   async create(name: string, given: ConnectorConfig, state: TargetState = 'STARTED'): Promise<ConnectorInfo> {
     await this.#write(
       name,
@@ -217,6 +230,7 @@ export class Operations {
     }
   }
 
+  /** Deletes a connector and stops its tasks. */
   async delete(name: string): Promise<void> {
     const { connectors, status } = this.worker;
     const keys = [KEYS.connector(name), KEYS.targetState(name), KEYS.tasks(name), KEYS.restart(name), KEYS.held(name)];
@@ -230,6 +244,7 @@ export class Operations {
     );
   }
 
+  /** Resumes, pauses or stops a connector. */
   async setState(name: string, state: TargetState): Promise<void> {
     await this.worker.connectors.table.update(() => {
       this.#stored(name, `Unknown connector ${name}`);
@@ -277,11 +292,13 @@ export class Operations {
     return this.worker.status.topics(name);
   }
 
+  /** Clears the list that `topics` returns for a connector. */
   async resetTopics(name: string): Promise<void> {
     const topics = this.topics(name);
     await this.worker.status.table.put(forget(topics.map((topic) => KEYS.topic(name, topic))));
   }
 
+  /** Returns a connector's committed offsets. */
   offsets(name: string): Promise<readonly ShownOffset[]> {
     const { properties } = this.#stored(name);
     return offsetsOf(this.worker, name, this.#type(properties));

@@ -5,6 +5,7 @@
  */
 const HEADER_BYTES = 5;
 
+/** Concatenates the parts after the wire format's prefix: a zero byte and the 4-byte schema id. */
 export function withHeader(id: number, ...parts: readonly Uint8Array[]): Buffer {
   const header = Buffer.alloc(HEADER_BYTES);
   header.writeUInt32BE(id, 1);
@@ -18,6 +19,7 @@ export function headerOf(bytes: Uint8Array): { readonly id: number; readonly pay
   return { id: buffer.readUInt32BE(1), payload: buffer.subarray(HEADER_BYTES) };
 }
 
+/** Encodes the Protobuf message indexes, which identify a message type within its schema. */
 export function writeIndexes(indexes: readonly number[]): Buffer {
   const numbers = indexes.length === 1 && indexes[0] === 0 ? [0] : [indexes.length, ...indexes];
   return Buffer.from(

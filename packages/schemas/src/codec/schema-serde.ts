@@ -10,6 +10,7 @@ import type { ReferredSchema, SchemaSource } from '../schema.js';
 import { headerOf, withHeader } from './framing.js';
 import type { DecodeOptions, ValueCodec } from './value-codec.js';
 
+/** Selects the schema that `SchemaSerde` encodes with. */
 export interface EncodeOptions {
   /** The schema version to encode with. Default: the latest. */
   readonly version?: number;
@@ -17,14 +18,17 @@ export interface EncodeOptions {
   readonly message?: string;
 }
 
+/** Encodes values synchronously with one registered schema. Get one from `SchemaSerde.writer`. */
 export interface SchemaWriter {
   readonly schema: RegisteredSchema;
   /** Encodes a value. Throws an Error that names the field if the value does not match the schema. */
   encode(value: unknown): Buffer;
 }
 
+/** Decodes records synchronously with one registered schema. Get one from `SchemaSerde.reader`. */
 export interface SchemaReader {
   readonly schema: RegisteredSchema;
+  /** Decodes a key or value, including its schema id prefix. */
   decode(bytes: Uint8Array, options?: DecodeOptions): unknown;
 }
 

@@ -19,6 +19,7 @@ type AnySettings = SourceSettings<unknown, unknown>;
 
 const TEXT = Serdes.string as AnySerde;
 
+/** Options of a `StreamsBuilder`. */
 export interface StreamsBuilderOptions {
   /**
    * Optimizations that reduce the number of internal topics. `reuse.ktable.source.topics` restores a source table's
@@ -214,6 +215,7 @@ function optionsOf(consumed: AnySettings, stored: AnyMaterialized = {}): SourceO
 
 /** Factories for the state stores of custom processors. */
 export const Stores = {
+  /** A store of the latest value for each key. */
   keyValueStore: <K, V>(
     name: string,
     key: Serde<K>,
@@ -227,6 +229,7 @@ export const Stores = {
     value: Serde<V>,
     options: { readonly historyRetentionMs: number; readonly logging?: Logging },
   ): StoreSpec => new Build().keyValueStore(name, options as AnyMaterialized, { key, value } as never),
+  /** A store of one value for each key and time window. Entries expire after `retentionMs`. */
   windowStore: <K, V>(
     name: string,
     key: Serde<K>,
@@ -245,6 +248,7 @@ export const Stores = {
       retainDuplicates,
     });
   },
+  /** A store of one value for each key and session. Entries expire after `retentionMs`. */
   sessionStore: <K, V>(
     name: string,
     key: Serde<K>,

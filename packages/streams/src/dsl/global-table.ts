@@ -1,6 +1,10 @@
 /** GlobalKTable: a table that is fully replicated to every instance, so a stream can join it on any key. */
 import type { TableView } from '../processors/table-view.js';
 
+/**
+ * A table that is fully replicated to every instance, so that streams can join it without repartitioning. Create one
+ * with `StreamsBuilder.globalTable`.
+ */
 export class GlobalKTable<K, V> {
   /** @internal */
   readonly isGlobal = true;

@@ -149,6 +149,7 @@ export class KGroupedStream<K, V> {
     private readonly name: string | undefined,
   ) {}
 
+  /** Counts the records of each key. */
   count(materialized: Materialized<K, number> = {}): KTable<K, number> {
     return this.#aggregate(COUNT, counted(materialized));
   }
@@ -159,6 +160,7 @@ export class KGroupedStream<K, V> {
     return this.#aggregate(reduction(reducer as never), { ...materialized, value });
   }
 
+  /** Aggregates the values of each key, starting from the result of `initializer`. */
   aggregate<A>(
     initializer: () => A,
     aggregator: Aggregator<K, V, A>,
@@ -167,6 +169,7 @@ export class KGroupedStream<K, V> {
     return this.#aggregate({ initializer, aggregator: aggregator as never }, materialized);
   }
 
+  /** Groups the records of each key further into time, sliding or session windows. */
   windowedBy(windows: FixedWindows | SlidingWindows): TimeWindowedKStream<K, V>;
   windowedBy(windows: SessionWindows): SessionWindowedKStream<K, V>;
   windowedBy(
@@ -192,6 +195,7 @@ export class KGroupedStream<K, V> {
   }
 }
 
+/** A grouped stream in time windows or sliding windows, as returned by `windowedBy`. */
 export class TimeWindowedKStream<K, V> {
   /** @internal */
   constructor(
@@ -212,15 +216,18 @@ export class TimeWindowedKStream<K, V> {
     return new TimeWindowedKStream(this.build, this.state, this.name, this.windows, emit);
   }
 
+  /** Counts the records of each key and window. */
   count(materialized: Materialized<K, number> = {}): KTable<Windowed<K>, number> {
     return this.#aggregate(COUNT, counted(materialized));
   }
 
+  /** Combines the values of each key and window into one value of the same type. */
   reduce(reducer: Reducer<V>, materialized: Materialized<K, V> = {}): KTable<Windowed<K>, V> {
     const value = materialized.value ?? (this.state.value as never);
     return this.#aggregate(reduction(reducer as never), { ...materialized, value });
   }
 
+  /** Aggregates the values of each key and window, starting from the result of `initializer`. */
   aggregate<A>(
     initializer: () => A,
     aggregator: Aggregator<K, V, A>,
@@ -237,8 +244,11 @@ export class TimeWindowedKStream<K, V> {
 
 /** A session-windowed stream that emits only final results, so its tables have no deletions. */
 export interface FinalSessionsKStream<K, V> {
+  /** Counts the records of each session. */
   count(materialized?: Materialized<K, number>): KTable<Windowed<K>, number>;
+  /** Combines the values of each session into one value of the same type. */
   reduce(reducer: Reducer<V>, materialized?: Materialized<K, V>): KTable<Windowed<K>, V>;
+  /** Aggregates the values of each session. `merger` combines the aggregates of merged sessions. */
   aggregate<A>(
     initializer: () => A,
     aggregator: Aggregator<K, V, A>,
@@ -265,17 +275,22 @@ export class SessionWindowedKStream<K, V> {
     return new SessionWindowedKStream(this.build, this.state, this.name, this.windows, emit);
   }
 
+  /** Counts the records of each session. */
   count(materialized: Materialized<K, number> = {}): KTable<Windowed<K>, number> & WithDeletions {
     return this.#aggregate(COUNT, (_key, a, b) => (a as number) + (b as number), counted(materialized));
   }
 
+  /** Combines the values of each session into one value of the same type. */
   reduce(reducer: Reducer<V>, materialized: Materialized<K, V> = {}): KTable<Windowed<K>, V> & WithDeletions {
     const value = materialized.value ?? (this.state.value as never);
     const merge = (_key: unknown, a: unknown, b: unknown) => (a === null ? b : reducer(a as V, b as V));
     return this.#aggregate(reduction(reducer as never), merge, { ...materialized, value });
   }
 
-  /** `merger` combines the aggregates of sessions that are merged by an out-of-order record. */
+  /**
+   * Aggregates the values of each session. `merger` combines the aggregates of sessions that are merged by an
+   * out-of-order record.
+   */
   aggregate<A>(
     initializer: () => A,
     aggregator: Aggregator<K, V, A>,
@@ -309,10 +324,12 @@ export class CogroupedKStream<K, A> {
     return new CogroupedKStream(this.build, [...this.groups, grouped.group(aggregation)]);
   }
 
+  /** Aggregates all streams into one table, starting from the result of `initializer` for each key. */
   aggregate(initializer: () => A, materialized: Materialized<K, A> = {}): KTable<K, A> {
     return addPlain(this.build, this.#from(initializer), materialized);
   }
 
+  /** Groups the records of each key further into time, sliding or session windows. */
   windowedBy(windows: FixedWindows | SlidingWindows): TimeWindowedCogroupedKStream<K, A>;
   windowedBy(windows: SessionWindows): SessionWindowedCogroupedKStream<K, A>;
   windowedBy(
@@ -345,10 +362,13 @@ export class CogroupedKStream<K, A> {
   }
 }
 
+/** A cogroup in time windows or sliding windows. */
 export interface TimeWindowedCogroupedKStream<K, A> {
+  /** Aggregates all streams into one table, with a row for each key and window. */
   aggregate(initializer: () => A, materialized?: Materialized<K, A>): KTable<Windowed<K>, A>;
 }
 
+/** A cogroup in session windows. */
 export interface SessionWindowedCogroupedKStream<K, A> {
   /** `merger` combines the aggregates of sessions that are merged by an out-of-order record. */
   aggregate(

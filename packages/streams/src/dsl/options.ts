@@ -17,13 +17,16 @@ interface Named {
   readonly name?: string | undefined;
 }
 
+/** Whether a store has a changelog topic. An object enables the changelog and sets its topic configuration. */
 export type Logging = boolean | Readonly<Record<string, string>>;
 
 /** Options of a source. Without serdes, keys and values are strings. */
 export interface Consumed<K, V> extends Named {
   readonly key: Serde<K>;
   readonly value: Serde<V>;
+  /** Determines each record's timestamp. Default: the application's `defaultTimestampExtractor`. */
   readonly timestampExtractor?: TimestampExtractor | undefined;
+  /** Where to start reading if there are no committed offsets. Default: the application's `autoOffsetReset`. */
   readonly offsetReset?: 'earliest' | 'latest' | undefined;
 }
 
@@ -35,6 +38,7 @@ export interface SourceSettings<K, V> extends SerdePair<K, V>, Omit<Consumed<K, 
  * and other values as JSON.
  */
 export interface Produced<K, V> extends SerdePair<K, V>, Named {
+  /** Returns a record's partition, given the topic's partition count. By default the key determines it. */
   readonly partitioner?: ((topic: string, key: K, value: V | null, partitions: number) => number) | undefined;
 }
 
@@ -92,6 +96,7 @@ export interface Printed<K, V> extends Named {
 /** Options of a foreign-key table join. */
 export interface TableJoined extends Named {}
 
+/** Options of `KStream.repartition`. */
 export interface Repartitioned<K, V> extends Produced<K, V> {
   /** The topic's partition count. Default: that of the largest source topic. */
   readonly partitions?: number | undefined;

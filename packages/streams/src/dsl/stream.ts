@@ -37,6 +37,7 @@ export class KStream<K, V> {
     return this.#same('KSTREAM-FILTER-', name, () => steps.filter(predicate, true));
   }
 
+  /** Drops the records that match the predicate. */
   filterNot(predicate: (key: K, value: V) => MaybePromise<boolean>, name?: string): KStream<K, V> {
     return this.#same('KSTREAM-FILTER-', name, () => steps.filter(predicate, false));
   }
@@ -46,11 +47,13 @@ export class KStream<K, V> {
     return this.#changed<K2, V2>('KSTREAM-MAP-', name, () => steps.map(mapper), { key: undefined, value: undefined });
   }
 
+  /** Maps each value to a new value. Keys are unchanged, so no repartition is needed. */
   mapValues<V2>(mapper: (value: V, key: K) => MaybePromise<V2>, name?: string): KStream<K, V2> {
     const supply = () => steps.mapValues((key: never, value: never) => mapper(value, key));
     return this.#changed<K, V2>('KSTREAM-MAPVALUES-', name, supply, { value: undefined });
   }
 
+  /** Gives each record a new key. A later aggregation or join repartitions the stream. */
   selectKey<K2>(mapper: (key: K, value: V) => MaybePromise<K2>, name?: string): KStream<K2, V> {
     return this.#changed<K2, V>('KSTREAM-KEY-SELECT-', name, () => steps.selectKey(mapper), { key: undefined });
   }
@@ -66,6 +69,7 @@ export class KStream<K, V> {
     });
   }
 
+  /** Maps each value to zero or more values with the same key. */
   flatMapValues<V2>(mapper: (value: V, key: K) => MaybePromise<Iterable<V2>>, name?: string): KStream<K, V2> {
     const supply = () => steps.flatMapValues((key: never, value: never) => mapper(value, key));
     return this.#changed<K, V2>('KSTREAM-FLATMAPVALUES-', name, supply, { value: undefined });
@@ -139,10 +143,12 @@ export class KStream<K, V> {
     return streamToTable(this, materialized, name);
   }
 
+  /** Groups records by their current key, for aggregation. */
   groupByKey(grouped: Grouped<K, V> = {}): KGroupedStream<K, V> {
     return new KGroupedStream(this.build, this.#withSerdes(grouped), grouped.name);
   }
 
+  /** Groups records by a new key, for aggregation. The records pass through a repartition topic. */
   groupBy<K2>(mapper: (key: K, value: V) => MaybePromise<K2>, grouped: Grouped<K2, V> = {}): KGroupedStream<K2, V> {
     return this.selectKey(mapper).groupByKey(grouped);
   }

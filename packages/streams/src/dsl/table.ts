@@ -40,6 +40,7 @@ export class KTable<K, V> {
     private readonly windowGraceMs?: number | undefined,
   ) {}
 
+  /** Keeps the rows that match the predicate. A row that stops matching is deleted from the result. */
   filter(predicate: (key: K, value: V) => boolean, materialized?: Materialized<K, V>): KTable<K, V> & WithDeletions {
     return this.#map(
       'KTABLE-FILTER-',
@@ -50,6 +51,7 @@ export class KTable<K, V> {
     ) as never;
   }
 
+  /** Keeps the rows that do not match the predicate. */
   filterNot(predicate: (key: K, value: V) => boolean, materialized?: Materialized<K, V>): KTable<K, V> & WithDeletions {
     return this.#map(
       'KTABLE-FILTER-',
@@ -60,6 +62,7 @@ export class KTable<K, V> {
     ) as never;
   }
 
+  /** Maps the value of each row to a new value. */
   mapValues<V2>(
     this: KTable<K, V> & WithDeletions,
     mapper: (value: V, key: K) => V2,
@@ -131,6 +134,7 @@ export class KTable<K, V> {
     return new KTable(build, { ...state, node }, traits, view, undefined, this.windowGraceMs);
   }
 
+  /** Regroups the rows by a new key, for aggregation. `mapper` returns the new key and value. */
   groupBy<K2, V2>(
     mapper: (key: K, value: V) => readonly [key: K2, value: V2],
     grouped: Grouped<K2, V2> = {},
@@ -184,6 +188,7 @@ export class KTable<K, V> {
     return this.#joinAny('left', other, second, third, fourth, fifth) as never;
   }
 
+  /** Like `leftJoin` on the keys of both tables, but unmatched rows of either table are joined with null. */
   outerJoin<V2, R>(
     other: KTable<K, V2>,
     joiner: (value: V | null, other: V2 | null) => R,
@@ -334,6 +339,7 @@ export class KGroupedTable<K, V> {
     private readonly grouped: Grouped<K, V>,
   ) {}
 
+  /** Counts the rows in each group. */
   count(materialized: Materialized<K, number> = {}): KTable<K, number> {
     const add = (_key: K, _value: V, count: number) => count + 1;
     return this.aggregate(
@@ -344,6 +350,7 @@ export class KGroupedTable<K, V> {
     );
   }
 
+  /** Combines the values of each group. `adder` applies a row's new value and `subtractor` removes its old value. */
   reduce(
     adder: (aggregate: V, value: V) => V,
     subtractor: (aggregate: V, value: V) => V,
@@ -355,6 +362,7 @@ export class KGroupedTable<K, V> {
     return this.#add('KTABLE-REDUCE-', supply, { ...materialized, value });
   }
 
+  /** Like `reduce`, but starts from the result of `initializer`, so the aggregate can have a different type. */
   aggregate<A>(
     initializer: () => A,
     adder: (key: K, value: V, aggregate: A) => A,

@@ -17,6 +17,7 @@ import { StreamTask } from '../topology/task.js';
 import type { FailureHandler, OutputRecord } from '../topology/task.js';
 import { CacheMemory } from '../topology/update-cache.js';
 
+/** Options of a `MemoryTopology`. */
 export interface MemoryTopologyOptions {
   readonly applicationId: string;
   /** The initial wall-clock time, in milliseconds since the Unix epoch. */
@@ -37,6 +38,7 @@ export interface MemoryTopologyOptions {
   readonly maxStateBytes?: number | undefined;
 }
 
+/** A serialized input record for `MemoryTopology.take`. */
 export type TakenRecord = Omit<OutputRecord, 'partition'>;
 
 /** Committed state in memory. */
@@ -82,6 +84,10 @@ class MemoryState implements StateReader {
   }
 }
 
+/**
+ * Runs a topology in memory, without a cluster. Each topic has one partition, and the caller controls the clock. For
+ * tests, use `TopologyTestDriver`.
+ */
 export class MemoryTopology {
   readonly #tasks: StreamTask[] = [];
   readonly #state = new Map<string, MemoryState>();
@@ -129,6 +135,7 @@ export class MemoryTopology {
     for (const task of this.#tasks) task.init();
   }
 
+  /** The wall-clock time in milliseconds since the Unix epoch. */
   get now(): number {
     return this.#now;
   }
@@ -138,12 +145,14 @@ export class MemoryTopology {
     return new Map(this.#tasks.flatMap(({ stores }) => [...stores]));
   }
 
+  /** Returns a state store by name. Throws if there is none. */
   store(name: string): StateStore {
     const found = this.#tasks.find(({ stores }) => stores.has(name))?.stores.get(name);
     if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `The topology has no store named ${name}`);
     return found;
   }
 
+  /** Runs a record through the topology before returning, except for asynchronous steps (see `settled`). */
   take({ topic, key, value, timestamp, headers }: TakenRecord): void {
     const record = { topic, partition: 0, key, value, timestamp, headers };
     if (this.#isRunning || this.#queue.size > 0) this.#queue.add(topic, record);
@@ -158,6 +167,7 @@ export class MemoryTopology {
     if (this.#queue.size > 0) this.#drain();
   }
 
+  /** Advances the wall clock and runs the punctuators that are due. */
   advanceWallClockTime(byMs: number): void {
     this.#now += byMs;
     for (const task of this.#tasks) if (task.punctuate('wall-clock-time')) this.#commit(task);
@@ -183,6 +193,7 @@ export class MemoryTopology {
     }
   }
 
+  /** Closes the topology's processors. */
   close(): void {
     for (const task of this.#tasks) task.close();
   }

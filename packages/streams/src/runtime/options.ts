@@ -4,6 +4,7 @@ import type { StoreFactory } from '@barnabas/store';
 import type { TimestampExtractor } from '../topology/nodes.js';
 import type { FailureHandler } from '../topology/task.js';
 
+/** The configuration of a `Streams` instance. Each description gives Kafka's key in parentheses, if there is one. */
 export interface StreamsOptions {
   /**
    * Identifies the application, and names its group, internal topics and state. Must be the same on all instances
@@ -115,6 +116,7 @@ export interface StreamsOptions {
   readonly stores?: StoreFactory;
 }
 
+/** The progress of restoring one store from its changelog, as passed to `onRestore`. */
 export interface RestoreProgress {
   readonly taskId: string;
   readonly store: string;
@@ -126,6 +128,7 @@ export interface RestoreProgress {
   readonly endOffset: number;
 }
 
+/** Options of `Streams.close`. */
 export interface CloseOptions {
   /** Maximum time to wait for a graceful shutdown. Default 30,000. */
   readonly timeoutMs?: number;
@@ -171,6 +174,7 @@ export interface StreamsMetadata {
   readonly topicPartitions: readonly { readonly topic: string; readonly partition: number }[];
 }
 
+/** The lifecycle state of an application instance. */
 export type StreamsState =
   | 'CREATED'
   /** Partitions are moving or state is being restored. Other tasks may be running. */

@@ -26,6 +26,7 @@ export interface QueriedStreams {
   staleStoreOf?(store: string, partition: number): Promise<StateStore | undefined>;
 }
 
+/** Options of `queryHandler`. */
 export interface QueryHandlerOptions {
   /** Converts the path segment to a key. Default: the string unchanged. */
   readonly parseKey?: (text: string, store: string) => unknown;
@@ -37,6 +38,19 @@ interface Answer {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
+/**
+ * Returns an HTTP request handler that serves interactive queries as `GET /STORE/KEY`. Set `applicationServer` on each
+ * instance, so that requests for a remote key can be redirected to the instance that hosts it.
+ * The handler has no access control.
+ *
+ * @example
+ * ```ts
+ * import { createServer } from 'node:http';
+ * import { queryHandler } from '@barnabas/streams';
+ *
+ * createServer(queryHandler(streams)).listen(8080, '127.0.0.1');
+ * ```
+ */
 export function queryHandler(
   streams: QueriedStreams,
   { parseKey = (text) => text }: QueryHandlerOptions = {},

@@ -22,6 +22,7 @@ export interface StreamsModule {
   readonly options: StreamsOptions;
 }
 
+/** Options of `StreamThreads`. */
 export interface StreamThreadsOptions {
   /** Number of threads. Default 1 (num.stream.threads). */
   readonly numStreamThreads?: number;
@@ -56,6 +57,19 @@ interface Thread {
 /** A thread that has failed may take so long to close its stores. */
 const FAILED_THREAD_MS = 5_000;
 
+/**
+ * Runs an application on several worker threads of one process. Each thread imports the application's module, which
+ * must export `topology` and `options`.
+ *
+ * @example
+ * ```ts
+ * import { StreamThreads } from '@barnabas/streams';
+ *
+ * const threads = new StreamThreads(new URL('./app.js', import.meta.url), { numStreamThreads: 4 });
+ * threads.start();
+ * process.once('SIGTERM', () => void threads.close());
+ * ```
+ */
 export class StreamThreads {
   readonly #module: string;
   readonly #count: number;
@@ -87,6 +101,7 @@ export class StreamThreads {
     return this.#state;
   }
 
+  /** The current number of threads. */
   get numStreamThreads(): number {
     return this.#threads.size;
   }
@@ -109,6 +124,7 @@ export class StreamThreads {
     this.#onFailure = handler;
   }
 
+  /** Starts the threads. It can be called only once. */
   start(): void {
     if (this.#state !== 'CREATED') {
       throw new StreamsError(
@@ -126,11 +142,13 @@ export class StreamThreads {
     this.#tell({ kind: 'pause' });
   }
 
+  /** Resumes processing on all threads after `pause`. */
   resume(): void {
     this.#isPaused = false;
     this.#tell({ kind: 'resume' });
   }
 
+  /** Whether processing is paused. */
   get isPaused(): boolean {
     return this.#isPaused;
   }

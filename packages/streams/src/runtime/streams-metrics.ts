@@ -3,18 +3,21 @@ import type { Counter, Histogram, Metrics } from '@barnabas/common';
 import type { FailedRecord } from '../topology/task.js';
 import type { RunningTask } from './running-task.js';
 
-/** Since the application started. */
+/** The metrics of one instance. Totals count from the start of the application. */
 export interface StreamsMetrics {
+  /** Records processed by tasks. */
   readonly recordsProcessedTotal: number;
   /** Records that could not be read, processed or written. */
   readonly recordsFailedTotal: number;
+  /** Number of commits. */
   readonly commitsTotal: number;
-  /** Of the last commit. */
+  /** Duration of the last commit in milliseconds. */
   readonly commitMs: number;
+  /** Number of tasks on this instance. */
   readonly tasks: number;
   /** Tasks whose state is being restored. */
   readonly restoringTasks: number;
-  /** How far the partition is behind that is furthest behind; undefined before any is known. */
+  /** The largest consumer lag of any input partition, or undefined until one is known. */
   readonly recordsLagMax: number | undefined;
 }
 

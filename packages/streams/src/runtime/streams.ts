@@ -70,7 +70,23 @@ const REVIVALS = 5;
 /** The same for records that the cluster refuses: each time at least one more of them is known. */
 const REVIVALS_OF_REFUSED = 200;
 
-/** One instance of a stream processing application. Instances with the same `applicationId` share the partitions. */
+/**
+ * One instance of a stream processing application. Instances with the same `applicationId` share the partitions.
+ *
+ * @example
+ * ```ts
+ * import { Streams, StreamsBuilder } from '@barnabas/streams';
+ *
+ * const builder = new StreamsBuilder();
+ * builder.stream('clicks').groupByKey().count({ name: 'counts' });
+ * const streams = new Streams(builder.build(), {
+ *   applicationId: 'click-counter',
+ *   client: { bootstrap: '127.0.0.1:7600' },
+ * });
+ * await streams.start();
+ * process.once('SIGTERM', () => void streams.close());
+ * ```
+ */
 export class Streams {
   readonly #topology: Topology;
   readonly #options: StreamsOptions & typeof DEFAULTS & { readonly stores: StoreFactory };
@@ -159,6 +175,7 @@ export class Streams {
     this.#failure.promise.catch(() => undefined);
   }
 
+  /** The current lifecycle state. */
   get state(): StreamsState {
     return this.#state;
   }
@@ -172,6 +189,7 @@ export class Streams {
     return this.#failure.promise;
   }
 
+  /** Returns a snapshot of this instance's metrics. */
   metrics(): StreamsMetrics {
     return this.#metrics.of(this.#tasks?.all ?? [], this.#consumer?.metrics().recordsLagMax);
   }
@@ -240,11 +258,13 @@ export class Streams {
     this.#isPaused = true;
   }
 
+  /** Resumes processing after `pause`. */
   resume(): void {
     this.#isPaused = false;
     this.#schedule();
   }
 
+  /** Whether processing is paused. */
   get isPaused(): boolean {
     return this.#isPaused;
   }
@@ -254,14 +274,17 @@ export class Streams {
     return this.#queries.stores(name) as KeyValueStore<K, V>[];
   }
 
+  /** Like `keyValueStore`, for a window store. */
   windowStore<K, V>(name: string): readonly WindowStore<K, V>[] {
     return this.#queries.stores(name) as WindowStore<K, V>[];
   }
 
+  /** Like `keyValueStore`, for a session store. */
   sessionStore<K, V>(name: string): readonly SessionStore<K, V>[] {
     return this.#queries.stores(name) as SessionStore<K, V>[];
   }
 
+  /** Like `keyValueStore`, for a versioned store. */
   versionedKeyValueStore<K, V>(name: string): readonly VersionedKeyValueStore<K, V>[] {
     return this.#queries.stores(name) as VersionedKeyValueStore<K, V>[];
   }

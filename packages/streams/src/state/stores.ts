@@ -46,10 +46,12 @@ export class KeyValueStore<K, V> implements StateStore {
     private readonly valueSerde: Serde<V>,
   ) {}
 
+  /** Returns the key's value, or null if it has none. */
   get(key: K): V | null {
     return this.getWithTimestamp(key)?.value ?? null;
   }
 
+  /** Returns the key's value and timestamp, or undefined if it has none. */
   getWithTimestamp(key: K): ValueAndTimestamp<V> | undefined {
     const bytes = this.buffer.get(this.#bytesOf(key));
     return bytes === undefined ? undefined : this.#decode(bytes as Buffer);
@@ -80,6 +82,7 @@ export class KeyValueStore<K, V> implements StateStore {
     return there;
   }
 
+  /** Calls `put` for each entry. */
   putAll(entries: Iterable<readonly [key: K, value: V | null]>, timestamp?: number): void {
     for (const [key, value] of entries) this.put(key, value, timestamp);
   }
@@ -123,10 +126,12 @@ export class KeyValueStore<K, V> implements StateStore {
     }
   }
 
+  /** Iterates over all entries, in the order of `range`. */
   all(): AsyncGenerator<[K, V], void, undefined> {
     return this.range(undefined, undefined);
   }
 
+  /** Like `all`, in descending order. */
   reverseAll(): AsyncGenerator<[K, V], void, undefined> {
     return this.reverseRange(undefined, undefined);
   }
@@ -157,10 +162,12 @@ export class KeyValueStore<K, V> implements StateStore {
     for await (const [key, value] of entries) yield [this.keySerde.deserialize(key), this.#decode(value).value];
   }
 
+  /** Used by the runtime: returns the changes that the next commit must write. */
   take() {
     return { changes: this.buffer.take(), expiredBelow: undefined };
   }
 
+  /** Used by the runtime: marks the changes from `take` as committed. */
   committed(): void {
     this.buffer.committed();
   }
@@ -184,6 +191,7 @@ function textBound(key: unknown): Buffer | undefined | null {
   return typeof key === 'string' ? Buffer.from(key) : null;
 }
 
+/** The value of one window, with the window's start time. */
 export interface WindowValue<V> {
   readonly start: number;
   readonly value: V;
@@ -212,6 +220,7 @@ export class WindowStore<K, V> implements StateStore {
     this.#blocks = new TimeBlocks(buffer, options.spanMs, options.retentionMs, { former });
   }
 
+  /** Used by built-in operators: returns the stream time that the store keeps for an operator. */
   timeOf(operator: number): OperatorTime {
     return this.#blocks.timeOf(operator);
   }
@@ -244,6 +253,7 @@ export class WindowStore<K, V> implements StateStore {
     return this.fetch(key, from, to).reverse();
   }
 
+  /** Sets the key's value in the window that begins at `start`. */
   put(key: K, value: V | null, start: number, timestamp: number): void {
     const keyBytes = asBuffer(this.keySerde.serialize(key));
     if (value === null) return this.#blocks.remove(keyBytes, start);
@@ -288,6 +298,7 @@ export class WindowStore<K, V> implements StateStore {
     }
   }
 
+  /** Used by the runtime: indexes a stored entry when the store is opened. */
   readonly restore = (key: Buffer, value: Buffer): void => {
     const entries = this.#blocks.restoredBlock(key, value);
     if (this.options.listsRestored !== true) return;
@@ -296,12 +307,14 @@ export class WindowStore<K, V> implements StateStore {
     }
   };
 
+  /** Used by the runtime: returns the changes that the next commit must write. */
   take() {
     this.#blocks.keepTimes();
     const { expiredBelow } = this.#blocks;
     return { changes: this.buffer.take(expiredBelow), expiredBelow };
   }
 
+  /** Used by the runtime: marks the changes from `take` as committed. */
   committed(): void {
     this.buffer.committed();
   }
@@ -330,6 +343,7 @@ export class SessionStore<K, V> implements StateStore {
     this.#blocks = new TimeBlocks(buffer, options.spanMs, options.retentionMs + lastMs, { former });
   }
 
+  /** Used by built-in operators: returns the stream time that the store keeps for an operator. */
   timeOf(operator: number): OperatorTime {
     return this.#blocks.timeOf(operator);
   }
@@ -385,15 +399,18 @@ export class SessionStore<K, V> implements StateStore {
     }
   }
 
+  /** Sets the value of a session. */
   put({ key, window }: Windowed<K>, value: V): void {
     const entry = { time: window.end, second: window.start, value: asBuffer(this.valueSerde.serialize(value)) };
     this.#blocks.set(asBuffer(this.keySerde.serialize(key)), entry, true);
   }
 
+  /** Deletes a session. */
   remove({ key, window }: Windowed<K>): void {
     this.#blocks.remove(asBuffer(this.keySerde.serialize(key)), window.end, window.start);
   }
 
+  /** Used by the runtime: indexes a stored entry when the store is opened. */
   readonly restore = (key: Buffer, value: Buffer): void => {
     const entries = this.#blocks.restoredBlock(key, value);
     if (this.options.listsRestored !== true) return;
@@ -402,12 +419,14 @@ export class SessionStore<K, V> implements StateStore {
     }
   };
 
+  /** Used by the runtime: returns the changes that the next commit must write. */
   take() {
     this.#blocks.keepTimes();
     const { expiredBelow } = this.#blocks;
     return { changes: this.buffer.take(expiredBelow), expiredBelow };
   }
 
+  /** Used by the runtime: marks the changes from `take` as committed. */
   committed(): void {
     this.buffer.committed();
   }

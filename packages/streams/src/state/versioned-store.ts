@@ -28,11 +28,13 @@ const SPANS = 16;
 const DELETED = Buffer.from([0]);
 const PRESENT = Buffer.from([1]);
 
+/** One version of a key's value, valid from `timestamp`. */
 export interface VersionedRecord<V> extends ValueAndTimestamp<V> {
   /** When this version was replaced or deleted. Undefined for the latest version. */
   readonly validTo: number | undefined;
 }
 
+/** Stores each key's latest value, and its earlier versions within the history retention. */
 export class VersionedKeyValueStore<K, V> implements StateStore {
   readonly #history: TimeBlocks;
   #storedTime: number;
@@ -62,6 +64,7 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     return this.getWithTimestamp(key, asOfTimestamp)?.value ?? null;
   }
 
+  /** Like `get`, but returns the version's timestamp too, and undefined instead of null. */
   getWithTimestamp(key: K, asOfTimestamp = Number.POSITIVE_INFINITY): ValueAndTimestamp<V> | undefined {
     const keyBytes = asBuffer(this.keySerde.serialize(key));
     const newest = this.#newest(keyBytes);
@@ -120,10 +123,12 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     return 'earlier';
   }
 
+  /** Deletes the key as of a timestamp, by adding a tombstone. */
   delete(key: K, timestamp: number): Placement {
     return this.put(key, null, timestamp);
   }
 
+  /** Used by the runtime: returns the changes that the next commit must write. */
   take() {
     const { newest } = this.#history;
     if (newest !== this.#storedTime) {
@@ -135,6 +140,7 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     return { changes: this.buffer.take(), expiredBelow: undefined };
   }
 
+  /** Used by the runtime: marks the changes from `take` as committed. */
   committed(): void {
     this.buffer.committed();
   }

@@ -1,6 +1,7 @@
 /** Renders a topology as text in Kafka's format, or as a Mermaid diagram. */
 import type { GraphNode, SubTopology } from './nodes.js';
 
+/** A printable description of a topology, as returned by `Topology.describe`. */
 export class TopologyDescription {
   constructor(readonly subTopologies: readonly SubTopology[]) {}
 

@@ -19,6 +19,20 @@ import { Serdes } from '../serdes.js';
 import type { Serde } from '../serdes.js';
 import type { AnyProcessor } from './processor.js';
 
+/**
+ * A graph of sources, processors, state stores and sinks. Build one with `StreamsBuilder`, or add its nodes directly
+ * (the Processor API). Add each parent before its children.
+ *
+ * @example
+ * ```ts
+ * import { StreamsBuilder } from '@barnabas/streams';
+ *
+ * const builder = new StreamsBuilder();
+ * builder.stream('orders').to('orders-copy');
+ * const topology = builder.build();
+ * console.log(topology.describe().toString());
+ * ```
+ */
 export class Topology {
   readonly #nodes = new Map<string, GraphNode>();
   readonly #stores = new Map<string, StoreSpec>();
@@ -90,6 +104,7 @@ export class Topology {
     return name;
   }
 
+  /** Whether any source subscribes to a topic pattern. */
   get hasPatterns(): boolean {
     return [...this.#nodes.values()].some((node) => node.kind === 'source' && node.pattern !== undefined);
   }
@@ -112,6 +127,7 @@ export class Topology {
     return isNew;
   }
 
+  /** Adds a processor that receives the records of its parents. `supply` creates an instance for each task. */
   addProcessor(name: string, supply: () => AnyProcessor, ...parents: string[]): this {
     if (parents.length === 0) throw new StreamsError('TOPOLOGY', `Processor ${name} must have at least one parent`);
     return this.#add({
@@ -125,11 +141,13 @@ export class Topology {
     });
   }
 
+  /** Adds a sink that writes the records of its parents to a topic. */
   addSink(name: string, topic: string | TopicNameExtractor, options: SinkOptions, ...parents: string[]): this {
     if (parents.length === 0) throw new StreamsError('TOPOLOGY', `Sink ${name} must have at least one parent`);
     return this.#add({ kind: 'sink', name, topic, options, parents, children: [] });
   }
 
+  /** Adds a state store and connects it to the named processors. */
   addStateStore(store: StoreSpec, ...processors: string[]): this {
     const known = this.#stores.get(store.name);
     if (known !== undefined && known !== store) {
@@ -181,6 +199,7 @@ export class Topology {
     if (spec !== undefined) this.#stores.set(store, { ...spec, logged: false, source });
   }
 
+  /** Gives a processor access to state stores that were added earlier. */
   connectProcessorAndStateStores(name: string, ...stores: string[]): this {
     const node = this.#nodes.get(name);
     if (node?.kind !== 'processor') throw new StreamsError('TOPOLOGY', `Processor ${name} does not exist`);
@@ -247,6 +266,7 @@ export class Topology {
     if (node?.kind === 'processor') node.cachedBy = key;
   }
 
+  /** Declares a topic that the application creates for its own use, such as a repartition topic. */
   addInternalTopic(topic: InternalTopic): void {
     this.#internalTopics.set(topic.name, topic);
   }
@@ -259,27 +279,33 @@ export class Topology {
     this.#copartitioned.push(topics);
   }
 
+  /** The topics declared with `addInternalTopic`. */
   get internalTopics(): readonly InternalTopic[] {
     return [...this.#internalTopics.values()];
   }
 
+  /** The groups of topics declared with `copartition`. */
   get copartitionedTopics(): readonly (readonly string[])[] {
     return this.#copartitioned;
   }
 
+  /** Returns the source node that reads a topic, if any. */
   sourceOf(topic: string): SourceNode | undefined {
     for (const node of this.#nodes.values()) if (node.kind === 'source' && node.topics.includes(topic)) return node;
     return undefined;
   }
 
+  /** Returns the node with this name, if any. */
   node(name: string): GraphNode | undefined {
     return this.#nodes.get(name);
   }
 
+  /** Returns the definition of the store with this name, if any. */
   store(name: string): StoreSpec | undefined {
     return this.#stores.get(name);
   }
 
+  /** Whether the named store is a global store. */
   isGlobalStore(name: string): boolean {
     return this.#globalStores.has(name);
   }

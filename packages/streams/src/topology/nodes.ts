@@ -33,6 +33,7 @@ export type TopicNameExtractor = (record: StreamRecord<unknown, unknown>) => str
 /** Describes how to create a state store for each task, and how to configure its changelog. */
 export interface StoreSpec {
   readonly name: string;
+  /** Creates the store for one task. */
   readonly make: (buffer: StateBuffer) => StateStore;
   /** Whether changes go to a changelog topic, from which a lost store is restored. */
   readonly logged: boolean;

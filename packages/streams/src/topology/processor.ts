@@ -2,6 +2,7 @@
 import type { RecordMetadata, StreamRecord } from '../record.js';
 import type { StateStore } from '../state/stores.js';
 
+/** A custom processing step. Each task has its own instance. */
 export interface Processor<KIn, VIn, KOut, VOut> {
   /** Called once for each task, before its first record. */
   init?(context: ProcessorContext<KOut, VOut>): void;
@@ -22,14 +23,18 @@ export interface Processor<KIn, VIn, KOut, VOut> {
 /** A processor with its types erased. */
 export type AnyProcessor = Processor<never, never, unknown, unknown>;
 
+/** The clock that drives a punctuator. */
 export type PunctuationType =
   /** Stream time is the highest timestamp that the task has read. It advances only when records arrive. */
   'stream-time' | 'wall-clock-time';
 
+/** A handle for a scheduled punctuator. */
 export interface Cancellable {
+  /** Stops further calls of the punctuator. */
   cancel(): void;
 }
 
+/** A processor's interface to its task: forwarding, state stores, punctuators and time. */
 export interface ProcessorContext<KOut, VOut> {
   readonly applicationId: string;
   /** The task id in Kafka's format, `SUBTOPOLOGY_PARTITION`. */
@@ -44,6 +49,8 @@ export interface ProcessorContext<KOut, VOut> {
   recordMetadata(): RecordMetadata | undefined;
   /** Requests an early commit, before commit.interval.ms elapses. */
   commit(): void;
+  /** Returns the task's stream time: the highest record timestamp that it has seen. */
   currentStreamTimeMs(): number;
+  /** Returns the wall-clock time in milliseconds since the Unix epoch. */
   currentSystemTimeMs(): number;
 }

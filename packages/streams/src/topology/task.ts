@@ -44,6 +44,7 @@ export interface OutputRecord {
 /** A record that could not be deserialized, processed or produced, and where the failure occurred. */
 export interface FailedRecord {
   readonly phase: 'deserialization' | 'processing' | 'production';
+  /** The name of the topology node that failed. */
   readonly node: string;
   readonly taskId: string;
   readonly metadata: RecordMetadata | undefined;
@@ -52,6 +53,7 @@ export interface FailedRecord {
   readonly error: Error;
 }
 
+/** A record to write to a dead letter queue in place of a failed record. */
 export interface DeadLetter {
   readonly topic: string;
   readonly value: Uint8Array | null;
