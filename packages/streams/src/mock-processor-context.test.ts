@@ -47,5 +47,5 @@ test('a processor is tested by itself', () => {
   expect(() => context.currentStreamTimeMs()).toThrow('setCurrentStreamTimeMs');
   context.setCurrentStreamTimeMs(5);
   expect(context.currentStreamTimeMs()).toBe(5);
-  expect(() => context.getStateStore('other')).toThrow('no store named other');
+  expect(() => context.getStateStore('other')).toThrow('Store other does not exist');
 });

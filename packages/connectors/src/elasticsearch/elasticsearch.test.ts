@@ -201,7 +201,7 @@ test('the task fails when tries are used up, or when no record is at fault', asy
   server.failures.push(500, 500);
   await expect(task.put([record(1, 'a', {})])).rejects.toThrow('status 500');
   server.failures.push(401);
-  await expect(task.put([record(1, 'a', {})])).rejects.toThrow('answered with 401');
+  await expect(task.put([record(1, 'a', {})])).rejects.toThrow('status 401');
   await expect(task.put([record(1, 'a', {}, { topic: 'closed' })])).rejects.toThrow(
     'closed/a was rejected with status 403',
   );

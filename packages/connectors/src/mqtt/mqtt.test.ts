@@ -64,7 +64,7 @@ test('records as messages', () => {
     properties: { userProperties: { unit: ['C'] } },
   });
   expect(() => messageOf(record('a/#', 1), settings)).toThrow('not a valid MQTT topic');
-  expect(() => messageOf(record(undefined, 1), settings)).toThrow('there is no ${key}');
+  expect(() => messageOf(record(undefined, 1), settings)).toThrow('placeholder ${key}');
 });
 
 /** Accepts one client after the other, keeps what they say, and sends what the test wants. */

@@ -97,7 +97,7 @@ test('a statement that changes a table without rows in the log', () => {
     'DELETE FROM items',
     'REPLACE items VALUES (1)',
   ];
-  expect(changes.map(told)).toEqual(changes.map(() => 'shop.items was changed b'));
+  expect(changes.map(told)).toEqual(changes.map(() => 'shop.items was modified '));
   expect([told('ALTER TABLE items ADD n int'), told('BEGIN'), told('CREATE TABLE items (id int)')]).toEqual([
     ...[undefined, undefined, undefined],
   ]);
