@@ -27,6 +27,16 @@ export interface ConfigKey {
   readonly validate?: (value: unknown, config: ConnectorConfig) => string | undefined;
 }
 
+/** Configuration keys that validation rejects, because the connector would ignore them. */
+export interface UnsupportedKeys {
+  /** Key names. A name may contain one `*`, which matches any text. Keys that the connector declares never match. */
+  readonly names: readonly string[];
+  /** What to do instead, as a sentence without its final period. */
+  readonly remedy: string;
+  /** Matches the values that are accepted because ignoring them changes nothing. An empty value is always accepted. */
+  readonly harmless?: RegExp;
+}
+
 /** The primitive and composite types of Kafka Connect's data model. */
 export type SchemaType =
   | 'int8'
@@ -242,6 +252,8 @@ export interface Connector {
   readonly config: readonly ConfigKey[];
   /** Matches keys that the connector reads but `config` cannot list, such as one per table. Others are reported as unknown. */
   readonly dynamicKeys?: RegExp;
+  /** Keys that users of similar connectors may set, but this one does not implement. The first matching entry applies. */
+  readonly unsupportedKeys?: readonly UnsupportedKeys[];
   /** Splits the work into at most `maxTasks` task configurations. `config` includes default values. */
   taskConfigs(config: ConnectorConfig, maxTasks: number): Promise<readonly ConnectorConfig[]>;
   /** Creates a task of the kind given by `type`. */

@@ -19,6 +19,7 @@ import { postgresSink } from './postgres/sink.js';
 import { redisSink } from './redis/sink.js';
 import { redisStreamSource } from './redis/source.js';
 import { syslogSource } from './syslog/source.js';
+import * as unsupported from './unsupported-keys.js';
 
 /**
  * The bundled connectors, by `connector.class` name. A worker loads them from this package as a plugin.
@@ -39,25 +40,25 @@ import { syslogSource } from './syslog/source.js';
  * ```
  */
 export const connectors: Readonly<Record<string, Connector>> = {
-  FileSourceConnector: fileSource,
-  FileSinkConnector: fileSink,
-  PostgresSourceConnector: postgresSource,
-  PostgresLogicalSourceConnector: postgresLogicalSource,
-  PostgresSinkConnector: postgresSink,
-  MysqlCdcSourceConnector: mysqlCdcSource,
-  MysqlSinkConnector: mysqlSink,
-  MqttSourceConnector: mqttSource,
-  MqttSinkConnector: mqttSink,
-  AmqpSourceConnector: amqpSource,
-  AmqpSinkConnector: amqpSink,
-  S3SinkConnector: s3Sink,
-  IcebergSinkConnector: icebergSink,
-  ElasticsearchSinkConnector: elasticsearchSink,
-  RedisSinkConnector: redisSink,
-  RedisStreamSourceConnector: redisStreamSource,
-  HttpSourceConnector: httpSource,
-  HttpSinkConnector: httpSink,
-  SyslogSourceConnector: syslogSource,
+  FileSourceConnector: { ...fileSource, unsupportedKeys: unsupported.FILE_SOURCE },
+  FileSinkConnector: { ...fileSink, unsupportedKeys: unsupported.FILE_SINK },
+  PostgresSourceConnector: { ...postgresSource, unsupportedKeys: unsupported.POLLING_SOURCE },
+  PostgresLogicalSourceConnector: { ...postgresLogicalSource, unsupportedKeys: unsupported.CDC_SOURCE },
+  PostgresSinkConnector: { ...postgresSink, unsupportedKeys: unsupported.TABLE_SINK },
+  MysqlCdcSourceConnector: { ...mysqlCdcSource, unsupportedKeys: unsupported.CDC_SOURCE },
+  MysqlSinkConnector: { ...mysqlSink, unsupportedKeys: unsupported.TABLE_SINK },
+  MqttSourceConnector: { ...mqttSource, unsupportedKeys: unsupported.MQTT },
+  MqttSinkConnector: { ...mqttSink, unsupportedKeys: unsupported.MQTT },
+  AmqpSourceConnector: { ...amqpSource, unsupportedKeys: unsupported.AMQP },
+  AmqpSinkConnector: { ...amqpSink, unsupportedKeys: unsupported.AMQP },
+  S3SinkConnector: { ...s3Sink, unsupportedKeys: unsupported.S3_SINK },
+  IcebergSinkConnector: { ...icebergSink, unsupportedKeys: unsupported.ICEBERG_SINK },
+  ElasticsearchSinkConnector: { ...elasticsearchSink, unsupportedKeys: unsupported.ELASTICSEARCH_SINK },
+  RedisSinkConnector: { ...redisSink, unsupportedKeys: unsupported.REDIS },
+  RedisStreamSourceConnector: { ...redisStreamSource, unsupportedKeys: unsupported.REDIS },
+  HttpSourceConnector: { ...httpSource, unsupportedKeys: unsupported.HTTP_SOURCE },
+  HttpSinkConnector: { ...httpSink, unsupportedKeys: unsupported.HTTP_SINK },
+  SyslogSourceConnector: { ...syslogSource, unsupportedKeys: unsupported.SYSLOG_SOURCE },
   'org.apache.kafka.connect.file.FileStreamSourceConnector': fileStreamSource,
   'org.apache.kafka.connect.file.FileStreamSinkConnector': fileStreamSink,
 };

@@ -46,3 +46,43 @@ test('what is wrong with a transform stands once, at its key', async () => {
   expect(of('transforms.b.type')?.value.errors).toHaveLength(1);
   expect(names.filter((name) => name === 'transforms.a.type')).toHaveLength(1);
 });
+
+describe('unsupported keys', () => {
+  const unsupportedKeys = [
+    { names: ['ssl.*', 'table.*.branch'], remedy: 'Use the URL' },
+    { names: ['codec'], remedy: 'Use JSON', harmless: /^none$/ },
+  ];
+  const config = [{ name: 'ssl.ca', type: 'string', default: '', importance: 'low', documentation: '' }];
+  const strict = { connector: { type: 'sink', config, unsupportedKeys } } as unknown as Plugin;
+  const reportsOf = (given: ConnectorConfig) =>
+    validate(strict, { name: 's', 'connector.class': 'S', topics: 't', ...given }, workerSettings({}));
+  const errorsOf = async (given: ConnectorConfig) => (await reportsOf(given)).flatMap(({ errors }) => errors);
+
+  test.each([
+    ['ssl.keystore', 'a.jks', 'Use the URL'],
+    ['table.a.b.branch', 'audit', 'Use the URL'],
+    ['codec', 'gzip', 'Use JSON'],
+    ['value.converter.bearer.auth.token', 't', 'basic.auth.user.info'],
+    ['key.converter.basic.auth.credentials.source', 'SASL_INHERIT', 'basic.auth.user.info'],
+    ['value.converter.rule.executors._default_.param.secret', 's', 'encryption'],
+  ])('%s=%s is rejected with a remedy', async (name, value, remedy) => {
+    expect(await errorsOf({ [name]: value })).toEqual([expect.stringMatching(`${name} is not supported.*${remedy}`)]);
+  });
+
+  test.each([
+    ['ssl.ca', 'a.pem'],
+    ['ssl.keystore', ''],
+    ['codec', ' none '],
+    ['table.branch', 'audit'],
+    ['unknown', 'x'],
+    ['value.converter.basic.auth.credentials.source', 'USER_INFO'],
+  ])('%s=%s is accepted', async (name, value) => {
+    expect(await errorsOf({ [name]: value })).toEqual([]);
+  });
+
+  test('the response does not show the value, which may be a credential', async () => {
+    const response = JSON.stringify(validationOf('S', await reportsOf({ 'ssl.password': 'hunter2' })));
+    expect(response).toContain('ssl.password is not supported');
+    expect(response).not.toContain('hunter2');
+  });
+});

@@ -5,6 +5,7 @@ import { checkKeys } from '../config/keys.js';
 import type { KeyReport } from '../config/keys.js';
 import { overrideProblem } from '../config/override-policy.js';
 import { redactor, referencesIn, resolveSecrets } from '../config/secrets.js';
+import { checkUnsupportedKeys } from '../config/unsupported-keys.js';
 import type { WorkerSettings } from '../config/worker-keys.js';
 import { findConverter } from '../converters/index.js';
 import { badRequest, toError } from '../errors.js';
@@ -13,7 +14,7 @@ import type { Plugin } from './plugins.js';
 
 export type ValidationOptions = Pick<WorkerSettings, 'isExactlyOnce' | 'providers' | 'overridePolicy'>;
 
-/** One report for each key that the connector has, those of its transforms included. */
+/** Returns a report for each key of the connector and its transforms, and for each unsupported key that is set. */
 export async function validate(
   plugin: Plugin,
   config: ConnectorConfig,
@@ -55,8 +56,10 @@ export async function validate(
         .map(([name, text, error]) => `Invalid value ${text ?? 'null'} for configuration ${name}: ${error}`),
     }),
   );
-  // References are shown, what they stand for is not.
-  return [...reports, ...transforms].map(({ key, text, errors }) => ({
+  const declared = new Set(keys.map(({ name }) => name));
+  const unsupported = checkUnsupportedKeys(plugin.connector.unsupportedKeys ?? [], declared, resolved);
+  // Secret references are shown, but not their values.
+  return [...reports, ...transforms, ...unsupported].map(({ key, text, errors }) => ({
     key,
     text: config[key.name] ?? text,
     errors: errors.map(redact),

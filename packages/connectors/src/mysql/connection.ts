@@ -19,12 +19,21 @@ export const connectionKeys: readonly ConfigKey[] = [
     validate: (value, config) =>
       notEmpty(value, config) ??
       (SCHEME.test(String(value)) ? undefined : 'must start with mysql:// or mariadb://') ??
-      (databaseOf(String(value)) === undefined ? 'must name a database: mysql://HOST:PORT/DATABASE' : undefined),
+      (databaseOf(String(value)) === undefined ? 'must name a database: mysql://HOST:PORT/DATABASE' : undefined) ??
+      ignoredTlsParameter(String(value)),
   },
   ...userKeys,
 ];
 
 const parse = (text: string): URL => new URL(text.replace(SCHEME, 'http://'));
+
+/** Connector/J's other ways to request TLS. Without sslMode, such a URL would connect in plain text. */
+function ignoredTlsParameter(text: string): string | undefined {
+  const query = parse(text).search;
+  const [, name] = /[?&](useSSL|requireSSL|verifyServerCertificate|ssl)=true(&|$)/i.exec(query) ?? [];
+  if (name === undefined || /[?&]ssl-?mode=/i.test(query)) return undefined;
+  return `the parameter ${name} is not supported. Enable TLS with sslMode=REQUIRED, VERIFY_CA or VERIFY_IDENTITY`;
+}
 
 export function databaseOf(text: string): string | undefined {
   try {
