@@ -127,7 +127,7 @@ const GO_PLUGINS = [
 /** The Go module, which `go get` and `replace` need as files. False where there is no Go to build the plugins with. */
 function generateGo(into) {
   if (spawnSync('go', ['version']).status !== 0) {
-    console.error('left out: Go is not installed, so clients/go is as it was');
+    console.error('skipped: Go is not installed, so clients/go was not regenerated');
     return false;
   }
   const plugins = path.join(root, '.cache', 'go-plugins');
@@ -183,7 +183,7 @@ else if (!check) {
     if (generateGo(freshGo)) stale.push(...differences(path.join(freshGo, 'barnabas/v1'), goTarget));
     if (stale.length > 0) {
       console.error(
-        `Generated code is not in step with proto/: ${stale.join(', ')}. Run npm run gen and commit the result.`,
+        `Generated code is out of date with proto/: ${stale.join(', ')}. Run npm run gen and commit the result.`,
       );
       process.exit(1);
     }

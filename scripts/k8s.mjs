@@ -42,7 +42,7 @@ function helm() {
   if (fs.existsSync(built)) return built;
   if (!works('go', 'version')) return undefined;
   const result = run('go', ['install', HELM], { GOBIN: cache });
-  if (result.status !== 0) fail(`cannot build Helm: ${result.stderr}`);
+  if (result.status !== 0) fail(`Cannot build Helm: ${result.stderr}`);
   return built;
 }
 
@@ -60,7 +60,7 @@ function validator() {
 
 const program = helm();
 if (program === undefined) {
-  console.log('left out: neither Helm nor Go is installed, so the chart cannot be rendered');
+  console.log('skipped: neither Helm nor Go is installed, so the chart cannot be rendered');
   process.exit(check ? 0 : 1);
 }
 
@@ -75,7 +75,8 @@ const templateOf = (chart, name, ...more) =>
   ]);
 
 for (const value of check ? refused : []) {
-  if (template('refused', '--set', value).status === 0) fail(`the chart takes ${value}, which does nothing or harm`);
+  if (template('refused', '--set', value).status === 0)
+    fail(`The chart accepts ${value}, which is ineffective or harmful`);
 }
 
 /** Of Kubernetes itself: kinds of operators have no schema there. */
@@ -117,12 +118,12 @@ for (const [name, { values = [], more = [], holds }] of check ? Object.entries(v
   try {
     holds(readObjects(result.stdout, parseAllDocuments));
   } catch (error) {
-    fail(`the chart does not hold for ${name} (test/integration/k8s/variants.mjs): ${error.stack}`);
+    fail(`The chart check failed for ${name} (test/integration/k8s/variants.mjs): ${error.stack}`);
   }
   rendered.push(keepOwn(`variant-${name}.yaml`, result.stdout));
 }
 const another = check ? changedByVersion('0.999.0') : undefined;
-if (another !== undefined) fail(`another version of the chart alone restarts ${another}`);
+if (another !== undefined) fail(`Changing only the chart version restarts ${another}`);
 
 const stale = [];
 for (const [file, mode] of Object.entries(shapes)) {
@@ -134,19 +135,21 @@ for (const [file, mode] of Object.entries(shapes)) {
   else if (!fs.existsSync(target) || fs.readFileSync(target, 'utf8') !== text) stale.push(file);
 }
 if (stale.length > 0)
-  fail(`k8s/manifests/${stale.join(', ')} not in step with the chart: run node scripts/k8s.mjs and commit the result`);
+  fail(
+    `Out of date with the chart: k8s/manifests/${stale.join(', ')}. Run node scripts/k8s.mjs and commit the result.`,
+  );
 
 if (check && works('promtool', '--version')) {
   const result = run('promtool', ['test', 'rules', 'test/integration/monitoring/alerts.test.yaml']);
   if (result.status !== 0) fail(result.stdout + result.stderr);
 } else if (check) {
-  console.log('left out: no promtool to try the alert rules with');
+  console.log('skipped: promtool is not installed, so the alert rules were not tested');
 }
 
 if (check) {
   const validate = validator();
   if (validate === undefined) {
-    console.log('left out: no Python to validate the manifests against the schemas of Kubernetes with');
+    console.log('skipped: Python is not installed, so the manifests were not validated against the Kubernetes schemas');
   } else {
     const files = [...Object.keys(shapes).map((file) => path.join('k8s', 'manifests', file)), ...rendered];
     for (const example of fs.readdirSync(path.join(root, 'k8s', 'examples'))) {

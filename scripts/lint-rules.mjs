@@ -13,11 +13,11 @@ export default {
   rules: {
     'no-hidden-keys': refusing({
       'ObjectExpression > SpreadElement > ObjectExpression':
-        'name the keys in the object itself: within a spread the compiler takes one that is misspelt',
+        'Write the keys directly in the object: the compiler does not detect misspelled keys inside a spread',
     }),
     'pure-core': refusing({
-      ':function[async=true]': 'a core is synchronous: return an effect',
-      'ImportDeclaration[source.value=/^node:/]': 'a core does no I/O',
+      ':function[async=true]': 'A core must be synchronous: return an effect instead',
+      'ImportDeclaration[source.value=/^node:/]': 'A core must not do I/O',
     }),
   },
 };

@@ -88,13 +88,13 @@ async function withNode(folder, node, use) {
       text += chunk;
       if (text.includes('\n')) resolve(JSON.parse(text.slice(0, text.indexOf('\n'))));
     });
-    void exited.then((code) => reject(new Error(`barnabas start ended with ${code}`)));
+    void exited.then((code) => reject(new Error(`barnabas start exited with status ${code}`)));
   });
   await use((await ready).bootstrap);
   child.kill('SIGTERM');
   const code = await exited;
   children.delete(child);
-  expect(code === 0, `barnabas start ended with ${code} after SIGTERM`);
+  expect(code === 0, `barnabas start exited with status ${code} after SIGTERM`);
 }
 
 const PROGRAM = `
@@ -141,7 +141,7 @@ async function fromFile() {
         /test-kit|test-support|testing|\.test\.|packages.sim/.test(name) &&
         !name.startsWith(path.join('packages', 'client', 'dist', 'testing')),
     );
-  expect(tests.length === 0, `shipped, but only for our tests: ${tests.join(', ')}`);
+  expect(tests.length === 0, `test-only files were shipped: ${tests.join(', ')}`);
   expect(fs.existsSync(path.join(installed, 'proto/barnabas/v1/log_service.proto')), 'proto/ is not shipped');
 
   await step('a strict TypeScript program compiles against it', () => {
@@ -156,7 +156,7 @@ async function fromFile() {
     const names = ['retention.ms', '6', 'BytesInPerSec', 'FileSourceConnector'];
     const output = run(folder, 'npx', '--no', '--', 'barnabas', 'explain', ...names);
     for (const name of ['(topic)', 'NOT_LEADER_OR_FOLLOWER', 'barnabas_bytes_in_total', 'start.position']) {
-      expect(output.includes(name), `it says nothing of ${name}: ${output}`);
+      expect(output.includes(name), `the output does not mention ${name}: ${output}`);
     }
   });
   const used = [];
@@ -174,7 +174,7 @@ async function fromFile() {
     await withNode(folder, process.execPath, (at) => void run(alone, process.execPath, 'use.mjs', at, ...all));
   });
   if (process.platform !== 'win32') run(installed, 'chmod', '-R', 'u+w', '.');
-  expect(stateOf(installed) === before, 'the command writes into the folder in which it is installed');
+  expect(stateOf(installed) === before, 'the command wrote to its installation directory');
   return folder;
 }
 
@@ -237,10 +237,10 @@ async function fromGit(served) {
       const output = run(work, python, path.join(root, 'examples/clients/python/quickstart.py'), bootstrap, 'wheel');
       expect(output.includes('hello 9'), `quickstart.py prints ${output}`);
     });
-    await step('a Go module that takes ours from an archive', () =>
+    await step('a Go module that imports the library from an archive', () =>
       runGoProgram('go-archive', exported('go-source', 'HEAD:clients/go'), bootstrap),
     );
-    await step('a Go module that takes ours from a git URL', () => {
+    await step('a Go module that imports the library from a git URL', () => {
       const commit = run(root, 'git', 'rev-parse', 'HEAD').trim();
       runGoProgram('go-git', `barnabas.example/barnabas.git/clients/go@${commit}`, bootstrap);
     });

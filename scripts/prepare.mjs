@@ -21,7 +21,7 @@ if (process.env.BARNABAS_SETUP === undefined) {
   }
   // `npm install --omit=dev` in a clone that is compiled needs no compiler.
   if (!fs.existsSync(path.join(root, 'packages', 'cli', 'dist', 'bin.js'))) {
-    console.error('Barnabas is not compiled, and the compiler is a development dependency: install without --omit=dev');
+    console.error('Cannot build Barnabas: the compiler is a development dependency. Install without --omit=dev.');
     process.exit(1);
   }
 }

@@ -194,7 +194,7 @@ else {
   if (asked.length === 0) await compiles('docs/client-typescript.md');
   const namespaces = ['--net', '--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])];
   if (spawnSync('unshare', [...namespaces, 'ip', 'link', 'set', 'lo', 'up']).status !== 0) {
-    console.log('left out: this needs the network namespaces of Linux, unshare and ip');
+    console.log('skipped: this requires Linux network namespaces, unshare and ip');
   } else {
     if (!fs.existsSync(python)) spawnSync('python3', ['-m', 'venv', python], { stdio: 'inherit' });
     const installs = PAGES.flatMap(blocksOf).filter(({ language }) => language === 'sh');

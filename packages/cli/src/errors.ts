@@ -13,13 +13,13 @@ export interface Explanation {
   readonly code: string | undefined;
 }
 
-/** A failure said for this command line, where its own text does not name the command that helps. */
+/** Rewrites an error message so that its remedy names a command line command. */
 type Rephrase = (message: string, bootstrap: string) => string;
 
 const unreachable: Rephrase = (message, bootstrap) =>
-  `${message}: is a node running at ${bootstrap}? Start one with "barnabas start", or name another with --bootstrap host:port`;
+  `${withoutPeriod(message)}. Is a node running at ${bootstrap}? Start one with "barnabas start", or specify another address with --bootstrap host:port.`;
 
-/** Which command lists things that have a name. */
+/** The command that lists each kind of named resource. */
 const LISTS: readonly (readonly [noun: string, command: string])[] = [
   ['subject', 'schemas'],
   ['tenant', 'tenants'],
@@ -31,45 +31,52 @@ const REPHRASED: Partial<Record<ErrorName, Rephrase>> = {
   BROKER_NOT_AVAILABLE: unreachable,
   UNKNOWN_TOPIC_OR_PARTITION: (message) =>
     /\bpartition \d/.test(message)
-      ? `${problemOf(message)}: see "barnabas topics describe NAME"`
-      : `${problemOf(message)}: see "barnabas topics list", or create it with "barnabas topics create NAME"`,
+      ? `${problemOf(message)}. See "barnabas topics describe NAME".`
+      : `${problemOf(message)}. See "barnabas topics list", or create it with "barnabas topics create NAME".`,
   LEADER_NOT_AVAILABLE: (message) =>
-    `${problemOf(message)}: see "barnabas topics describe --unavailable", and start the brokers that it needs`,
-  BROKER_ID_NOT_REGISTERED: (message) => `${problemOf(message)}: see "barnabas brokers list"`,
+    `${problemOf(message)}. See "barnabas topics describe --unavailable", and start the brokers that host the partition.`,
+  BROKER_ID_NOT_REGISTERED: (message) => `${problemOf(message)}. See "barnabas brokers list".`,
   INVALID_REPLICA_ASSIGNMENT: (message) =>
-    message.endsWith('is not registered') ? `${message}: see "barnabas brokers list"` : message,
+    /is not registered\.?$/.test(message) ? `${withoutPeriod(message)}. See "barnabas brokers list".` : message,
   GROUP_ID_NOT_FOUND: (message) =>
-    `${problemOf(message)}: see "barnabas ${message.includes('share group') ? 'share-groups' : 'groups'} list"`,
-  TRANSACTIONAL_ID_NOT_FOUND: (message) => `${problemOf(message)}: see "barnabas transactions list"`,
+    `${problemOf(message)}. See "barnabas ${/share group/i.test(message) ? 'share-groups' : 'groups'} list".`,
+  TRANSACTIONAL_ID_NOT_FOUND: (message) => `${problemOf(message)}. See "barnabas transactions list".`,
   RESOURCE_NOT_FOUND: (message) => {
-    const list = LISTS.find(([noun]) => message.startsWith(`there is no ${noun} `))?.[1];
-    return list === undefined ? message : `${problemOf(message)}: see "barnabas ${list} list"`;
+    const list = LISTS.find(([noun]) =>
+      new RegExp(`^(there is no ${noun} |${noun} \\S+ does not exist)`, 'i').test(message),
+    )?.[1];
+    return list === undefined ? message : `${problemOf(message)}. See "barnabas ${list} list".`;
   },
   SASL_AUTHENTICATION_FAILED: (message) =>
-    `${problemOf(message)}: give --profile a file with security.protocol, sasl.username and sasl.password, and see that they are right`,
-  TOPIC_ALREADY_EXISTS: (message) => `${problemOf(message)}: choose another name, or add --if-not-exists`,
+    `${problemOf(message)}. Check security.protocol, sasl.username and sasl.password in the file given with --profile.`,
+  TOPIC_ALREADY_EXISTS: (message) => `${problemOf(message)}. Choose another name, or add --if-not-exists.`,
 };
 
-/** Messages say what is wrong, then after a colon what to do. */
+/** Strips the remedy from a message. It follows the first sentence, or a colon unless that introduces the cause. */
 function problemOf(message: string): string {
-  const at = message.indexOf(': ');
-  return at === -1 ? message : message.slice(0, at);
+  const sentenceEnd = message.search(/\. [A-Z]/);
+  const at = sentenceEnd !== -1 || /^(Cannot|Failed) /.test(message) ? sentenceEnd : message.indexOf(': ');
+  return withoutPeriod(at === -1 ? message : message.slice(0, at));
 }
 
-/** `bootstrap` tells where the command looked for a cluster. */
+function withoutPeriod(message: string): string {
+  return message.replace(/\.$/, '');
+}
+
+/** `bootstrap` returns the address at which the command looked for a cluster. */
 export function explain(error: unknown, bootstrap: () => string): Explanation {
   if (error instanceof CliError) return { text: error.message, exitCode: error.exitCode, code: error.code };
   if (error instanceof Error && error.name === 'ConfigError') {
     return { text: error.message, exitCode: EXIT_USAGE, code: 'INVALID_CONFIG' };
   }
   if (isBarnabasError(error)) {
-    // One that stands for several names them all, and has no single advice to be replaced.
+    // An aggregate error lists all its failures and has no single remedy to replace.
     const rephrase = 'results' in error ? undefined : REPHRASED[error.errorName];
     const text = rephrase?.(error.message, bootstrap()) ?? error.message;
     return { text, exitCode: EXIT_FAILED, code: error.errorName };
   }
   if ((error as NodeJS.ErrnoException | undefined)?.syscall === 'mkdtemp') {
-    const text = `cannot create a temporary directory (${(error as Error).message}): set TMPDIR to a writable directory with enough free space`;
+    const text = `Cannot create a temporary directory (${(error as Error).message}). Set TMPDIR to a writable directory with enough free space.`;
     return { text, exitCode: EXIT_FAILED, code: systemCode(error) };
   }
   return {

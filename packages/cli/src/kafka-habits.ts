@@ -27,19 +27,19 @@ export function kafkaHint(problem: string, command: Command): string | undefined
   if (kind === 'command') return command.parent === null ? toolHint(word) : undefined;
   if (kind === undefined) return undefined;
   const subcommand = command.commands.find((one) => one.name() === word);
-  if (subcommand !== undefined) return `"${usageOf(subcommand)}" does that`;
+  if (subcommand !== undefined) return `use "${usageOf(subcommand)}" instead`;
   const isName = /^(topic|group|transactional-id|application-id)$/.test(word);
   const takesName = command.registeredArguments[0]
     ?.name()
     .match(/^(name|topic|group|transactional-id|application-id)$/);
-  return isName && takesName ? `names need no option: "${usageOf(command)}"` : undefined;
+  return isName && takesName ? `pass the name as an argument: "${usageOf(command)}"` : undefined;
 }
 
 function toolHint(word: string): string | undefined {
   const name = word.replace(/\.(sh|bat)$/, '');
   const tool = KAFKA_TOOLS.find((one) => one.name === name || one.name === `kafka-${name}`);
   if (tool === undefined) return undefined;
-  return tool.command === undefined ? tool.meaning : `it is "barnabas ${tool.command}" here (${tool.meaning})`;
+  return tool.command === undefined ? tool.meaning : `use "barnabas ${tool.command}" instead (${tool.meaning})`;
 }
 
 function usageOf(command: Command): string {

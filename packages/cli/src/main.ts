@@ -116,7 +116,7 @@ async function flush(output: ByteOutput, exitCode: number, writeError: (text: st
     return exitCode;
   } catch (error) {
     writeError(
-      `barnabas: standard output cannot be written: ${error instanceof Error ? error.message : String(error)}\n`,
+      `barnabas: Cannot write to standard output: ${error instanceof Error ? error.message : String(error)}\n`,
     );
     return exitCode === EXIT_OK ? EXIT_FAILED : exitCode;
   }

@@ -23,8 +23,8 @@ export async function mustAnswer(bootstrap: readonly string[], isTls = false): P
     const failures = (error as AggregateError).errors as readonly NodeJS.ErrnoException[];
     const isOther = failures.some(({ code }) => code === NO_NODE);
     const text = isOther
-      ? `what listens at ${bootstrap.join(',')} does not answer as a node of Barnabas does: name the gRPC port of a gateway or a broker with --bootstrap host:port, or for TLS a --profile with security.protocol`
-      : `nothing answers at ${bootstrap.join(',')} (${failures[0]?.code ?? 'no connection'}): start a node with "barnabas start", or name another with --bootstrap host:port`;
+      ? `The server at ${bootstrap.join(',')} does not respond like a Barnabas node. Specify the gRPC port of a gateway or broker with --bootstrap host:port. For TLS, use a --profile with security.protocol.`
+      : `Cannot connect to ${bootstrap.join(',')} (${failures[0]?.code ?? 'no connection'}). Start a node with "barnabas start", or specify another address with --bootstrap host:port.`;
     throw new CliError(text, undefined, 'NETWORK_EXCEPTION');
   }
 }
@@ -69,7 +69,7 @@ export function mustListen(address: string): Promise<void> {
     };
     socket.once('connect', () => end(resolve));
     socket.once('error', (error) => end(() => reject(error)));
-    socket.once('timeout', () => end(() => reject(Object.assign(new Error('no answer'), { code: 'ETIMEDOUT' }))));
+    socket.once('timeout', () => end(() => reject(Object.assign(new Error('no response'), { code: 'ETIMEDOUT' }))));
   });
 }
 

@@ -68,7 +68,7 @@ function makeDirectory(directory: string): void {
       syncDirectory(path.dirname(made));
   } catch (error) {
     const why = writeFailure(directory, error);
-    throw new CliError(`cannot make ${directory} (${why}): choose another directory with --data-dir`);
+    throw new CliError(`Cannot create ${directory} (${why}). Choose another directory with --data-dir.`);
   }
 }
 
@@ -77,11 +77,11 @@ function takeLock(root: string): ProcessLock {
     return lockDirectory(root);
   } catch (error) {
     if (error instanceof DirectoryInUseError) {
-      const advice = `stop it, or choose another directory with --data-dir`;
-      throw new CliError(`data directory ${root} is in use by process ${error.owner.pid}: ${advice}`);
+      const advice = 'Stop that process, or choose another directory with --data-dir.';
+      throw new CliError(`Data directory ${root} is in use by process ${error.owner.pid}. ${advice}`);
     }
     const { code = 'failed' } = error as NodeJS.ErrnoException;
-    throw new CliError(`cannot write to data directory ${root} (${code}): choose another with --data-dir`);
+    throw new CliError(`Cannot write to data directory ${root} (${code}). Choose another directory with --data-dir.`);
   }
 }
 
@@ -90,14 +90,14 @@ function refuseOther(root: string, stored: Identity | undefined, claimed: Identi
   const { clusterId } = stored;
   if (clusterId !== undefined && claimed.clusterId !== undefined && clusterId !== claimed.clusterId) {
     throw new CliError(
-      `data directory ${root} belongs to cluster ${clusterId}, not ${claimed.clusterId}: choose another --data-dir, or the right --cluster-id`,
+      `Data directory ${root} belongs to cluster ${clusterId}, not ${claimed.clusterId}. Choose another --data-dir, or correct --cluster-id.`,
       undefined,
       'INCONSISTENT_CLUSTER_ID',
     );
   }
   if (stored.nodeId !== claimed.nodeId) {
     throw new CliError(
-      `data directory ${root} belongs to node ${stored.nodeId}, not ${claimed.nodeId}: choose another --data-dir, or start with --node-id ${stored.nodeId}`,
+      `Data directory ${root} belongs to node ${stored.nodeId}, not ${claimed.nodeId}. Choose another --data-dir, or start with --node-id ${stored.nodeId}.`,
     );
   }
 }
@@ -124,7 +124,9 @@ function readProperties(file: string): Identity | undefined {
   const clusterId = properties.get('cluster.id');
   const nodeId = properties.get('node.id');
   if (properties.get('version') !== '1' || clusterId === '' || nodeId === undefined || !/^\d+$/.test(nodeId)) {
-    throw new CliError(`${file} is damaged, or of another version of Barnabas: restore it before the node can start`);
+    throw new CliError(
+      `${file} is damaged or was written by another version of Barnabas. Restore it before starting the node.`,
+    );
   }
   return { clusterId, nodeId: Number(nodeId) };
 }

@@ -21,7 +21,7 @@ export function readMasterKeys(file: string | null): MasterKeys {
     return MasterKeys.parse(readTextFile(file));
   } catch (error) {
     const why = error instanceof TextFileError ? error.problem : (error as Error).message;
-    const text = `${KEYS_SETTING}: ${file} cannot be used: ${why}`;
+    const text = `${KEYS_SETTING}: cannot use ${file}: ${why}`;
     throw new ConfigError({ key: KEYS_SETTING, value: file, allowed: 'a file with NAME=KEY lines', text });
   }
 }
@@ -95,9 +95,10 @@ export class NodeEncryption {
     this.#renewal = renewal.catch((error: unknown) => {
       if (this.#isStopped) return;
       this.#failure = error instanceof Error ? error : new Error(String(error));
-      parts.logger.error('Databases of this node could not all be encrypted with its current key', {
+      parts.logger.error('Failed to encrypt all databases with the current key', {
         error,
-        action: 'repair or remove the database that the error names, and restart the node; keep older keys until then',
+        action:
+          'repair or remove the database named in the error, and restart the node; keep the older keys until then',
       });
     });
   }
@@ -115,12 +116,12 @@ export class NodeEncryption {
     // Spell the paths exactly as the logs do, because a store is identified by its location.
     const checkpoints = [...this.#ofLogs.keys()].map((directory) => `${directory}/${CHECKPOINTS}`);
     if (!checkpoints.every((location) => this.stores.isRenewed(location))) {
-      logger.info('The databases of this node are being encrypted with its current key', { key });
+      logger.info('Encrypting databases with the current key', { key });
       await this.#renewLogs(timers, pause);
       // Checkpoint stores lock their directory, so only the broker opens them.
       for (const location of checkpoints) await this.stores.renew(location, pause, { isOpen: true });
     }
-    logger.info('Every database of this node is encrypted with its current key', { key });
+    logger.info('Encrypted all databases with the current key', { key });
   }
 
   /** Re-encrypts logs until none remain, including those that arrive from another disk meanwhile. */
@@ -145,7 +146,7 @@ export class NodeEncryption {
 
   #pause(timers: Timers, delayMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#stop = () => reject(new Error('the node stops'));
+      this.#stop = () => reject(new Error('The node is shutting down'));
       if (this.#isStopped) this.#stop();
       else this.#timer = timers.after(delayMs, resolve);
     });

@@ -28,24 +28,25 @@ const PART = /^([\w-]+)=(?:"([^"]*)"|([^,"]*))(?:,|$)/;
 /** Parses kafka-storage's syntax: `SCRAM-SHA-512=[name=ann,password=secret,iterations=8192]`. */
 export function parseFirstUser(text: string): NamedUser {
   const [, mechanism = '', list = ''] = /^([^=]+)=\[(.*)\]$/.exec(text) ?? [];
-  if (!isScramMechanism(mechanism)) throw new UsageError(`--add-scram takes ${EXAMPLE}, or SCRAM-SHA-256`);
+  if (!isScramMechanism(mechanism))
+    throw new UsageError(`--add-scram must have the form ${EXAMPLE}, with SCRAM-SHA-256 or SCRAM-SHA-512`);
   const parts = new Map<string, string>();
   for (let rest = list; rest !== ''; ) {
     const match = PART.exec(rest);
     const [whole = '', key = ''] = match ?? [];
     if (match === null || parts.has(key))
-      throw new UsageError(`--add-scram takes ${EXAMPLE}, not ${JSON.stringify(rest)} in it`);
+      throw new UsageError(`--add-scram must have the form ${EXAMPLE}, but contains ${JSON.stringify(rest)}`);
     parts.set(key, match[2] ?? match[3] ?? '');
     rest = rest.slice(whole.length);
   }
   const { name = '', password, iterations, ...others } = Object.fromEntries(parts) as Partial<Record<string, string>>;
   const [unknown] = Object.keys(others);
-  if (unknown !== undefined) throw new UsageError(`--add-scram takes name, password and iterations, not ${unknown}`);
-  if (name === '') throw new UsageError(`--add-scram needs the name of a user: ${EXAMPLE}`);
-  if (password === '') throw new UsageError(`the password of ${name} is empty`);
+  if (unknown !== undefined) throw new UsageError(`--add-scram accepts name, password and iterations, not ${unknown}`);
+  if (name === '') throw new UsageError(`--add-scram requires a user name, as in ${EXAMPLE}`);
+  if (password === '') throw new UsageError(`The password of ${name} is empty`);
   const count = iterations === undefined ? undefined : Number(iterations);
   if (count !== undefined && !(Number.isInteger(count) && count >= 4096 && count <= 16_384))
-    throw new UsageError(`a password is hashed 4096 to 16384 times, not ${iterations}`);
+    throw new UsageError(`SCRAM iterations must be from 4096 to 16384, not ${iterations}`);
   return { name, mechanism, password, iterations: count };
 }
 
@@ -70,7 +71,7 @@ export function readFirstUsers(dataDir: string): readonly FirstUser[] {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
     if (!(error instanceof SyntaxError)) throw error;
   }
-  throw new CliError(`${file} is damaged: remove it, and format the directory of a new cluster again`);
+  throw new CliError(`${file} is damaged. Remove it, and format the new cluster's directory again.`);
 }
 
 function isFirstUser(value: unknown): value is FirstUser {

@@ -87,8 +87,8 @@ export class KafkaPort {
       this.#listener = kafka;
     } catch (error) {
       if (config.gateway !== undefined) throw error;
-      environment.logger.warn('The broker serves no clients of Apache Kafka', {
-        action: 'give it a kafka.listener of its own, if it is to',
+      environment.logger.warn('Broker does not serve Kafka clients', {
+        action: 'set a separate kafka.listener for the broker if Kafka clients should connect to it',
         error: toBarnabasError(error),
       });
     }

@@ -195,7 +195,7 @@ function connectionCounts() {
 /** Accepts the only algorithm that Kafka supports, or none. */
 function hostNameCheck() {
   return custom<'https' | ''>({
-    allowed: 'https, or an empty text',
+    allowed: 'https, or an empty string',
     read: (text) => (text.trim().toLowerCase() === 'https' ? 'https' : text.trim() === '' ? '' : undefined),
     write: (value) => value,
   });

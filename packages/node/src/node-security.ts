@@ -156,18 +156,21 @@ export class NodeSecurity {
     const protocol = this.#protocolOf(name);
     const acceptsPlaintext = own['barnabas.ssl.mode'] !== 'required';
     if (protocol.endsWith('SSL') && acceptsPlaintext && !isLoopback(host)) {
-      logger.warn('A listener takes connections without TLS as well', {
-        action: 'set barnabas.ssl.mode=required once all nodes and clients come by TLS',
+      logger.warn('Listener also accepts connections without TLS', {
+        action: 'set barnabas.ssl.mode=required once all nodes and clients use TLS',
         listener: name,
         role,
       });
     }
     if (protocol === 'PLAINTEXT' && !isLoopback(host)) {
-      logger.warn('A listener is open to the network without protection: who reaches it may read, write and delete', {
-        action: 'give it TLS and credentials (listener.security.protocol.map), or let a firewall protect it',
-        listener: name,
-        role,
-      });
+      logger.warn(
+        'Listener is exposed to the network without protection: anyone who can reach it can read, write and delete data',
+        {
+          action: 'enable TLS and authentication (listener.security.protocol.map), or protect it with a firewall',
+          listener: name,
+          role,
+        },
+      );
     }
     const directory = role === 'controller' ? undefined : this.users;
     const authentication = protocol.startsWith('SASL_')
@@ -254,7 +257,7 @@ export class NodeSecurity {
       ({ name }) => this.#protocolOf(name) === 'SSL' && this.#configOf(name)['ssl.client.auth'] === 'required',
     );
     const refusal =
-      'certificates are taken over gRPC, and over HTTP with http.ssl.enable: show one, or give the gateway a listener with SASL';
+      'client certificates are accepted over gRPC, and over HTTP with http.ssl.enable; present one, or add a SASL listener to the gateway';
     return { ...(wantsCertificates && { refusal }), principalOf, secure, require, permits };
   }
 
@@ -297,7 +300,7 @@ export class NodeSecurity {
       .map((login) => this.#counts.counted(listener.name ?? POSTGRES, login));
     if (!mechanisms.some((login) => login.name === 'SCRAM-SHA-256' || access.tls !== undefined)) {
       const why =
-        'without TLS they log in by SCRAM-SHA-256 alone: add it to sasl.enabled.mechanisms, or give postgres.listener TLS, as SASL_SSL://host:port does';
+        'without TLS they can only authenticate with SCRAM-SHA-256. Add it to sasl.enabled.mechanisms, or enable TLS on postgres.listener, as in SASL_SSL://host:port.';
       throw refused(name, 'PostgreSQL clients', why);
     }
     return { ...access, mechanisms, usesScram };
@@ -338,7 +341,7 @@ export class NodeSecurity {
       maxReauthMs: this.#configOf(name)['connections.max.reauth.ms'],
       principalOf(peer) {
         if (!asksForLogin || isCertified(identity, peer)) return principalOfPeer(identity, peer);
-        throw new BarnabasError('SASL_AUTHENTICATION_FAILED', `the listener ${name} asks for a login`);
+        throw new BarnabasError('SASL_AUTHENTICATION_FAILED', `Listener ${name} requires authentication`);
       },
       isOpen: !asksForLogin && !(protocol === 'SSL' && tls?.clientAuth === 'required'),
       maxIdleMs: connectionAge.maxIdleMs,
@@ -357,8 +360,8 @@ export class NodeSecurity {
     };
     const acceptsPlaintext = own['barnabas.ssl.mode'] !== 'required';
     if (acceptsPlaintext && !isLoopback(config['http.host'])) {
-      logger.warn('The port for HTTP takes connections without TLS as well', {
-        action: 'set barnabas.ssl.mode=required once all who call it come by TLS',
+      logger.warn('HTTP port also accepts connections without TLS', {
+        action: 'set barnabas.ssl.mode=required once all HTTP clients use TLS',
       });
     }
     return {
@@ -387,7 +390,11 @@ export class NodeSecurity {
     if (!this.#protocolOf(name).startsWith('SASL_')) return [];
     const login = loginOf(parseJaas(this.#configOf(name)['sasl.jaas.config'] ?? ''));
     if (login === undefined) {
-      throw refused(name, 'SASL', 'this node has no credentials for it: set username and password in sasl.jaas.config');
+      throw refused(
+        name,
+        'SASL',
+        'this node has no credentials for it. Set username and password in sasl.jaas.config.',
+      );
     }
     return [basicCredentials(login)];
   }
@@ -413,12 +420,12 @@ export class NodeSecurity {
       throw refused(
         name,
         mapped,
-        `its name says otherwise: give it another in listeners and listener.security.protocol.map`,
+        'its name implies another protocol. Rename it in listeners and listener.security.protocol.map.',
       );
     }
     if (mapped !== undefined) return mapped;
     if (name === 'SSL' || name === 'SASL_SSL' || name === 'SASL_PLAINTEXT') return name;
-    if (saysSecure) throw refused(name, 'TLS or SASL', `listener.security.protocol.map does not say which`);
+    if (saysSecure) throw refused(name, 'TLS or SASL', 'listener.security.protocol.map has no entry for it');
     return 'PLAINTEXT';
   }
 
@@ -431,7 +438,7 @@ export class NodeSecurity {
       throw refused(
         name,
         'TLS',
-        'it has no certificate: set ssl.keystore.location to a PEM file with key and certificate ("barnabas certs dev" makes some for a trial)',
+        'it has no certificate. Set ssl.keystore.location to a PEM file with the key and certificate ("barnabas certs dev" creates one for development).',
       );
     }
     return this.#store(name, own);
@@ -500,7 +507,7 @@ function authenticationOf({ name, own, users, isForConnections, onChecked }: Aut
   if (enabled.includes('PLAIN')) {
     configured = new Map([...usersOf(parseJaas(own['sasl.jaas.config'] ?? '')), ...shortUsers(own)]);
     if (configured.size === 0 && users === undefined) {
-      throw refused(name, 'PLAIN', 'it has no users: set sasl.jaas.config or barnabas.sasl.plain.users');
+      throw refused(name, 'PLAIN', 'it has no users. Set sasl.jaas.config or barnabas.sasl.plain.users.');
     }
     mechanisms.push(new PlainMechanism(configured, users));
     // Connection authentications are counted when they complete.
@@ -583,6 +590,6 @@ function refused(name: string, protocol: string, why: string): ConfigError {
     key: 'listeners',
     value: name,
     allowed: why,
-    text: `the listener ${name} cannot serve ${protocol}: ${why}`,
+    text: `Listener ${name} cannot serve ${protocol}: ${why}`,
   });
 }

@@ -22,8 +22,8 @@ export class RefusalLog {
   login(listener: string, user: string | undefined): void {
     const name = user?.slice(0, MAX_LENGTH);
     if (!this.#isDue(`login ${listener} ${name}`)) return;
-    this.logger.warn('A client cannot log in', {
-      action: 'correct its user name or password, or set the password with "barnabas users set"',
+    this.logger.warn('Failed to authenticate client', {
+      action: 'correct the client\'s user name or password, or set the password with "barnabas users set"',
       listener,
       user: name,
     });
@@ -31,8 +31,8 @@ export class RefusalLog {
 
   connection(listener: string, address: string): void {
     if (!this.#isDue(`connection ${listener} ${address}`)) return;
-    this.logger.warn('An address has too many connections, and further ones are closed', {
-      action: 'let its programs share their clients, or raise max.connections.per.ip',
+    this.logger.warn('Rejected connection from an address with too many connections', {
+      action: 'reuse client instances in the applications at that address, or raise max.connections.per.ip',
       listener,
       address,
     });

@@ -24,12 +24,12 @@ export function openRemoteStore(config: BrokerConfig, logger: Logger): ObjectSto
       environment: process.env,
       onMissingCredentials: (error) =>
         logger.error('Tiered storage has no AWS credentials', {
-          action: 'give the broker an IAM role or keys; no segment is uploaded or read until then',
+          action: 'give the broker an IAM role or access keys; until then, no segments are uploaded or read',
           error,
         }),
     });
   } catch (error) {
-    const allowed = 's3://bucket/prefix, or a folder';
+    const allowed = 's3://bucket/prefix, or a directory';
     throw new ConfigError({ key, value: location, allowed, text: `${key}: ${(error as Error).message}` });
   }
 }

@@ -197,14 +197,14 @@ export class RoleRunner {
       setServicesServing(bound, false);
       const stopServers = () =>
         this.#attempt(
-          'A server could not be stopped in good order',
+          'Failed to stop a server cleanly',
           bound,
           async () => void (await Promise.all(bound.servers.map(({ server }) => server.stop(left())))),
         );
       // A drained gateway receives no new connections. Ask its clients to reconnect first, so that their next calls go
       // to another gateway instead of being rejected here.
       const early = this.#isDraining && bound.role.name === 'gateway' ? stopServers() : undefined;
-      await this.#attempt('A role could not be stopped in good order', bound, () => bound.role.stop(left()));
+      await this.#attempt('Failed to stop a role cleanly', bound, () => bound.role.stop(left()));
       await (early ?? stopServers());
       for (const address of bound.localAddresses) this.#options.local.unregister(address);
     }
@@ -215,7 +215,7 @@ export class RoleRunner {
     try {
       await work();
     } catch (error) {
-      this.#options.logger.error(message, { action: 'look at the log before this line', role: role.name, error });
+      this.#options.logger.error(message, { action: 'check the preceding log lines', role: role.name, error });
     }
   }
 }
@@ -223,7 +223,7 @@ export class RoleRunner {
 /** Rejects when the signal is aborted. */
 function abortion(signal: AbortSignal | undefined): Promise<never> {
   const aborted = new Promise<never>((_, reject) => {
-    const abort = () => reject(new CliError('the node was told to stop while it was starting'));
+    const abort = () => reject(new CliError('The node received a stop request during startup'));
     if (signal?.aborted === true) abort();
     signal?.addEventListener('abort', abort, { once: true });
   });
@@ -245,14 +245,18 @@ function explainBind(error: unknown, { name, portSetting }: RoleSetup, listen: A
   const text = error instanceof Error ? error.message : String(error);
   const place = formatAddress({ ...listen, host: listen.host === '' ? '0.0.0.0' : listen.host });
   if (text.includes('EADDRINUSE')) {
-    return new CliError(`the ${name} cannot listen on ${place}: the port is taken; choose another with ${portSetting}`);
+    return new CliError(
+      `The ${name} cannot listen on ${place}: the port is in use. Choose another with ${portSetting}.`,
+    );
   }
   if (text.includes('EACCES')) {
-    return new CliError(`the ${name} may not listen on ${place}: choose a port above 1023 with ${portSetting}`);
+    return new CliError(
+      `The ${name} cannot listen on ${place}: permission denied. Choose a port above 1023 with ${portSetting}.`,
+    );
   }
   if (text.includes('EADDRNOTAVAIL') || text.includes('ENOTFOUND')) {
     return new CliError(
-      `the ${name} cannot listen on ${place}: this machine has no such address; choose one of its own`,
+      `The ${name} cannot listen on ${place}: this machine has no such address. Choose a local address.`,
     );
   }
   return error;

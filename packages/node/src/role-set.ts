@@ -9,7 +9,7 @@ export function chooseRoles(asked: readonly string[]): readonly RoleName[] {
   const names = asked.flatMap((text) => text.split(',')).map((name) => name.trim());
   for (const name of names) {
     if (!ROLES.some((role) => role === name)) {
-      throw new UsageError(`--role ${name} is no role: use ${ROLES.join(', ')}`);
+      throw new UsageError(`Unknown --role ${name}. Valid roles: ${ROLES.join(', ')}.`);
     }
   }
   return names.length === 0 ? ROLES : ROLES.filter((role) => names.includes(role));

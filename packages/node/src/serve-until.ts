@@ -33,7 +33,10 @@ export async function serveUntil(
     await node.stop(mayTakeMs - servesOnMs);
     return EXIT_OK;
   } catch (fault) {
-    logger.error('A role failed; the node ends', { action: 'look at the error, then start it again', error: fault });
+    logger.error('Stopping the node because a role failed', {
+      action: 'fix the cause of the error, then restart the node',
+      error: fault,
+    });
     await node.stop(Math.min(graceMs, GRACE_AFTER_FAULT_MS));
     return EXIT_FAILED;
   }
@@ -45,7 +48,10 @@ export async function serveUntil(
  */
 export function endOnUnhandledErrors(logger: Logger): () => void {
   const onError = (error: unknown) => {
-    logger.error('An unhandled error; the process ends', { action: 'report it with this line', error });
+    logger.error('Exiting because of an unhandled error', {
+      action: 'report this as a bug, and include this log line',
+      error,
+    });
     process.exit(EXIT_FAILED);
   };
   process.on('uncaughtException', onError);

@@ -154,8 +154,8 @@ async function startRoles(
   const released = releaseRoom(places);
   if (released.length > 0) {
     const action =
-      'make room on it, above all if another program fills it; then restart the node to have room reserved again';
-    options.logger.warn('The disk is full: the node starts in the room that it had reserved', {
+      'free up disk space, especially if another program is filling the disk; then restart the node to reserve space again';
+    options.logger.warn('Starting with the reserved space because the disk is full', {
       action,
       directories: released,
     });
@@ -330,8 +330,9 @@ async function serveHttp(
     return await startHttpServer({ host, port, ...served });
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
-    if (given.has(key)) throw new CliError(`cannot serve HTTP on ${host}:${port}: ${text}; choose another with ${key}`);
-    logger.warn('The usual port for HTTP is taken: this node shows no metrics', { action: `set ${key}`, port });
+    if (given.has(key))
+      throw new CliError(`Cannot serve HTTP on ${host}:${port}: ${text}. Choose another port with ${key}.`);
+    logger.warn('Metrics are unavailable because the default HTTP port is in use', { action: `set ${key}`, port });
     return undefined;
   }
 }

@@ -57,6 +57,9 @@ export class FollowedUsers implements ScramDirectory {
   #image() {
     const image = this.#source?.image;
     if (image !== undefined && image.clusterId !== '') return image;
-    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'this node has not loaded the users of its cluster yet: retry');
+    throw new BarnabasError(
+      'BROKER_NOT_AVAILABLE',
+      "This node has not loaded the cluster's users yet. Retry the request.",
+    );
   }
 }

@@ -54,10 +54,10 @@ export async function followResources(options: FollowOptions, signal: AbortSigna
     } catch (error) {
       if (signal.aborted) return;
       const isForgotten = error instanceof KubernetesError && error.status === 410;
-      if (isForgotten) logger.debug('The watch starts again from a new list', { path });
+      if (isForgotten) logger.debug('Restarting the watch from a new list', { path });
       else {
-        const action = 'look at the API server, and at the rights of the service account';
-        logger.warn('Resources cannot be followed', { action, path, error: String(error) });
+        const action = 'check the API server and the permissions of the service account';
+        logger.warn('Failed to watch resources', { action, path, error: String(error) });
       }
       await backOff();
     }

@@ -69,7 +69,7 @@ export class KubernetesApi {
     });
     const url = `${path}${path.includes('?') ? '&' : '?'}${query}`;
     const response = await withRetries('GET', () => this.#open('GET', url, { signal }), signal);
-    response.setTimeout(SILENCE_MS, () => response.destroy(new Error('the watch is silent')));
+    response.setTimeout(SILENCE_MS, () => response.destroy(new Error('the watch timed out')));
     for await (const line of createInterface({ input: response })) {
       if (line !== '') yield JSON.parse(line) as WatchEvent;
     }
@@ -98,7 +98,7 @@ export class KubernetesApi {
         if (statusCode < 300) resolve(response);
         else text(response).then((answer) => reject(errorOf(response, answer)), reject);
       });
-      sent.setTimeout(TIMEOUT_MS, () => sent.destroy(new Error(`no answer within ${TIMEOUT_MS} ms`)));
+      sent.setTimeout(TIMEOUT_MS, () => sent.destroy(new Error(`no response within ${TIMEOUT_MS} ms`)));
       sent.on('error', reject);
       sent.end(body === undefined ? undefined : JSON.stringify(body));
     });

@@ -45,7 +45,7 @@ export async function whileLeading(
       await pause(RENEW_MS * (1 + JITTER * Math.random()), signal);
       continue;
     }
-    logger.info('This operator works', { identity });
+    logger.info('Acquired the lease. This operator works as the leader.', { identity });
     const lost = new AbortController();
     const session = AbortSignal.any([signal, lost.signal]);
     // Everything that runs listens to it.
@@ -69,7 +69,7 @@ export async function whileLeading(
     lost.abort();
     await working;
     if (signal.aborted) await holder.release();
-    else logger.info('Another operator may work now', { identity });
+    else logger.info('Lost the lease', { identity });
   }
 }
 
@@ -116,8 +116,8 @@ class LeaseHolder {
     } catch (error) {
       // Another was faster.
       if (!isStatus(error, 409) && !signal.aborted) {
-        const action = 'look at the API server, and at the rights of the service account';
-        logger.warn('The lease cannot be taken', { action, error: String(error) });
+        const action = 'check the API server and the permissions of the service account';
+        logger.warn('Failed to acquire the lease', { action, error: String(error) });
       }
       return false;
     }
@@ -132,7 +132,7 @@ class LeaseHolder {
         await this.#write(lease, { ...lease.spec, holderIdentity: '' }, attempt);
       });
     } catch (error) {
-      this.options.logger.info('The lease is not given back: it ends by itself', { error: String(error) });
+      this.options.logger.info('Failed to release the lease, which will expire', { error: String(error) });
     }
   }
 

@@ -158,14 +158,14 @@ class Session {
       if (isStale === true) this.#queue.failed(key, clock.monotonic());
       else if (verdict === undefined || verdict.isReady) this.#queue.succeeded(key);
       else {
-        const action = 'see the condition Ready of the resource';
-        logger.warn('The cluster is not as declared', { action, object: key, reason: verdict.reason });
+        const action = 'check the Ready condition of the resource';
+        logger.warn('Cluster does not match the resource', { action, object: key, reason: verdict.reason });
         this.#queue.failed(key, clock.monotonic());
       }
     } catch (error) {
       if (signal.aborted) return;
-      const action = 'look at the API server, and at the rights of the service account';
-      logger.warn('A resource cannot be looked after', { action, object: key, error: String(error) });
+      const action = 'check the API server and the permissions of the service account';
+      logger.warn('Failed to reconcile resource', { action, object: key, error: String(error) });
       this.#queue.failed(key, clock.monotonic());
     }
   }

@@ -77,7 +77,7 @@ export async function reconcileResource(
     if (isHeld !== (policy === 'Delete')) await hold(isHeld ? others : [...others, FINALIZER]);
     if (problems.length > 0) return await say(refused('Invalid', problems.map(({ text }) => text).join('; ')));
     if (owner !== resource) {
-      return await say(refused('Conflict', `${kind.name} ${owner.metadata.name} declares ${declaration.name} already`));
+      return await say(refused('Conflict', `${kind.name} ${owner.metadata.name} already declares ${declaration.name}`));
     }
     const isOther = made !== undefined && made !== declaration.name;
     if (isOther) {
@@ -114,7 +114,7 @@ async function bring(declaration: Declaration, resource: Resource, options: Reco
     await carryOutWhileLeading(steps, options);
     if (value !== undefined) passwords.set(declaration.name, value);
     const { problem, note, shown } = await worksNow(target, declaration);
-    const message = `the cluster is as declared${note === undefined ? '' : `; ${note}`}`;
+    const message = `the cluster matches the spec${note === undefined ? '' : `; ${note}`}`;
     const ready = { isReady: true, reason: 'AsDeclared', message };
     const verdict = { ...(problem === undefined ? ready : { isReady: false, ...problem }), shown, ...secret };
     return { verdict, changes: steps.map(({ change }) => change) };
@@ -149,14 +149,15 @@ async function carryOutWhileLeading(
 
 function sourcesOf(resource: Resource, options: ReconcileOptions): Sources {
   const { api, namespace } = options;
-  const unseen = () => Promise.reject(new Error('the operator sees no files and variables: use a Secret'));
+  const unseen = () =>
+    Promise.reject(new Error('the operator cannot read files or environment variables; use a Secret'));
   return {
     file: unseen,
     variable: unseen,
     async secret(name, key) {
       const path = `/api/v1/namespaces/${namespace}/secrets/${name}`;
       const { data } = await api.send<SecretResource>('GET', path).catch((error: unknown) => {
-        throw isStatus(error, 404) ? new Error(`there is no Secret ${name}`) : error;
+        throw isStatus(error, 404) ? new Error(`Secret ${name} does not exist`) : error;
       });
       const value = data?.[key];
       if (value === undefined) throw new Error(`Secret ${name} has no key ${key}`);
@@ -167,7 +168,7 @@ function sourcesOf(resource: Resource, options: ReconcileOptions): Sources {
 }
 
 function renamed(kind: Kind, made: string, declared: string): Reconciled {
-  const message = `this resource stands for ${made}, which would stay behind: declare ${made} again, or delete this and declare ${declared} in another ${kind.name}`;
+  const message = `this resource manages ${made}, which would be orphaned. Declare ${made} again, or delete this resource and declare ${declared} in another ${kind.name}.`;
   return refused('Renamed', message);
 }
 

@@ -27,10 +27,10 @@ export async function ownCertificate(user: string, resource: Resource, options: 
   const { authority, certificateDays: days, now } = options;
   const { 'sasl.mechanism': _, 'security.protocol': protocol = '', ...settings } = options.settings();
   if (authority === undefined) {
-    throw new Error('this operator issues no certificates: set auth.certificates.enabled in the chart');
+    throw new Error('this operator does not issue certificates; set auth.certificates.enabled in the chart');
   }
   if (!protocol.endsWith('SSL'))
-    throw new Error('certificates need a cluster with TLS, and the operator has come without');
+    throw new Error('certificates require a cluster with TLS, but the operator is connected without TLS');
   const { chain, trusted, ...issuer } = await authority.current();
   const commonName = commonNameOf(user);
   await keepSecret(resource, options, async (has) => {

@@ -47,7 +47,7 @@ export async function keepSecret<Values extends SecretValues>(
   const { uid = '' } = resource.metadata;
   const found = await findSecret(api, `${path}/${name}`);
   if (found !== undefined && found.metadata.ownerReferences?.some((owner) => owner.uid === uid) !== true) {
-    throw new Error(`Secret ${name} is there and was not made for this user: delete it, or give spec.password`);
+    throw new Error(`Secret ${name} already exists and was not created for this user; delete it, or set spec.password`);
   }
   const before = found?.data ?? {};
   const wanted = await make((key) => Buffer.from(before[key] ?? '', 'base64'));

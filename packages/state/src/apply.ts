@@ -147,7 +147,7 @@ async function attempt(
     else await carryOut(target, steps);
     onSteps?.(of, steps);
     const forgotten = dryRun ? undefined : await remember().then(() => undefined, messageOf);
-    const more = forgotten === undefined ? [] : [`--prune will not know of it: ${forgotten}`];
+    const more = forgotten === undefined ? [] : [`--prune will not track this object: ${forgotten}`];
     return { ...of, result, changes, notes: [...notes, ...more], errors: [] };
   } catch (error) {
     return { ...of, result: 'failed', changes: [], notes: [], errors: [messageOf(error)] };

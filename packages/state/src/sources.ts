@@ -65,7 +65,7 @@ async function passwordFrom(
 function firstLine(text: string, where: string): string {
   const [line = ''] = linesOf(text);
   // Left by a decoder where there was no UTF-8.
-  if (line.includes('\uFFFD')) throw new Error(`the password in ${where} is not UTF-8: save it as UTF-8`);
-  if (line === '') throw new Error(`the password is the first line of ${where}, and that is empty`);
+  if (line.includes('\uFFFD')) throw new Error(`the password in ${where} is not valid UTF-8; save it as UTF-8`);
+  if (line === '') throw new Error(`the password is empty: it is read from the first line of ${where}`);
   return line;
 }

@@ -50,7 +50,7 @@ export const list: Action<ListFlags> = async (context, _, flags) => {
   const rows = rules.map((rule) => [...columnsOf(rule)]);
   rows.sort((a, b) => (a.join(' ') < b.join(' ') ? -1 : 1));
   context.output.table(['resource', 'pattern', 'name', 'principal', 'host', 'operation', ''], rows, ['host']);
-  if (rows.length === 0) context.note('there are no such rules: add one with "barnabas acls add"');
+  if (rows.length === 0) context.note('no ACLs found; add one with "barnabas acls add"');
   return undefined;
 };
 
@@ -62,7 +62,7 @@ export const add: Action<RuleFlags> = async (context, _, flags) => {
   await context.withClient((client) =>
     client.admin().incrementalAlterConfigs([{ resource: { type: 'acl', name: '' }, ops }]),
   );
-  context.output.line(`${rules.length} ${rules.length === 1 ? 'rule is' : 'rules are'} in force`);
+  context.output.line(`${rules.length} ${rules.length === 1 ? 'ACL is' : 'ACLs are'} in effect`);
   return undefined;
 };
 
@@ -74,7 +74,7 @@ export const remove: Action<RemoveFlags> = async (context, _, flags) => {
     if (ops.length > 0) await client.admin().incrementalAlterConfigs([{ resource: { type: 'acl', name: '' }, ops }]);
     return found;
   });
-  context.output.line(`${rules.length} ${rules.length === 1 ? 'rule is' : 'rules are'} removed`);
+  context.output.line(`${rules.length} ${rules.length === 1 ? 'ACL was' : 'ACLs were'} removed`);
   return undefined;
 };
 
@@ -82,7 +82,7 @@ export const explain: Action<ExplainFlags> = async (context, _, flags) => {
   const [resource] = resourcesOf(flags, refuse);
   const [operation] = operationsOf(flags.operation, refuse);
   if (resource === undefined || operation === undefined)
-    throw new UsageError('explain takes one resource and one operation');
+    throw new UsageError('"acls explain" requires exactly one resource and one operation');
   const { principal, host } = flags;
   const request = { principal, host, operation, resourceType: resource[0], resourceName: resource[1] };
   const { allowed, rule, reason } = await context.withClient((client) =>
@@ -195,9 +195,10 @@ function grantsOf(flags: RuleFlags): readonly Grant[] {
     // One that is about nothing is refused with what there is to choose from.
     return on(resources.length === 0 ? [{}] : resources, operations.join(','));
   }
-  if (!producer && !consumer) throw new UsageError('to do what? Give --operation, --producer or --consumer');
-  if (topics.length === 0) throw new UsageError('which topic? Give --topic with --producer and --consumer');
-  if (consumer && groups.length === 0) throw new UsageError('which group? Give --group with --consumer');
+  if (!producer && !consumer)
+    throw new UsageError('No operation specified. Use --operation, --producer or --consumer.');
+  if (topics.length === 0) throw new UsageError('--producer and --consumer require --topic');
+  if (consumer && groups.length === 0) throw new UsageError('--consumer requires --group');
   return [
     ...(producer ? [...on(ofTopics, 'write,describe,create'), ...on(ofIds, 'write,describe')] : []),
     ...(consumer ? [...on(ofTopics, 'read,describe'), ...on(ofGroups, 'read')] : []),

@@ -30,7 +30,7 @@ export const apply: Action<Flags> = async (context, _args, flags) => {
 export const diff: Action<Flags> = async (context, _args, flags) => {
   const { outcomes, hasFailed } = await run(context, flags, true);
   const isDifferent = outcomes.some(isChange);
-  if (!context.json && !isDifferent && !hasFailed) context.note('the cluster is as declared');
+  if (!context.json && !isDifferent && !hasFailed) context.note('the cluster matches the documents');
   return isDifferent || hasFailed ? EXIT_FAILED : undefined;
 };
 
@@ -44,7 +44,7 @@ async function run(context: CommandContext, flags: Flags, dryRun: boolean) {
   }
   // What cannot be read would look as if it were not declared any more.
   const prune = flags.prune === true && problems.length === 0;
-  if (prune !== (flags.prune === true)) tell('nothing is pruned while documents cannot be read');
+  if (prune !== (flags.prune === true)) tell('pruning was skipped because some documents are invalid');
   const outcomes: Outcome[] = [];
   const connectors = connectorsAt(flags.connectUrl);
   await context.withClient(async (client) => {
@@ -102,12 +102,12 @@ function summaryOf(outcomes: readonly Outcome[], problems: ReadDocuments['proble
     const count = outcomes.filter((one) => one.result === result).length;
     return count === 0 ? [] : [`${count} ${result}`];
   });
-  if (problems.length > 0) counts.push(`${problems.length} not understood`);
+  if (problems.length > 0) counts.push(`${problems.length} invalid`);
   if (!outcomes.some(isChange)) return `nothing ${dryRun ? 'would change' : 'changed'}: ${counts.join(', ')}`;
-  return `${dryRun ? 'would be: ' : ''}${counts.join(', ')}`;
+  return `${dryRun ? 'dry run: ' : ''}${counts.join(', ')}`;
 }
 
 function nothingIn(names: readonly string[], { others }: ReadDocuments): CliError {
-  const found = others.length === 0 ? 'no documents' : `only others, such as ${others[0]}`;
-  return new CliError(`${names.join(', ')}: ${found}; what is declared has "apiVersion: barnabas.internal/v1"`);
+  const found = others.length === 0 ? 'no documents found' : `found only unrelated documents, such as ${others[0]}`;
+  return new CliError(`${names.join(', ')}: ${found}. Barnabas documents have "apiVersion: barnabas.internal/v1".`);
 }

@@ -62,7 +62,7 @@ export const create: Action<CreateFlags> = async (context, [given = ''], flags) 
     }
   }, LONG);
   await writeState(directory, keysFile, state);
-  tell(context, state, `is in ${directory}`);
+  tell(context, state, `is backed up in ${directory}`);
   return undefined;
 };
 
@@ -77,7 +77,7 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
   const state = await readState(directory, keysFile);
   if (listen === undefined && !context.bootstrap.every(isHere)) {
     throw new UsageError(
-      'the brokers fetch the records from here: name an address of this machine with --listen host:port',
+      'The brokers must be able to fetch the records from this machine. Specify a reachable address with --listen host:port.',
     );
   }
   await context.withClient(async (client) => {
@@ -89,7 +89,9 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
     );
     const existing = (await target.listTopics()).map(({ name }) => name).filter((name) => !begun.has(name));
     if (existing.length > 0) {
-      throw new CliError(`a backup is restored into an empty cluster, and this one has topics: ${existing.join(', ')}`);
+      throw new CliError(
+        `A backup can only be restored into an empty cluster, but this cluster has topics: ${existing.join(', ')}`,
+      );
     }
     const node = await BackupNode.open(directory, { keysFile, listen, signal: context.terminal.interrupted });
     try {
@@ -123,7 +125,8 @@ const LONG = { graceMs: 60_000 };
 function mustBeOurs(directory: string): void {
   const isOther =
     existsSync(directory) && readdirSync(directory).length > 0 && !existsSync(path.join(directory, 'meta'));
-  if (isOther) throw new CliError(`${directory} holds something else: name an empty directory, or an earlier backup`);
+  if (isOther)
+    throw new CliError(`${directory} contains other files. Specify an empty directory or an earlier backup.`);
 }
 
 async function usersOf(client: BarnabasClient, { users, nodeConfig }: CreateFlags, directory: string) {
@@ -161,7 +164,9 @@ async function dropDeleted(backup: Admin, topics: readonly TopicDescription[]): 
   const ids = new Set(topics.map(({ topicId }) => topicId));
   const mirrors = (await backup.describeMirrors()).topics;
   if (mirrors.some(({ state }) => state === 'promoted')) {
-    throw new CliError('this backup has been restored once and cannot go on: take a new one into another directory');
+    throw new CliError(
+      'Cannot update this backup because it has been restored. Create a new backup in another directory.',
+    );
   }
   const gone = mirrors.filter(({ sourceTopicId }) => !ids.has(sourceTopicId)).map(({ topic }) => topic);
   if (gone.length > 0) await backup.deleteTopics(gone);
@@ -182,7 +187,7 @@ async function encrypted(context: CommandContext, node: BackupNode): Promise<voi
     text: 'encrypting the earlier backup',
     ...(node.isRenewed ? { result: true } : {}),
   });
-  await waitUntilDone(context, look, { intervalMs: LOOK_MS, interrupted: 'interrupted: nothing is finished' });
+  await waitUntilDone(context, look, { intervalMs: LOOK_MS, interrupted: 'Interrupted before the copy was complete' });
 }
 
 /** Resolves when the mirrors have everything below these ends. */
@@ -204,11 +209,10 @@ async function caughtUp(
     if (done > most) [most, movedAt] = [done, performance.now()];
     const state = { done: Math.min(done, total), total, text: 'records' };
     if (missing.length === 0 && topics.length === wanted.size) return { ...state, result: true };
-    if (performance.now() > movedAt + STUCK_MS)
-      throw new CliError(`no records arrive any more: ${await problemOf(mirrors)}`);
+    if (performance.now() > movedAt + STUCK_MS) throw new CliError(`The copy has stalled: ${await problemOf(mirrors)}`);
     return state;
   };
-  await waitUntilDone(context, look, { intervalMs: LOOK_MS, interrupted: 'interrupted: nothing is finished' });
+  await waitUntilDone(context, look, { intervalMs: LOOK_MS, interrupted: 'Interrupted before the copy was complete' });
 }
 
 async function problemOf(mirrors: Admin): Promise<string> {
@@ -242,7 +246,5 @@ function tell({ json, output }: CommandContext, state: ClusterState, what: strin
   };
   if (json) return output.json({ clusterId, takenAt, ...facts });
   const parts = [count(facts.topics, 'topic'), count(facts.groups, 'group'), count(facts.users, 'user')];
-  output.line(
-    `cluster ${clusterId} as of ${takenAt} ${what}: ${parts.join(', ')}, ${count(facts.rules, 'access rule')}`,
-  );
+  output.line(`cluster ${clusterId} as of ${takenAt} ${what}: ${parts.join(', ')}, ${count(facts.rules, 'ACL')}`);
 }

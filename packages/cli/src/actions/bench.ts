@@ -39,7 +39,7 @@ const TRANSACTION_MS = 3_000;
 export const benchProduce: Action<ProduceFlags> = async (context, _args, flags) => {
   const { topic, records, rate, warmupRecords, transactionalId, transactionDurationMs } = flags;
   if (transactionalId === undefined && transactionDurationMs !== undefined)
-    throw new UsageError('--transaction-duration-ms needs --transactional-id');
+    throw new UsageError('--transaction-duration-ms requires --transactional-id');
   const payloads = await chosenPayloads(flags);
   const result = await context.withClient(async (client) => {
     await ensureTopic(client, topic, flags.partitions);
@@ -59,7 +59,7 @@ export const benchProduce: Action<ProduceFlags> = async (context, _args, flags) 
 async function chosenPayloads(flags: ProduceFlags): Promise<Payloads> {
   const { payloadFile, payloadDelimiter, payloadMonotonic = false, recordSize } = flags;
   if (payloadFile === undefined) {
-    if (payloadDelimiter !== undefined) throw new UsageError('--payload-delimiter needs --payload-file');
+    if (payloadDelimiter !== undefined) throw new UsageError('--payload-delimiter requires --payload-file');
     return payloadMonotonic ? numberedPayloads : randomPayloads(recordSize);
   }
   const delimiter = unescapeBytes(payloadDelimiter ?? '\n');
@@ -80,7 +80,7 @@ const SILENCE_MS = 10_000;
 
 export const benchConsume: Action<ConsumeFlags> = async (context, _args, flags) => {
   const { topic, records, group, timeoutMs } = flags;
-  if (group === undefined && timeoutMs !== undefined) throw new UsageError('--timeout-ms needs --group');
+  if (group === undefined && timeoutMs !== undefined) throw new UsageError('--timeout-ms requires --group');
   const result = await context.withClient(async (client) => {
     const [description] = await client.admin().describeTopics([topic]);
     const partitions = (description?.partitions ?? []).map(({ partition }) => partition);
@@ -124,7 +124,7 @@ export const benchEndToEnd: Action<EndToEndFlags> = async (context, _args, flags
   });
   if (context.json) context.output.json(result);
   else {
-    context.output.line(`${result.records} records at ${rate} a second: from send to receipt, ms`);
+    context.output.line(`${result.records} records at ${rate} records/s; end-to-end latency in ms`);
     context.output.table(...percentileTable(result.latencyMs));
   }
   return undefined;
@@ -163,7 +163,7 @@ function printThroughput(context: CommandContext, result: Throughput, latencyMs:
   context.output.table(head, [row]);
   if (latencyMs !== undefined) {
     context.output.line('');
-    context.output.line('from send to acknowledgement, ms');
+    context.output.line('latency from send to acknowledgement in ms');
     context.output.table(...percentileTable(latencyMs));
   }
   if (result.metrics === undefined) return;

@@ -31,13 +31,13 @@ function empty(context: CommandContext, brokerId: number, flags: DecommissionFla
     if (flags.cancel === true) {
       const { remainingPartitions } = await admin.decommissionBroker(brokerId, { cancel: true });
       if (context.json) context.output.json({ brokerId, cancelled: true, remainingPartitions });
-      else context.output.line(`broker ${brokerId} stays: it may get replicas again`);
+      else context.output.line(`cancelled decommissioning of broker ${brokerId}; it can receive replicas again`);
       return EXIT_OK;
     }
     const state = flags.wait
       ? await waitUntilDone(context, looker(admin, brokerId), {
           intervalMs: flags.intervalMs,
-          interrupted: `interrupted; broker ${brokerId} goes on being emptied: run this again to watch, or with --cancel`,
+          interrupted: `Interrupted. Broker ${brokerId} is still being decommissioned. Run this command again to watch it, or add --cancel to stop it.`,
         })
       : await admin.decommissionBroker(brokerId);
     const stuck = state.stuck.map(({ topic, partition, error }) => ({
@@ -52,17 +52,17 @@ function empty(context: CommandContext, brokerId: number, flags: DecommissionFla
     for (const { topic, partitions, error } of byReason(stuck)) {
       const [only, ...others] = partitions;
       const which = others.length === 0 ? `${topic}-${only}` : `${topic}: partitions ${formatRanges(partitions)}`;
-      context.output.line(`${which} cannot leave: ${error.message} [${error.code}]`);
+      context.output.line(`${which} cannot be moved: ${error.message} [${error.code}]`);
     }
     if (isDone(state)) {
       context.output.line(`broker ${brokerId} is empty`);
-      context.note(`stop it, then: barnabas brokers unregister ${brokerId}`);
+      context.note(`stop the broker, then run: barnabas brokers unregister ${brokerId}`);
       return EXIT_OK;
     }
     context.output.line(`broker ${brokerId} still holds ${count(state.remainingPartitions, 'partition')}`);
     if (!flags.wait) return EXIT_OK;
     throw new CliError(
-      `${count(stuck.length, 'partition')} cannot leave broker ${brokerId}: add a broker, or --cancel`,
+      `Cannot move ${count(stuck.length, 'partition')} off broker ${brokerId}. Add a broker, or use --cancel.`,
     );
   });
 }
@@ -105,6 +105,6 @@ export const unregister: Action<object> = async (context, [id = '']) => {
   const brokerId = Number(id);
   await context.withClient((client) => client.admin().unregisterBroker(brokerId));
   if (context.json) context.output.json({ brokerId, unregistered: true });
-  else context.output.line(`broker ${brokerId} is forgotten`);
+  else context.output.line(`unregistered broker ${brokerId}`);
   return undefined;
 };

@@ -25,7 +25,9 @@ export const dev: Action<DevFlags> = async ({ output, json }, _args, flags) => {
   const directory = path.resolve(flags.directory);
   const odd = client.find((name) => !/^[\w.-]+$/.test(name) || name === 'ca' || name === 'node');
   if (odd !== undefined)
-    throw new UsageError(`--client ${odd}: use letters, digits, dots and dashes, and not ca or node`);
+    throw new UsageError(
+      `Invalid --client name ${odd}. Use letters, digits, dots and dashes; "ca" and "node" are reserved.`,
+    );
   mkdirSync(directory, { recursive: true });
   const authority = authorityIn(directory);
   const written = { ca: path.join(directory, 'ca.pem'), node: path.join(directory, 'node.pem') };
@@ -41,9 +43,9 @@ export const dev: Action<DevFlags> = async ({ output, json }, _args, flags) => {
   }
   output.line(
     [
-      `Certificates for ${host.join(', ')} are in ${directory}. For a node:`,
+      `Certificates for ${host.join(', ')} are in ${directory}. To start a node with them:`,
       `  barnabas start --set gateway.listeners=SSL://127.0.0.1:7600 --set ssl.keystore.location=${written.node} --set ssl.truststore.location=${written.ca}`,
-      'Clients trust ca.pem. ca.key signs further certificates: keep it to yourself, and make none for production with it.',
+      'Clients must trust ca.pem. Keep ca.key private: it can sign more certificates. Do not use this CA in production.',
     ].join('\n'),
   );
   return undefined;

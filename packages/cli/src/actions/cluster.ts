@@ -27,7 +27,7 @@ export const listBrokers: Action<object> = async (context) => {
   const { brokers } = await look(context);
   if (context.json) context.output.json(brokers);
   else if (brokers.length === 0)
-    context.note('no broker has registered: start one with "barnabas start --role broker"');
+    context.note('no broker has registered; start one with "barnabas start --role broker"');
   else context.output.table(...brokerTable(brokers));
   return undefined;
 };

@@ -41,22 +41,23 @@ export function entityOf(flags: EntityFlags): ConfigEntity {
   const [first, second] = named;
   if (first === undefined) {
     throw new UsageError(
-      'of what? Give --topic NAME, --broker ID, --group ID, --user NAME, --client ID, --ip ADDRESS or --client-metrics NAME',
+      'No entity specified. Use --topic NAME, --broker ID, --group ID, --user NAME, --client ID, --ip ADDRESS or --client-metrics NAME.',
     );
   }
   const [type, name] = first;
   if (type === 'client-metrics') {
-    if (second !== undefined) throw new UsageError(`${type} stand alone: of one thing at a time`);
-    if (name === null) throw new UsageError('subscriptions to clients’ metrics have no default');
+    if (second !== undefined) throw new UsageError(`Entity type ${type} cannot be combined with another entity`);
+    if (name === null) throw new UsageError('Client metrics subscriptions have no default entity');
     return name === true ? { kind: 'subscriptions' } : { kind: 'resource', resource: { type, name } };
   }
   if (type === 'broker-loggers') {
-    if (second !== undefined) throw new UsageError(`${type} stand alone: of one thing at a time`);
-    if (name === true) throw new UsageError('of which broker? Give --entity-name ID, or --entity-default for all');
+    if (second !== undefined) throw new UsageError(`Entity type ${type} cannot be combined with another entity`);
+    if (name === true)
+      throw new UsageError('No broker specified. Use --entity-name ID, or --entity-default for all brokers.');
     return { kind: 'logger', resource: { type: 'broker', name: name ?? '' } };
   }
   if (type === 'topics' || type === 'brokers' || type === 'groups') {
-    if (second !== undefined) throw new UsageError(`${type} stand alone: of one thing at a time`);
+    if (second !== undefined) throw new UsageError(`Entity type ${type} cannot be combined with another entity`);
     if (name === true && type !== 'groups') return { kind: 'all', type };
     if (name === true || (type !== 'brokers' && name === null)) throw whichOf(type);
     if (type === 'groups') return { kind: 'group', groupId: name ?? '' };
@@ -65,17 +66,19 @@ export function entityOf(flags: EntityFlags): ConfigEntity {
   }
   const types = named.map(([one]) => one);
   const isPair = types.length === 2 && types.includes('users') && types.includes('clients');
-  if (second !== undefined && !isPair) throw new UsageError('only a user and a client id have quotas together');
+  if (second !== undefined && !isPair)
+    throw new UsageError('Only a user and a client id can be combined in one quota entity');
   return { kind: 'quotas', filter: Object.fromEntries(named.map(([one, of]) => [QUOTA_PARTS.get(one), of])) };
 }
 
-export const whichOf = (type: string): Error => new UsageError(`which of the ${type}? Give --entity-name`);
+export const whichOf = (type: string): Error => new UsageError(`Entity type ${type} requires --entity-name`);
 
 /** Whose quotas are changed: every part has a name, or is the default. */
 export function quotaEntityOf(filter: ClientQuotaFilter): QuotaEntity {
   const entity: Record<string, string | null> = {};
   for (const [part, name] of Object.entries(filter) as [string, string | null | true][]) {
-    if (name === true) throw new UsageError('whose quotas? Give --entity-name, or --entity-default for all others');
+    if (name === true)
+      throw new UsageError('No quota entity specified. Use --entity-name, or --entity-default for the default quota.');
     entity[part] = name;
   }
   return entity;
@@ -83,7 +86,7 @@ export function quotaEntityOf(filter: ClientQuotaFilter): QuotaEntity {
 
 function namedEntities(flags: EntityFlags): readonly (readonly [type: string, name: string | null | true])[] {
   const { entityType = [], entityNames = [] } = flags;
-  if (entityNames.length > entityType.length) throw new UsageError('each --entity-name needs an --entity-type');
+  if (entityNames.length > entityType.length) throw new UsageError('Each --entity-name requires an --entity-type');
   const short = (type: string, name: string | undefined, isDefault = false) =>
     name !== undefined ? [[type, name] as const] : isDefault ? [[type, null] as const] : [];
   return [

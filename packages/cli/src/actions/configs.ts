@@ -32,7 +32,7 @@ export const describeConfigs: Action<DescribeFlags> = async (context, _args, fla
   const entries = shownOf(described?.entries ?? [], { all, keys });
   if (context.json) context.output.json({ resource, entries });
   else if (entries.length === 0)
-    context.note(`${resource.type} ${resource.name} has nothing but defaults: see them with --all`);
+    context.note(`${resource.type} ${resource.name} has no overrides; use --all to show the defaults`);
   else {
     context.output.table(['key', 'value', 'source', ''], entryRows(context, entries));
   }
@@ -84,7 +84,7 @@ async function describeEach(context: CommandContext, type: 'topics' | 'brokers',
     // '' is what counts for all that have nothing of their own.
     const answers = ['', ...brokers.map(({ id }) => String(id))].map((name) =>
       admin.describeConfigs([{ type: 'broker', name }], { keys }).catch((error: unknown) => {
-        context.note(`broker ${name} cannot be described: ${(error as Error).message}`);
+        context.note(`cannot describe broker ${name}: ${(error as Error).message}`);
         code = EXIT_FAILED;
         return [];
       }),
@@ -95,7 +95,7 @@ async function describeEach(context: CommandContext, type: 'topics' | 'brokers',
     .map(({ resource, entries }) => ({ resource, entries: shownOf(entries, shown) }))
     .filter(({ entries }) => entries.length > 0);
   if (context.json) context.output.json(found);
-  else if (found.length === 0) context.note(`${type} have nothing but defaults: see them with --all`);
+  else if (found.length === 0) context.note(`${type} have no overrides; use --all to show the defaults`);
   else {
     const rows = found.flatMap(({ resource: { name }, entries }) =>
       entryRows(context, entries).map((row) => [name === '' ? '<default>' : name, ...row]),
@@ -115,13 +115,13 @@ async function describeLogger(context: CommandContext, resource: ConfigResource)
   );
   const level = described?.entries.find(({ key }) => key === LEVEL)?.value.toUpperCase() ?? '';
   if (context.json) context.output.json({ resource, loggers: { [LOGGER]: level === '' ? null : level } });
-  else if (level === '') context.note('nothing is set: "barnabas start --log-level" counts');
+  else if (level === '') context.note('no log level override is set; "barnabas start --log-level" applies');
   else context.output.table(['logger', 'level'], [[LOGGER, level]]);
   return undefined;
 }
 
 function loggerOperation({ key, ...op }: AlterConfigOp): AlterConfigOp {
-  if (key !== LOGGER) throw new UsageError(`there is no logger ${key}: a broker has one level, that of ${LOGGER}`);
+  if (key !== LOGGER) throw new UsageError(`Unknown logger ${key}. A broker has only one logger: ${LOGGER}.`);
   return { ...op, key: LEVEL, ...(op.value === undefined ? {} : { value: op.value.toLowerCase() }) };
 }
 
@@ -136,7 +136,7 @@ async function describeSubscriptions(context: CommandContext): Promise<undefined
     ...Object.fromEntries(entries.map(({ key, value }) => [key, value])),
   }));
   if (context.json) context.output.json(all);
-  else if (all.length === 0) context.note('there are no subscriptions to clients’ metrics');
+  else if (all.length === 0) context.note('no client metrics subscriptions found');
   else {
     const keys = described[0]?.entries.map(({ key }) => key) ?? [];
     const rows = described.map(({ resource, entries }) => [resource.name, ...entries.map(({ value }) => value)]);
@@ -156,7 +156,7 @@ async function describeQuotas(
     return { entity, quotas: Object.fromEntries(shown) };
   });
   if (context.json) context.output.json(quotas);
-  else if (quotas.length === 0) context.note('there are no such quotas');
+  else if (quotas.length === 0) context.note('no quotas found');
   else
     context.output.table(
       ['user', 'client id', 'address', 'quota', 'value', ''],
@@ -191,7 +191,7 @@ export const alterConfigs: Action<AlterFlags> = async (context, _args, flags) =>
   const ops = [...(await fileOperations(context, flags.addConfigFile)), ...operationsOf(flags)];
   if (ops.length === 0)
     throw new UsageError(
-      'nothing to alter: give --set, --delete, --append, --subtract, --add-config, --add-config-file or --delete-config',
+      'Nothing to alter. Use --set, --delete, --append, --subtract, --add-config, --add-config-file or --delete-config.',
     );
   const altered = ops.map(({ key }) => key);
   if (entity.kind === 'quotas') {
@@ -237,16 +237,23 @@ async function orReadOnly(error: unknown, ops: readonly AlterConfigOp[]): Promis
   const { brokerConfig } = await import('@barnabas/broker/config');
   const { message } = error as Error;
   const fixed = ops.find(
-    ({ key }) => brokerConfig.names.has(key) && message.includes(`unknown configuration key "${key}"`),
+    ({ key }) => brokerConfig.names.has(key) && message.includes(`nknown configuration key "${key}"`),
   );
   if (fixed === undefined) return error;
-  const advice = 'set it in the configuration of the broker, and restart it';
-  return new CliError(`${fixed.key} cannot change while a broker runs: ${advice}`, EXIT_FAILED, 'INVALID_CONFIG');
+  const advice = "Set it in the broker's configuration and restart the broker.";
+  return new CliError(
+    `${fixed.key} cannot be changed while the broker is running. ${advice}`,
+    EXIT_FAILED,
+    'INVALID_CONFIG',
+  );
 }
 
 async function fileOperations(context: CommandContext, file: string | undefined): Promise<readonly AlterConfigOp[]> {
   if (file === undefined) return [];
-  const { text } = await readText(context, file, { what: 'the file', make: 'it has a line KEY=VALUE for each key' });
+  const { text } = await readText(context, file, {
+    what: 'the file',
+    make: 'Specify a file with one KEY=VALUE line per key.',
+  });
   // As in Java, the last value of a key counts.
   const values = new Map(parseProperties(text).map(({ key, value }) => [key, value]));
   return [...values].map(([key, value]) => ({ key, op: 'set', value }));

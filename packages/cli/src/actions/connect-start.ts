@@ -48,7 +48,7 @@ export const startWorker: Action<StartFlags> = async (context, files, flags) => 
     }
     isReady = true;
     if (context.json) output.json({ ready: true, url: worker.url, pid: process.pid });
-    else output.line(`A Connect worker answers at ${worker.url}`);
+    else output.line(`Connect worker is listening on ${worker.url}`);
     output.push();
     await stopRequest(context, stopWithStdin);
     return EXIT_OK;

@@ -42,7 +42,7 @@ export const list: Action<Flags> = async (context, _args, { url }) => {
   );
   const found = Object.values(all).map(({ status }) => status);
   if (context.json) context.output.json(found);
-  else if (found.length === 0) context.note('there are no connectors');
+  else if (found.length === 0) context.note('no connectors found');
   else {
     const rows = found.map(({ name, type, connector, tasks }) => {
       const running = tasks.filter(({ state }) => state === 'RUNNING').length;
@@ -62,8 +62,9 @@ export const create: Action<Flags & { readonly set?: Readonly<Record<string, str
   const connector = connectorFrom(given, set);
   const { name, config, state } = connector;
   const { info, hasState } = await createConnector(url, connector);
-  if (!hasState) context.note(`connector ${name} was there before: initial_state ${state} is for new ones`);
-  say(context, info, `connector ${name} is there; see "barnabas connect status ${name}"`);
+  if (!hasState)
+    context.note(`connector ${name} already existed; initial_state ${state} applies only to new connectors`);
+  say(context, info, `configured connector ${name}; see "barnabas connect status ${name}"`);
   noteUnknown(context, config, await validated(url, name, config));
   return undefined;
 };
@@ -89,7 +90,9 @@ function connectorFrom(given: string, set: Readonly<Record<string, string>> = {}
     return { name: set['name'] ?? name, config: { ...config, ...set }, state };
   }
   if (Object.keys(set).length > 0) return { name: given, config: set, state: 'STARTED' };
-  throw new UsageError(`there is no file ${given}: name a file, or a connector with --set connector.class=…`);
+  throw new UsageError(
+    `File ${given} does not exist. Specify a file, or a connector name with --set connector.class=…`,
+  );
 }
 
 /** A directory that happens to have the connector's name is not its configuration file. */
@@ -112,7 +115,7 @@ export const status: Action<Flags> = async (context, [name = ''], { url }) => {
     return [what, shown, worker_id, restart_at];
   };
   const rows = [row(`${found.type} ${name}`, found.connector), ...found.tasks.map((one) => row(`task ${one.id}`, one))];
-  context.output.table(['', 'state', 'worker', 'starts again'], rows);
+  context.output.table(['', 'state', 'worker', 'restarts at'], rows);
   for (const { id, trace } of found.tasks) if (trace !== undefined) context.output.line(`\ntask ${id}: ${trace}`);
   const { trace } = found.connector;
   if (trace !== undefined && found.tasks.length === 0) context.output.line(`\n${trace}`);
@@ -127,9 +130,9 @@ const tell =
     return undefined;
   };
 
-export const pause = tell('pause', 'pauses');
-export const resume = tell('resume', 'goes on');
-export const stop = tell('stop', 'stops');
+export const pause = tell('pause', 'is pausing');
+export const resume = tell('resume', 'is resuming');
+export const stop = tell('stop', 'is stopping');
 
 export const restart: Action<Flags & { readonly onlyFailed?: boolean; readonly task?: number }> = async (
   context,
@@ -138,14 +141,14 @@ export const restart: Action<Flags & { readonly onlyFailed?: boolean; readonly t
 ) => {
   const path = task === undefined ? `/restart?includeTasks=true&onlyFailed=${onlyFailed}` : `/tasks/${task}/restart`;
   await callWorker(url, 'POST', connectorPath(name) + path);
-  say(context, { connector: name, told: 'restart' }, `connector ${name} restarts`);
+  say(context, { connector: name, told: 'restart' }, `connector ${name} is restarting`);
   return undefined;
 };
 
 export const remove: Action<Flags> = async (context, names, { url }) => {
   for (const name of names) {
     await callWorker(url, 'DELETE', connectorPath(name));
-    say(context, { deleted: name }, `connector ${name} is deleted`);
+    say(context, { deleted: name }, `deleted connector ${name}`);
   }
   return undefined;
 };
@@ -195,7 +198,7 @@ export const validate: Action<Flags> = async (context, [file = ''], { url }) => 
   const found = await validated(url, name, config);
   const errors = found.configs.flatMap(({ value }) => value.errors);
   if (context.json) context.output.json({ errors });
-  else context.output.line(errors.length === 0 ? `${file} is right` : errors.join('\n'));
+  else context.output.line(errors.length === 0 ? `${file} is valid` : errors.join('\n'));
   noteUnknown(context, config, found);
   return errors.length === 0 ? undefined : EXIT_FAILED;
 };
@@ -211,7 +214,7 @@ export const offsets: Action<Flags & { readonly reset?: boolean; readonly set?: 
   { url, reset = false, set = [] },
 ) => {
   const path = `${connectorPath(name)}/offsets`;
-  if (reset && set.length > 0) throw new UsageError('--reset and --set exclude each other');
+  if (reset && set.length > 0) throw new UsageError('--reset and --set are mutually exclusive');
   if (reset) await callWorker(url, 'DELETE', path);
   if (set.length > 0) await callWorker(url, 'PATCH', path, { offsets: set.map(toOffset) });
   const found = await callWorker<{ readonly offsets: readonly Offset[] }>(url, 'GET', path);
@@ -228,7 +231,7 @@ function toOffset(text: string): unknown {
   try {
     return parseJsonExactly(text);
   } catch {
-    throw new UsageError(`--set must be JSON as {"partition":{…},"offset":{…}}, not ${text}`);
+    throw new UsageError(`--set must be JSON of the form {"partition":{…},"offset":{…}}, not ${text}`);
   }
 }
 

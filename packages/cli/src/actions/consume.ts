@@ -49,10 +49,12 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
     return new decoded(client, plain, context.note);
   };
   if (flags.groupInstanceId !== undefined && flags.group === undefined) {
-    throw new UsageError('--group-instance-id goes with --group ID');
+    throw new UsageError('--group-instance-id requires --group ID');
   }
   if (flags.group !== undefined && args.some((arg) => arg.includes(':'))) {
-    throw new UsageError('a member of a group reads the partitions that the group gives it: name topics alone');
+    throw new UsageError(
+      'Partitions cannot be specified with --group, because the group assigns them. Specify only topic names.',
+    );
   }
   const { key } = flags;
   if (key !== undefined)
@@ -65,7 +67,7 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
       const partitions = await partitionsOf(client, topics, flags.partition);
       if (typeof flags.offset === 'object' && 'offset' in flags.offset && partitions.length > 1) {
         throw new UsageError(
-          `--offset needs --partition: ${topics.length > 1 ? 'these topics have' : `topic ${topics[0] ?? ''} has`} ${partitions.length} partitions, each with offsets of its own`,
+          `--offset requires --partition: ${topics.length > 1 ? 'these topics have' : `topic ${topics[0] ?? ''} has`} ${partitions.length} partitions, each with its own offsets`,
         );
       }
       const { isolationLevel, group: groupId = '', groupInstanceId = '' } = flags;
@@ -102,7 +104,7 @@ async function printHistory(
 ): Promise<number> {
   const isPlace = offset === 'earliest' || (typeof offset === 'object' && 'offset' in offset);
   if (others.length > 0 || partitions.length > 1 || !isPlace) {
-    throw new UsageError('--key reads one topic from an --offset on, or from its beginning');
+    throw new UsageError('--key requires a single topic, read from an --offset or from the beginning');
   }
   // The index is asked for as long as the topic may still come.
   await client.admin().describeTopics([topic]);
@@ -168,14 +170,15 @@ function tellOfFollowing(
   if (exitAtEnd === true || timeoutMs !== undefined || !terminal.stderrIsTerminal) return;
   output.push();
   const isFromNow = [fromBeginning, offset, since, last].every((flag) => flag === undefined);
-  if (last !== undefined) note('these were the last ones; waiting for new records (-e ends here), Ctrl-C ends');
-  else if (isFromNow) note('waiting for new records: --from-beginning prints those that are there, too; Ctrl-C ends');
+  if (last !== undefined) note('reached the end; waiting for new records (use -e to exit here, or press Ctrl-C)');
+  else if (isFromNow)
+    note('waiting for new records (use --from-beginning to include existing ones; press Ctrl-C to exit)');
 }
 
 function noteDead({ note }: CommandContext, dead: readonly PlacedPartition[]): void {
   if (dead.length === 0) return;
   const verb = dead.length === 1 ? 'has no leader and is' : 'have no leader and are';
-  note(`${namesOf(dead)} ${verb} not read now: see "barnabas topics describe --unavailable"`);
+  note(`${namesOf(dead)} ${verb} currently unreadable; see "barnabas topics describe --unavailable"`);
 }
 
 /**

@@ -29,7 +29,9 @@ export const create: Action<CreateFlags> = async (context, _args, { owner, renew
   // As a profile has it, so that the output can be one.
   context.output.line(`sasl.username=${token.tokenId}`);
   context.output.line(`sasl.password=${token.hmac}`);
-  context.note(`It logs in as ${token.owner} until ${time(token.expiryTimestampMs)} unless it is renewed.`);
+  context.note(
+    `the token authenticates as ${token.owner} until ${time(token.expiryTimestampMs)}, unless it is renewed`,
+  );
   return undefined;
 };
 
@@ -46,13 +48,13 @@ export const list: Action<{ readonly all?: boolean }> = async (context, _args, {
     time(token.expiryTimestampMs),
     time(token.maxTimestampMs),
   ]);
-  context.output.table(['token', 'owner', 'renewers', 'ends', 'ends at the latest'], rows);
+  context.output.table(['token', 'owner', 'renewers', 'expires', 'max expiry'], rows);
   return undefined;
 };
 
 export const renew: Action<{ readonly for?: number }> = async (context, [id = ''], flags) => {
   const until = await ask(context, (tokens) => tokens.renew(id, flags.for));
-  context.output.line(`${id} holds until ${time(until)}`);
+  context.output.line(`${id} is valid until ${time(until)}`);
   return undefined;
 };
 
@@ -64,6 +66,6 @@ interface ExpireFlags {
 export const expire: Action<ExpireFlags> = async (context, [id = ''], flags) => {
   const { in: periodMs = 0, anyOwner = false } = flags;
   const until = await ask(context, (tokens) => tokens.expire(id, { periodMs, anyOwner }));
-  context.output.line(periodMs === 0 ? `${id} has ended` : `${id} ends at ${time(until)}`);
+  context.output.line(periodMs === 0 ? `${id} has expired` : `${id} expires at ${time(until)}`);
   return undefined;
 };

@@ -33,8 +33,8 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
   examinations.push(await wayTo(context, 'bootstrap', places));
   const facts = await factsOf(context);
   if (facts instanceof Error) {
-    const advice = 'start a node with "barnabas start", or name another with --bootstrap host:port';
-    const text = `the cluster cannot be asked: ${facts.message}`;
+    const advice = 'start a node with "barnabas start", or specify another address with --bootstrap host:port';
+    const text = `cannot query the cluster: ${facts.message}`;
     examinations.push({
       name: 'cluster',
       well: '',
@@ -48,10 +48,10 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
         'brokers',
         brokers.map(({ id, address }) => ({ name: `broker ${id}`, address })),
       ),
-      { name: 'cluster', well: 'partitions, brokers and controllers are well', findings: judge(facts) },
+      { name: 'cluster', well: 'partitions, brokers and controllers are healthy', findings: judge(facts) },
       {
         name: 'configuration',
-        well: 'bears the failure of a node, as far as there are others',
+        well: 'tolerates a node failure, if the cluster has enough nodes',
         findings: judgeConfiguration(facts),
       },
     );
@@ -65,7 +65,7 @@ async function wayTo({ isTls }: CommandContext, name: string, places: readonly N
   const addresses = places.map(({ address }) => address).join(', ');
   return {
     name,
-    well: `reached at ${addresses}${isTls ? ', certificates are valid' : ', clocks agree'}`,
+    well: `reachable at ${addresses}${isTls ? ', certificates are valid' : ', clocks are in sync'}`,
     findings: judgeReach(nodes),
   };
 }

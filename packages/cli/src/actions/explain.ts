@@ -19,7 +19,7 @@ interface Flags {
 const SUGGESTIONS = 3;
 
 export const explainNames: Action<Flags> = async (context, names, { all = false, format }) => {
-  if (all && names.length > 0) throw new UsageError('--all prints everything: leave out the names, or --all');
+  if (all && names.length > 0) throw new UsageError('--all cannot be combined with names');
   const sections = loadReference();
   const form = format ?? (context.json ? 'json' : 'text');
   const { output } = context;
@@ -81,6 +81,6 @@ function whyMissing(sections: readonly Section[], name: string): string {
   const why =
     otherKeyOf(name) ??
     (near.length > 0 ? `did you mean ${near.join(', ')}?` : whyNotHere(name)) ??
-    '"barnabas explain" lists what can be looked up';
-  return `nothing is called ${JSON.stringify(name)}: ${why}`;
+    'run "barnabas explain" to list the available sections';
+  return `No entry found for ${JSON.stringify(name)}: ${why}`;
 }

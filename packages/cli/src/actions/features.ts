@@ -27,7 +27,7 @@ export const upgradeFeatures: Action<UpdateFlags> = async (context, _args, flags
     const admin = client.admin();
     const updates =
       flags.feature === undefined ? highest(await admin.describeFeatures()) : wanted(flags.feature, false);
-    if (updates.length === 0) context.note('every feature has its highest level');
+    if (updates.length === 0) context.note('all features are already at their highest level');
     else await update(context, admin, updates, flags);
   });
   return undefined;
@@ -35,7 +35,7 @@ export const upgradeFeatures: Action<UpdateFlags> = async (context, _args, flags
 
 export const downgradeFeatures: Action<UpdateFlags> = async (context, _args, flags) => {
   const { feature = {} } = flags;
-  if (Object.keys(feature).length === 0) throw new UsageError('downgrade what? Give --feature name=level');
+  if (Object.keys(feature).length === 0) throw new UsageError('No feature specified. Use --feature name=level.');
   await context.withClient((client) => update(context, client.admin(), wanted(feature, true), flags));
   return undefined;
 };
@@ -49,7 +49,7 @@ async function update(
   await admin.updateFeatures(updates, { validateOnly: dryRun });
   for (const { name, level } of updates) {
     if (context.json) context.output.json({ name, level, updated: !dryRun });
-    else context.output.line(dryRun ? `${name} could be set to level ${level}` : `${name} has level ${level}`);
+    else context.output.line(dryRun ? `${name} could be set to level ${level}` : `set ${name} to level ${level}`);
   }
 }
 
@@ -62,7 +62,7 @@ function highest(features: readonly Feature[]): readonly FeatureUpdate[] {
 function wanted(given: Readonly<Record<string, string>>, allowDowngrade: boolean): readonly FeatureUpdate[] {
   return Object.entries(given).map(([name, text]) => {
     if (!/^\d{1,9}$/.test(text))
-      throw new UsageError(`--feature ${name}=${text}: a level is a whole number, 0 for off`);
+      throw new UsageError(`Invalid --feature ${name}=${text}: the level must be an integer (0 disables the feature)`);
     return { name, level: Number(text), allowDowngrade };
   });
 }

@@ -43,7 +43,7 @@ export async function describeGroup(
   const entries = ofGroup.filter(({ key, isSet }) => (keys.length > 0 ? keys.includes(key) : all || isSet));
   if (context.json) context.output.json({ group: groupId, entries });
   else if (entries.length === 0) {
-    context.note(`nothing is set for group ${groupId}: see defaults with --all`);
+    context.note(`group ${groupId} has no overrides; use --all to show the defaults`);
   } else {
     const rows = entries.map(({ key, value, isSet }) => [
       key,
@@ -64,7 +64,7 @@ export async function alterGroup(
   const ops = operations.filter(({ key }) => isForConsumers(key));
   if (ops.length > 0 && ops.length < operations.length) {
     throw new UsageError(
-      'keys of consumer groups and of share groups are altered by themselves: a group is one of the two',
+      'Consumer group keys and share group keys cannot be altered together, because a group has only one type',
     );
   }
   if (ops.length > 0) {
@@ -74,7 +74,7 @@ export async function alterGroup(
   }
   const changes = operations.map(({ key: name, op, value = '' }) => {
     const key = keyOf(name);
-    if (op !== 'set' && op !== 'delete') throw new UsageError(`${key} is no list: use --set`);
+    if (op !== 'set' && op !== 'delete') throw new UsageError(`${key} is not a list. Use --set.`);
     return { field: FIELDS[key], value: op === 'delete' ? undefined : valueOf(key, value) };
   });
   await context.withClient(async (client) => {
@@ -104,7 +104,9 @@ const isForConsumers = (key: string): boolean => /^(consumer|streams)\./.test(ke
 function keyOf(name: string): Key {
   const key = KEYS.find((one) => one === name);
   if (key === undefined)
-    throw new UsageError(`${name} is no key of a group: use ${[...groupConfig.names, ...KEYS].join(', ')}`);
+    throw new UsageError(
+      `Unknown group configuration key ${name}. Valid keys: ${[...groupConfig.names, ...KEYS].join(', ')}.`,
+    );
   return key;
 }
 
@@ -112,17 +114,17 @@ function valueOf(key: Key, value: string): string | number {
   if (key === 'errors.deadletterqueue.topic.name') return value;
   if (key === 'share.auto.offset.reset') {
     if (isShareReset(value)) return value;
-    throw new UsageError(`${key} is earliest, latest or a time such as by_duration:PT1H, not ${value}`);
+    throw new UsageError(`${key} must be earliest, latest or a duration such as by_duration:PT1H, not ${value}`);
   }
   const choices = CHOICES[key];
   if (choices !== undefined) {
-    if (!choices.includes(value)) throw new UsageError(`${key} is ${choices.join(' or ')}, not ${value}`);
+    if (!choices.includes(value)) throw new UsageError(`${key} must be ${choices.join(' or ')}, not ${value}`);
     return value;
   }
   // 0 pauses are a choice; all else would be the default.
   const least = key === 'barnabas.share.retry.backoff.ms' ? 0 : 1;
   if (!/^\d{1,10}$/.test(value) || Number(value) < least) {
-    throw new UsageError(`${key} is a whole number, at least ${least}, not ${value}`);
+    throw new UsageError(`${key} must be an integer of at least ${least}, not ${value}`);
   }
   return Number(value);
 }

@@ -15,7 +15,7 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
   await context.withClient(async (client) => {
     const admin = client.admin();
     const ids = await namedGroups(admin, args, flags);
-    if (ids.length === 0) context.note('there are no groups');
+    if (ids.length === 0) context.note('no groups found');
     const before = await admin.groupLag(ids);
     const began = performance.now();
     // One look suffices where a group has no members, or has read everything.

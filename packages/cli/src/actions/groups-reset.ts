@@ -47,7 +47,8 @@ interface GroupPlan {
 }
 
 export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => {
-  if (flags.dryRun === true && flags.execute === true) throw new UsageError('give --dry-run or --execute, not both');
+  if (flags.dryRun === true && flags.execute === true)
+    throw new UsageError('--dry-run and --execute are mutually exclusive');
   const scenario = scenarioOf(flags);
   checkScope(flags);
   return context.withClient(async (client) => {
@@ -64,13 +65,13 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
     if (strange !== undefined) {
       const problem =
         strange.groupId === undefined
-          ? 'a line names no group, and there are several'
-          : `it has offsets of group ${strange.groupId}, which is not named`;
+          ? 'a line has no group, but several groups are being reset'
+          : `it contains offsets of group ${strange.groupId}, which was not specified`;
       throw new CliError(`${flags.fromFile}: ${problem}`);
     }
     // A group that the file says nothing of is left alone, and may have members.
     const ids = named.filter((groupId) => file?.some((one) => (one.groupId ?? groupId) === groupId) ?? true);
-    if (ids.length === 0) context.note('there are no groups: nothing is to be reset');
+    if (ids.length === 0) context.note('no groups found; nothing to reset');
     const plans: GroupPlan[] = [];
     const missing: string[] = [];
     for (const groupId of ids) {
@@ -87,8 +88,8 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
     const isOfOne = args.length === 1;
     if (flags.execute !== true) {
       show(context, { plans, failures: [], isOfOne }, flags);
-      for (const groupId of missing) context.note(`there is no group ${groupId}: --execute would make it`);
-      context.note('nothing was changed: this is what --execute would do');
+      for (const groupId of missing) context.note(`group ${groupId} does not exist; --execute would create it`);
+      context.note('dry run: nothing was changed; add --execute to apply');
       return EXIT_OK;
     }
     const outcome = await execute(admin, plans);
@@ -96,7 +97,8 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
     for (const { groupId, error } of outcome.failures) context.note(`group ${groupId} was not reset: ${error.message}`);
     const made = outcome.plans.filter(({ groupId }) => missing.includes(groupId));
     if (!context.json) {
-      for (const { groupId } of made) context.note(`made group ${groupId}: its first members begin at these offsets`);
+      for (const { groupId } of made)
+        context.note(`created group ${groupId}; its first members will start at these offsets`);
       context.note(`reset ${count(outcome.plans.length, 'group')}`);
     }
     return outcome.failures.length === 0 ? EXIT_OK : EXIT_FAILED;
@@ -153,7 +155,7 @@ export function scenarioOf(flags: TargetFlags, byDefault?: Reset): Scenario {
   if (only === undefined || given.length > 1) {
     const ways =
       '--to-earliest, --to-latest, --to-offset, --to-datetime, --by-duration, --shift-by, --to-current, --from-file';
-    throw new UsageError(`reset to where? Give one of ${ways}`);
+    throw new UsageError(`No reset target specified. Use one of ${ways}.`);
   }
   return only;
 }
@@ -162,7 +164,7 @@ function checkScope(flags: ResetFlags): void {
   const scopes = [flags.topic !== undefined, flags.allTopics === true, flags.fromFile !== undefined];
   if (scopes.filter(Boolean).length !== 1) {
     throw new UsageError(
-      'reset which partitions? Give --topic NAME[:PARTITION,…], --all-topics or --from-file, one of them',
+      'Specify the partitions to reset with exactly one of --topic NAME[:PARTITION,…], --all-topics or --from-file',
     );
   }
 }
@@ -175,7 +177,7 @@ async function scope(
 ): Promise<readonly NamedPartition[]> {
   if (topic !== undefined) return partitionsOf(admin, topic);
   if (committed.size > 0) return [...committed.values()];
-  throw new CliError(`group ${groupId} has committed nothing: name its topics with --topic`);
+  throw new CliError(`Group ${groupId} has no committed offsets. Specify its topics with --topic.`);
 }
 
 /** Whether there is such a group: a reset may make it. Throws for one with members. */
@@ -184,8 +186,12 @@ export async function mustBeEmpty(admin: Admin, groupId: string): Promise<boolea
     const [group] = await admin.describeGroups([groupId]);
     if (group === undefined || group.members.length === 0) return group !== undefined && group.state !== 'Dead';
     const members = count(group.members.length, 'member');
-    const advice = `stop them all and wait for the group to be Empty (it is ${group.state}), since they would commit over it`;
-    throw new CliError(`group ${groupId} has ${members}: ${advice}`, undefined, 'NON_EMPTY_GROUP');
+    const advice = `Stop them and wait until the group is Empty (it is ${group.state}); otherwise their commits would overwrite the new offsets.`;
+    throw new CliError(
+      `Cannot reset offsets: group ${groupId} has ${members}. ${advice}`,
+      undefined,
+      'NON_EMPTY_GROUP',
+    );
   } catch (error) {
     if (!hasCode(error, 'GROUP_ID_NOT_FOUND')) throw error;
     return false;
@@ -236,7 +242,7 @@ export async function plan(
     const planned = planOffset(reset, facts);
     if (planned !== undefined) return planned;
     throw new CliError(
-      `nothing is committed for ${topic}-${partition}, so it cannot be shifted: name other partitions, or another way`,
+      `Cannot shift ${topic}-${partition}: it has no committed offset. Specify other partitions or another reset option.`,
     );
   });
 }
@@ -272,8 +278,8 @@ function show(
 }
 
 export async function fileOffsets(context: CommandContext, file: string): Promise<readonly FileOffset[]> {
-  const make = 'make such a file with "barnabas groups reset-offsets … --export"';
-  const { text, where } = await readText(context, file, { what: 'the offsets', make });
+  const make = 'Create the file with "barnabas groups reset-offsets … --export".';
+  const { text, where } = await readText(context, file, { what: 'the offsets file', make });
   return parseOffsets(text, where);
 }
 

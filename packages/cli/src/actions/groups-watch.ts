@@ -66,7 +66,7 @@ async function look(
     // A group may go between its listing and its description.
     const isGone = flags.allGroups === true && hasCode(error, 'GROUP_ID_NOT_FOUND');
     if (isFirst || !(retriable || isGone)) throw error;
-    context.note(`cannot look now: ${message}`);
+    context.note(`refresh failed: ${message}`);
     return undefined;
   }
 }

@@ -23,7 +23,7 @@ export const listGroups: Action<ListFlags> = async (context, _args, { state }) =
   const groups = await context.withClient((client) => client.admin().listGroups(options));
   if (context.json) context.output.json(groups);
   else if (groups.length === 0)
-    context.note(state === undefined ? 'there are no groups' : `no group is ${state.join(' or ')}`);
+    context.note(state === undefined ? 'no groups found' : `no group is ${state.join(' or ')}`);
   else {
     // Few clusters have groups of another kind.
     const kinds = groups.some(({ protocolType }) => protocolType !== '') ? ['assigned-by'] : [];
@@ -48,11 +48,11 @@ interface DescribeFlags extends GroupsFlags {
 
 export const describeGroups: Action<DescribeFlags> = async (context, args, flags) => {
   const asked = [flags.members, flags.offsets, flags.state].filter((flag) => flag === true).length;
-  if (asked > 1) throw new UsageError('describe what? Give one of --offsets, --members and --state');
+  if (asked > 1) throw new UsageError('--offsets, --members and --state are mutually exclusive');
   await context.withClient(async (client) => {
     const admin = client.admin();
     const ids = await namedGroups(admin, args, flags);
-    if (ids.length === 0 && !context.json) context.note('there are no groups');
+    if (ids.length === 0 && !context.json) context.note('no groups found');
     if (flags.members === true || flags.state === true) {
       const groups = await admin.describeGroups(ids);
       if (context.json) context.output.json(groups);
@@ -76,10 +76,10 @@ export const describeGroups: Action<DescribeFlags> = async (context, args, flags
       );
       noteEmpty(context, groups);
       for (const { groupId, partitions } of groups) {
-        if (partitions.length === 0) context.note(`group ${groupId} has committed nothing, and owns no partitions`);
+        if (partitions.length === 0)
+          context.note(`group ${groupId} has no committed offsets and no assigned partitions`);
         for (const { topic, partition, error } of partitions) {
-          if (error !== undefined)
-            context.note(`the leader of ${topic}-${partition} could not be asked: ${error.message}`);
+          if (error !== undefined) context.note(`cannot query the leader of ${topic}-${partition}: ${error.message}`);
         }
       }
     }
@@ -96,7 +96,7 @@ function noteEmpty(
   groups: readonly { readonly groupId: string; readonly members: readonly unknown[] }[],
 ): void {
   for (const { groupId, members } of groups) {
-    if (members.length === 0) context.note(`group ${groupId} has no members now`);
+    if (members.length === 0) context.note(`group ${groupId} has no active members`);
   }
 }
 
@@ -107,7 +107,7 @@ export async function namedGroups(
   { allGroups = false }: GroupsFlags,
   options: AdminCallOptions = {},
 ): Promise<readonly string[]> {
-  if (args.length > 0 === allGroups) throw new UsageError('which groups? Name them, or give --all-groups');
+  if (args.length > 0 === allGroups) throw new UsageError('No groups specified. Name them, or use --all-groups.');
   if (!allGroups) return [...new Set(args)];
   return (await admin.listGroups(options)).map(({ groupId }) => groupId);
 }
@@ -117,8 +117,8 @@ export const deleteGroups: Action<GroupsFlags & ConfirmFlags> = async (context, 
   return context.withClient(async (client) => {
     const admin = client.admin();
     const ids = await namedGroups(admin, args, flags);
-    if (ids.length === 0) context.note('there are no groups: nothing was deleted');
-    else await mustConfirm(context, flags, `forget how far these groups have read: ${ids.join(', ')}`);
+    if (ids.length === 0) context.note('no groups found; nothing was deleted');
+    else await mustConfirm(context, flags, `delete these groups and their committed offsets: ${ids.join(', ')}`);
     const outcomes = await Promise.all(
       ids.map(async (groupId) => {
         try {
@@ -136,7 +136,7 @@ export const deleteGroups: Action<GroupsFlags & ConfirmFlags> = async (context, 
         const failure = error && { error: { code: error.errorName ?? null, message: error.message } };
         context.output.json({ groupId, deleted: error === undefined, ...failure });
       } else if (error === undefined) context.output.line(`deleted ${groupId}`);
-      else context.note(`${groupId} stays: ${error.message} [${error.errorName ?? 'failed'}]`);
+      else context.note(`cannot delete ${groupId}: ${error.message} [${error.errorName ?? 'failed'}]`);
     }
     return outcomes.some(({ error }) => error !== undefined) ? EXIT_FAILED : EXIT_OK;
   });
@@ -155,7 +155,9 @@ export const deleteOffsets: Action<DeleteOffsetsFlags> = async (context, [groupI
     // A group that does not exist has committed nothing either, and describing it says so.
     if (there.length === 0) await admin.describeGroups([groupId]);
     if (there.length === 0)
-      throw new CliError(`group ${groupId} has committed nothing of these: see "barnabas groups describe ${groupId}"`);
+      throw new CliError(
+        `Group ${groupId} has no committed offsets for these partitions. See "barnabas groups describe ${groupId}".`,
+      );
     await admin.deleteGroupOffsets(groupId, there);
     const deleted = there.map(({ topic: name, partition, offset }) => ({ topic: name, partition, offset }));
     if (context.json) context.output.json({ groupId, deleted });

@@ -22,7 +22,11 @@ export const electLeaders: Action<ElectionFlags> = async (context, _args, flags)
   const { type } = flags;
   const topics = flags.fromFile === undefined ? selectionOf(flags) : await selectionIn(context, flags.fromFile);
   if (type === 'unclean')
-    await mustConfirm(context, flags, 'go on without the records that only missing replicas have');
+    await mustConfirm(
+      context,
+      flags,
+      'elect out-of-sync leaders and lose the records that only unavailable replicas have',
+    );
   const { results, failure } = await context.withClient((client) =>
     outcomeOf(client.admin().electLeaders(type, topics === undefined ? {} : { topics })),
   );
@@ -37,8 +41,8 @@ export const electLeaders: Action<ElectionFlags> = async (context, _args, flags)
   const rest = results.length - elected.length;
   context.note(
     elected.length === 0
-      ? `no election was needed: ${type === 'preferred' ? 'preferred leaders lead' : 'there are leaders'}`
-      : `${count(elected.length, 'leader')} elected${rest === 0 ? '' : `, ${count(rest, 'partition')} needed none`}`,
+      ? `no election was needed: ${type === 'preferred' ? 'the preferred replicas are already leaders' : 'all partitions have leaders'}`
+      : `${count(elected.length, 'leader')} elected${rest === 0 ? '' : `, ${count(rest, 'partition')} needed no election`}`,
   );
   return undefined;
 };
@@ -60,9 +64,9 @@ const schema = z.object({
 });
 
 async function selectionIn(context: CommandContext, file: string): Promise<readonly TopicSelection[]> {
-  const { text, where } = await readText(context, file, { what: 'the file', make: `it is ${FORM}` });
+  const { text, where } = await readText(context, file, { what: 'the file', make: `The expected format is ${FORM}.` });
   const refuse = (problem: string) =>
-    new CliError(`${where} does not name partitions: ${problem}; the form is ${FORM}`, EXIT_USAGE);
+    new CliError(`${where} is not a valid partition list: ${problem}. The expected format is ${FORM}.`, EXIT_USAGE);
   const named = parseJson(text, schema, refuse).partitions;
   return [...new Set(named.map(({ topic }) => topic))].map((topic) => ({
     topic,
@@ -73,10 +77,10 @@ async function selectionIn(context: CommandContext, file: string): Promise<reado
 /** Undefined: all partitions of the cluster. */
 function selectionOf({ topic, partition, all }: ElectionFlags): readonly TopicSelection[] | undefined {
   if ((topic === undefined) === (all !== true)) {
-    throw new UsageError('elect leaders of what? Give --topic NAME, with --partition N for some of it, or --all');
+    throw new UsageError('No partitions specified. Use --topic NAME (optionally with --partition N), or --all.');
   }
   if (topic === undefined) {
-    if (partition !== undefined) throw new UsageError('--partition goes with --topic NAME');
+    if (partition !== undefined) throw new UsageError('--partition requires --topic NAME');
     return undefined;
   }
   return [partition === undefined ? { topic } : { topic, partitions: partition }];

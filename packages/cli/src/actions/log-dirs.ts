@@ -24,7 +24,7 @@ export const list: Action<BrokersFlag> = async (context, _args, { brokers = [] }
       formatBytes(replicas.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
       usableBytes === undefined ? '' : formatBytes(usableBytes),
       totalBytes === undefined ? '' : formatBytes(totalBytes),
-      isCordoned ? 'no new logs' : '',
+      isCordoned ? 'cordoned' : '',
     ]),
   );
   context.output.table(['broker', 'directory', 'logs', 'size', 'disk free', 'disk', ''], rows);
@@ -52,7 +52,7 @@ export const describe: Action<BrokersFlag> = async (context, topics, { brokers =
     const state = isFuture ? 'being moved here' : '';
     return [topic, String(partition), String(brokerId), path, formatBytes(sizeBytes), state];
   });
-  if (rows.length === 0) context.note('there are no such logs');
+  if (rows.length === 0) context.note('no logs found');
   else context.output.table(['topic', 'partition', 'broker', 'directory', 'size', ''], rows);
   return tellSilent(context, found);
 };
@@ -70,7 +70,7 @@ export const move: Action<MoveFlags> = async (context, [topic = '', partition = 
     const admin = client.admin();
     await admin.alterReplicaLogDirs([replica]);
     if (flags.wait) {
-      const interrupted = `interrupted; ${name} goes on moving: see "barnabas log-dirs describe ${topic}"`;
+      const interrupted = `Interrupted. ${name} is still being moved. See "barnabas log-dirs describe ${topic}".`;
       await waitUntilDone(context, looker(admin, replica), { intervalMs: flags.intervalMs, interrupted });
     }
     if (context.json) context.output.json({ ...replica, moved: flags.wait });
@@ -100,7 +100,7 @@ function looker(admin: Admin, { topic, partition, brokerId, logDir }: Wanted): (
     const isThere = copies.every(({ path, isFuture }) => path === logDir && !isFuture);
     const isCopied = copies.some(({ isFuture }) => isFuture);
     if (begun && !isThere && !isCopied && done === 0) {
-      throw new CliError(`the log stays where it was: the log of broker ${brokerId} says why`);
+      throw new CliError(`The log was not moved. See the log output of broker ${brokerId} for the cause.`);
     }
     begun ||= isCopied;
     const looked = { done: Math.min(done, total), total, text: `${formatBytes(done)} copied` };
@@ -111,7 +111,7 @@ function looker(admin: Admin, { topic, partition, brokerId, logDir }: Wanted): (
 /** Brokers that have not answered. */
 function tellSilent(context: CommandContext, found: readonly BrokerLogDirs[]): number {
   for (const { brokerId, error } of found) {
-    if (error !== undefined) context.note(`broker ${brokerId} has not answered: ${error.message} [${error.errorName}]`);
+    if (error !== undefined) context.note(`broker ${brokerId} did not respond: ${error.message} [${error.errorName}]`);
   }
   return exitCode(found);
 }

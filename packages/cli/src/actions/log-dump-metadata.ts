@@ -36,12 +36,12 @@ export async function dumpMetadata(
   }
   if (json) output.json({ kind: 'summary', ...totals });
   else {
-    const verdict = totals.corrupt === 0 ? 'every CRC holds' : `${totals.corrupt} corrupt`;
-    output.line(`${totals.entries} entries, ${totals.records} records with those of the snapshot: ${verdict}`);
+    const verdict = totals.corrupt === 0 ? 'all CRCs are valid' : `${totals.corrupt} corrupt`;
+    output.line(`${totals.entries} entries, ${totals.records} records including the snapshot: ${verdict}`);
   }
   if (totals.corrupt + totals.unreadable === 0) return undefined;
   throw new CliError(
-    `the metadata log in ${directory} has ${totals.corrupt} damaged parts, and ${totals.unreadable} records that this version cannot read: see docs/operations.md, "Damaged disks"`,
+    `The metadata log in ${directory} has ${totals.corrupt} corrupt parts and ${totals.unreadable} records that this version cannot read. See "Damaged disks" in docs/operations.md.`,
     undefined,
     'CORRUPT_MESSAGE',
   );
@@ -61,7 +61,7 @@ function describe(item: DumpedMetadata): string {
     case 'unreadable':
       return `  UNREADABLE${item.offset === undefined ? '' : ` at ${item.offset}`}: ${item.why}`;
     case 'unfinished':
-      return `entry ${item.index} ends early: a crash came while it was written, and it was never acknowledged`;
+      return `entry ${item.index} is incomplete: a crash interrupted the write, and it was never acknowledged`;
     case 'corrupt':
       return `CORRUPT ${item.index === undefined ? 'snapshot' : `entry ${item.index}`}: ${item.why}`;
   }

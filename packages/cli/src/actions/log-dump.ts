@@ -36,7 +36,9 @@ export const dump: Action<DumpFlags> = async (context, [directory = ''], flags) 
       throw explainStore(error, directory);
     });
     if (identity !== undefined && (offset > 0 || Number.isFinite(maxBatches)))
-      throw new UsageError(`--offset and --max-batches are for logs of partitions: ${directory} is a controller's`);
+      throw new UsageError(
+        `--offset and --max-batches apply only to partition logs, but ${directory} is a controller's metadata log`,
+      );
     if (identity !== undefined) return dumpMetadata(context, { factory, directory, identity, withRecords });
   }
   const read = reader(partition?.topic ?? '');
@@ -67,13 +69,13 @@ export const dump: Action<DumpFlags> = async (context, [directory = ''], flags) 
   if (totals.problems === 0) {
     if (totals.unreadable === 0) return undefined;
     throw new CliError(
-      `${totals.unreadable} records of ${directory} are none that this version can read: see above, and use the version that wrote them`,
+      `This version cannot read ${totals.unreadable} records of ${directory} (listed above). Use the version that wrote them.`,
       undefined,
       'CORRUPT_MESSAGE',
     );
   }
   throw new CliError(
-    `${directory} is damaged: ${totals.corrupt} corrupt, ${totals.gaps} gaps; let the replica be fetched from its leader, or restore it from a backup`,
+    `${directory} is damaged: ${totals.corrupt} corrupt, ${totals.gaps} gaps. Re-replicate the partition from its leader, or restore it from a backup.`,
     undefined,
     'CORRUPT_MESSAGE',
   );
@@ -184,7 +186,7 @@ class TextPrinter implements Printer {
   end(totals: Totals): void {
     const range =
       totals.firstOffset === undefined ? 'empty' : `offsets ${totals.firstOffset} to ${totals.endOffset - 1}`;
-    const verdict = totals.problems === 0 ? 'every CRC holds' : `${totals.corrupt} corrupt, ${totals.gaps} gaps`;
+    const verdict = totals.problems === 0 ? 'all CRCs are valid' : `${totals.corrupt} corrupt, ${totals.gaps} gaps`;
     const size = `${totals.batches} batches, ${totals.records} records, ${formatBytes(totals.bytes)}`;
     this.context.output.line(`${size}, ${range}: ${verdict}`);
   }
@@ -244,7 +246,7 @@ function explainStore(error: unknown, directory: string): unknown {
   if (!(error instanceof StoreError)) return error;
   if (error.kind !== 'not-found' && error.kind !== 'not-a-directory') return error;
   return new CliError(
-    `${directory} holds no partition log: name a directory such as DATA-DIR/broker/TOPIC-0.…, or a controller's: DATA-DIR/controller`,
+    `${directory} does not contain a partition log. Specify a directory such as DATA-DIR/broker/TOPIC-0.…, or DATA-DIR/controller for the metadata log.`,
     undefined,
     error.kind,
   );

@@ -12,7 +12,10 @@ interface ImportFlags {
 }
 
 export const importFile: Action<ImportFlags> = async (context, [file = ''], { into, set, dryRun = false }) => {
-  const { text } = await readText(context, file, { what: 'the file', make: 'it is connect-mirror-maker.properties' });
+  const { text } = await readText(context, file, {
+    what: 'the file',
+    make: 'Specify a connect-mirror-maker.properties file.',
+  });
   const keys = Object.fromEntries(parseProperties(text).map(({ key, value }) => [key, value]));
   const { links, notes } = planOf(keys, into, set);
   if (!dryRun) {
@@ -21,7 +24,7 @@ export const importFile: Action<ImportFlags> = async (context, [file = ''], { in
       const existing = new Set((await admin.describeMirrors()).links.map(({ name }) => name));
       const taken = links.find(({ name }) => existing.has(name));
       if (taken !== undefined) {
-        throw new CliError(`link ${taken.name} exists: change it with "barnabas mirrors alter ${taken.name}"`);
+        throw new CliError(`Link ${taken.name} already exists. Change it with "barnabas mirrors alter ${taken.name}".`);
       }
       await admin.incrementalAlterConfigs(
         links.map(({ name, settings }) => ({

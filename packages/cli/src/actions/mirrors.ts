@@ -36,11 +36,13 @@ export const create: Action<CreateFlags> = async (context, [name = ''], flags) =
     const admin = client.admin();
     const { links } = await admin.describeMirrors();
     if (links.some((link) => link.name === name)) {
-      throw new CliError(`link ${name} exists: change it with "barnabas mirrors alter ${name}"`);
+      throw new CliError(`Link ${name} already exists. Change it with "barnabas mirrors alter ${name}".`);
     }
     await admin.incrementalAlterConfigs([{ resource: { type: 'mirror', name }, ops }]);
   });
-  context.output.line(`link ${name} follows ${flags.source}; see how with "barnabas mirrors describe ${name}"`);
+  context.output.line(
+    `link ${name} follows ${flags.source}; check its progress with "barnabas mirrors describe ${name}"`,
+  );
   return undefined;
 };
 
@@ -54,7 +56,7 @@ export const alter: Action<AlterFlags> = async (context, [name = ''], { set = {}
     ...Object.entries(set).map(([key, value]) => ({ key, value })),
     ...gone.map((key) => ({ key, op: 'delete' as const })),
   ];
-  if (ops.length === 0) throw new UsageError('nothing to alter: give --set or --delete');
+  if (ops.length === 0) throw new UsageError('Nothing to alter. Use --set or --delete.');
   await context.withClient(async (client) => {
     const admin = client.admin();
     // A mistyped name would be a new link.
@@ -72,7 +74,7 @@ export const remove: Action<object> = async (context, [name = '']) => {
     const ops = Object.keys(link?.configs ?? {}).map((key) => ({ key, op: 'delete' as const }));
     await admin.incrementalAlterConfigs([{ resource: { type: 'mirror', name }, ops }]);
   });
-  context.output.line(`link ${name} is deleted`);
+  context.output.line(`deleted link ${name}`);
   return undefined;
 };
 
@@ -100,7 +102,7 @@ export const list: Action<object> = async (context) => {
   return undefined;
 };
 
-const NO_LINKS = 'no other cluster is mirrored: see "barnabas mirrors create --help"';
+const NO_LINKS = 'no mirror links found; see "barnabas mirrors create --help"';
 
 export const describe: Action<object> = async (context, [name]) => {
   const names = name === undefined ? [] : [name];
@@ -110,8 +112,8 @@ export const describe: Action<object> = async (context, [name]) => {
     return undefined;
   }
   for (const { name: link, sourceClusterId, coordinatorId, configs, problems } of links) {
-    const source = sourceClusterId === '' ? 'a cluster that has not answered' : `cluster ${sourceClusterId}`;
-    context.output.line(`${link}: ${source}, looked after by broker ${coordinatorId}`);
+    const source = sourceClusterId === '' ? 'source cluster has not responded' : `cluster ${sourceClusterId}`;
+    context.output.line(`${link}: ${source}, coordinated by broker ${coordinatorId}`);
     for (const [key, value] of Object.entries(configs).sort()) context.output.line(`  ${key}=${value}`);
     for (const problem of problems) context.output.line(`  problem: ${problem}`);
   }
@@ -123,15 +125,15 @@ export const describe: Action<object> = async (context, [name]) => {
       progress?.error?.message ?? '',
     ]),
   );
-  const columns = ['topic', 'partition', 'link', 'state', 'lag', 'seconds', 'cut off', 'problem'];
+  const columns = ['topic', 'partition', 'link', 'state', 'lag', 'seconds', 'truncated', 'problem'];
   if (rows.length > 0) context.output.table(columns, rows);
   else context.note(links.length === 0 ? NO_LINKS : 'no topic is mirrored yet');
   return undefined;
 };
 
-export const promote = changing('promote', 'take records of producers now');
-export const pause = changing('pause', 'do not follow now');
-export const resume = changing('resume', 'follow again');
+export const promote = changing('promote', 'promoted, now writable');
+export const pause = changing('pause', 'paused');
+export const resume = changing('resume', 'resumed');
 
 function changing(action: MirrorAction, effect: string): Action<object> {
   return async (context, [link = '', ...topics]) => {
@@ -148,7 +150,7 @@ function changing(action: MirrorAction, effect: string): Action<object> {
 const LOOK_AGAIN_MS = 200;
 
 export const reverse: Action<ConfirmFlags> = async (context, [link = '', ...names], flags) => {
-  await mustConfirm(context, flags, `delete any records of ${names.join(', ')} that the other cluster does not have`);
+  await mustConfirm(context, flags, `delete any records of ${names.join(', ')} that the source cluster does not have`);
   const topics = await context.withClient(async (client) => {
     const admin = client.admin();
     const before = cutsOf((await admin.describeMirrors()).topics);
@@ -166,7 +168,7 @@ export const reverse: Action<ConfirmFlags> = async (context, [link = '', ...name
       return [topic, String(partition), String(records), records === 0 ? '' : `from offset ${cut?.fromOffset ?? 0}`];
     }),
   );
-  context.output.table(['topic', 'partition', 'records cut off', ''], rows);
+  context.output.table(['topic', 'partition', 'records truncated', ''], rows);
   return undefined;
 };
 
@@ -197,10 +199,10 @@ function waitUntilFollowed(
     const done = all.filter(({ progress }) => (progress?.sourceEndOffset ?? -1) >= 0).length;
     const refusal = all.find(({ progress }) => progress?.error?.retriable === false)?.progress?.error;
     if (refusal !== undefined && refusal.errorName === 'INVALID_REQUEST') throw refusal;
-    const state = { done, total: all.length, text: 'partitions follow' };
+    const state = { done, total: all.length, text: 'partitions are mirroring' };
     return done < all.length ? state : { ...state, result: topics };
   };
-  const interrupted = `the topics go on to follow: see "barnabas mirrors describe ${link}"`;
+  const interrupted = `Interrupted. Mirroring continues in the background. See "barnabas mirrors describe ${link}".`;
   return waitUntilDone(context, look, { intervalMs: LOOK_AGAIN_MS, interrupted });
 }
 

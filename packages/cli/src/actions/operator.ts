@@ -44,7 +44,7 @@ export const operator: Action<Flags> = async (context, _args, flags) => {
   // What is missing is told now, not in each resource.
   settings();
   const api = new KubernetesApi({ url, tokenFile: flags.kubernetesTokenFile, authorityFile });
-  let problem: string | undefined = 'the cluster has not answered yet';
+  let problem: string | undefined = 'the cluster has not responded yet';
   const metrics = new PrometheusMetrics({ processMetrics: true });
   const http = await startProbes(flags.http, metrics, () => problem);
   const identity = `${hostname()}_${randomUUID().slice(0, 8)}`;
@@ -78,7 +78,7 @@ export const operator: Action<Flags> = async (context, _args, flags) => {
       } catch (error) {
         if (interrupted.aborted) throw error;
         problem = error instanceof Error ? error.message : String(error);
-        logger.warn('The operator begins again', { action: 'see whether the cluster is well', error: problem });
+        logger.warn('Restarting the operator', { action: 'check the health of the cluster', error: problem });
         await unlessAborted(new Promise((resolve) => setTimeout(resolve, AGAIN_MS)), interrupted);
       }
     }
@@ -91,7 +91,7 @@ export const operator: Action<Flags> = async (context, _args, flags) => {
 
 function say({ json, output }: CommandContext, namespace: string, identity: string): void {
   if (json) output.json({ ready: true, pid: process.pid, identity });
-  else output.line(`The operator follows the resources of namespace ${namespace}`);
+  else output.line(`The operator is watching resources in namespace ${namespace}`);
   output.push();
 }
 
@@ -101,7 +101,7 @@ function mustBeThere(file: string): string {
   } catch (error) {
     const { code = 'failed' } = error as NodeJS.ErrnoException;
     throw new CliError(
-      `cannot read ${file} (${code}): the operator runs in a pod with a service account, or is given --kubernetes-url, --kubernetes-token-file and --kubernetes-ca-file`,
+      `Cannot read ${file} (${code}). Run the operator in a pod with a service account, or specify --kubernetes-url, --kubernetes-token-file and --kubernetes-ca-file.`,
     );
   }
 }
@@ -110,12 +110,12 @@ function namespaceOfPod(tokenFile: string): string {
   try {
     return readTextFile(tokenFile.replace(/[^/]*$/, 'namespace')).trim();
   } catch {
-    throw new UsageError('in which namespace are the resources? Give --namespace');
+    throw new UsageError('Cannot determine the Kubernetes namespace. Specify --namespace.');
   }
 }
 
 function urlOfPod({ KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' }: NodeJS.ProcessEnv): string {
-  if (host === undefined) throw new UsageError('where is the API server of Kubernetes? Give --kubernetes-url');
+  if (host === undefined) throw new UsageError('Cannot find the Kubernetes API server. Specify --kubernetes-url.');
   return `https://${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 

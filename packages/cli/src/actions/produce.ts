@@ -70,7 +70,7 @@ export const produce: Action<ProduceFlags> = async (context, [topic = ''], flags
       const producer = client.producer(producerOptions(flags));
       const delivery = new Delivery(producer, conditionOf(flags));
       const isTyped = terminal.stdinIsTerminal === true;
-      if (isTyped && terminal.stderrIsTerminal) context.note('each line becomes a record; Ctrl-D ends');
+      if (isTyped && terminal.stderrIsTerminal) context.note('each line becomes a record; press Ctrl-D to finish');
       // The counter would be drawn into what is being typed.
       const progress = isTyped ? undefined : await startProgress(terminal, () => ({ ...delivery.counts, ...input }));
       const started = performance.now();
@@ -78,7 +78,7 @@ export const produce: Action<ProduceFlags> = async (context, [topic = ''], flags
         const target = new TargetTopic(client, topic, context.note);
         await readRecords(context, lines, new Sender(client, delivery, target, flags), input);
         if (lines.badRows > 0 && conditionOf(flags) !== undefined) {
-          delivery.fail(new CliError(`nothing was appended, because the input has ${count(lines.badRows, 'bad row')}`));
+          delivery.fail(new CliError(`Nothing was appended, because the input has ${count(lines.badRows, 'bad row')}`));
         }
         if (!terminal.interrupted.aborted) await unlessAborted(delivery.append(), terminal.interrupted);
         await unlessAborted(producer.flush(), terminal.interrupted);
@@ -203,7 +203,7 @@ class Sender {
     const place = this.flags.partition ?? (this.flags.repartition === true ? undefined : partition);
     if (partition !== undefined && place === partition && partition >= partitions) {
       throw new CliError(
-        `line ${line} is for partition ${partition}, and topic ${topic} has ${count(partitions, 'partition')}: add partitions, or --repartition to choose them by key`,
+        `Line ${line} specifies partition ${partition}, but topic ${topic} has ${count(partitions, 'partition')}. Add partitions, or use --repartition to partition by key.`,
         undefined,
         'UNKNOWN_TOPIC_OR_PARTITION',
       );
@@ -257,6 +257,6 @@ function summarise(
   }
   if (interrupted) return EXIT_INTERRUPTED;
   if (badRows > 0)
-    throw new CliError(`skipped ${count(badRows, 'bad row')}: correct the lines listed above and produce only those`);
+    throw new CliError(`Skipped ${count(badRows, 'bad row')}. Correct the lines listed above and produce only those.`);
   return EXIT_OK;
 }

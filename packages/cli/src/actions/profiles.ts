@@ -19,7 +19,7 @@ export const list: Action<object> = async ({ terminal, json, output, note }) => 
   });
   if (json) output.json(profiles);
   else if (profiles.length === 0)
-    note('there are no profiles: make one with "barnabas profiles set NAME bootstrap.servers=host:port"');
+    note('no profiles found; create one with "barnabas profiles set NAME bootstrap.servers=host:port"');
   else {
     const rows = profiles.map(({ name, file, settings }) => [name, settings['bootstrap.servers'] ?? '-', file]);
     output.table(['profile', 'bootstrap.servers', 'file'], rows);
@@ -45,7 +45,7 @@ export const set: Action<SetFlags> = async ({ terminal, json, output }, [name = 
     pairs.map((pair) => [pair.slice(0, pair.indexOf('=')), pair.slice(pair.indexOf('=') + 1)]),
   );
   if (pairs.some((pair) => pair.indexOf('=') <= 0))
-    throw new UsageError('settings are key=value, as in bootstrap.servers=host:port');
+    throw new UsageError('Settings must have the form key=value, such as bootstrap.servers=host:port');
   const file = writeProfile(name, settings, terminal.environment, replace);
   if (json) output.json({ name, file });
   else output.line(`wrote ${file}`);

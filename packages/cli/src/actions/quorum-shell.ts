@@ -22,7 +22,7 @@ interface ShellFlags extends KeysFlag {
 export const shell: Action<ShellFlags> = async (context, words, flags) => {
   const { terminal } = context;
   const stored = await readMetadata(flags);
-  if (stored.problem !== undefined) context.note(`this is not all: ${stored.problem}`);
+  if (stored.problem !== undefined) context.note(`the metadata is incomplete: ${stored.problem}`);
   const tree = new MetadataShell(metadataTree(stored), { json: context.json });
   if (words.length > 0) {
     // One word may be a whole line, for options of the shell's own commands.
@@ -30,7 +30,7 @@ export const shell: Action<ShellFlags> = async (context, words, flags) => {
     return undefined;
   }
   const isTyped = terminal.stdinIsTerminal === true;
-  if (isTyped) context.note('"help" lists the commands; what there is to see begins with "ls"');
+  if (isTyped) context.note('type "help" to list the commands, or "ls" to start browsing');
   return converse(context, tree, isTyped);
 };
 
@@ -41,7 +41,7 @@ async function readMetadata({ directory, encryptionKeys }: ShellFlags): Promise<
   const owner = ownerOf(path.dirname(log)) ?? ownerOf(log);
   if (owner !== undefined) {
     throw new CliError(
-      `${log} is in use by process ${owner.pid}: stop that node first; of a running cluster, see "barnabas quorum describe" and "barnabas cluster"`,
+      `${log} is in use by process ${owner.pid}. Stop that node first, or inspect the running cluster with "barnabas quorum describe" and "barnabas cluster".`,
     );
   }
   const stored = await readStoredMetadata(storesWith(encryptionKeys), log).catch((error: unknown) => {
@@ -50,7 +50,7 @@ async function readMetadata({ directory, encryptionKeys }: ShellFlags): Promise<
   });
   if (stored !== undefined) return stored;
   throw new CliError(
-    `${given} holds no metadata log: name the data directory of a controller, or its metadata.log.dir`,
+    `${given} does not contain a metadata log. Specify a controller's data directory or its metadata.log.dir.`,
   );
 }
 

@@ -33,7 +33,7 @@ function statusLines(quorum: QuorumDescription): readonly string[] {
     ['term', quorum.leaderEpoch],
     ['high watermark', quorum.highWatermark],
     ['snapshot', quorum.snapshotOffset],
-    ['greatest lag of a voter', greatestLag(voters)],
+    ['max voter lag', greatestLag(voters)],
     ['voters', names(voters)],
     ['observers', observers.length === 0 ? 'none' : names(observers)],
   ];
@@ -77,7 +77,7 @@ export const addVoter: Action<VoterFlags> = async (context, [id = ''], { directo
   };
   await context.withClient((client) => client.admin().addVoter(voter, { timeoutMs }));
   if (context.json) context.output.json({ ...voter, added: true });
-  else context.output.line(`controller ${voter.id} votes`);
+  else context.output.line(`controller ${voter.id} is now a voter`);
   return undefined;
 };
 
@@ -85,7 +85,7 @@ export const removeVoter: Action<VoterFlags> = async (context, [id = ''], { dire
   const voter = { id: Number(id), ...(directoryId === undefined ? {} : { directoryId }) };
   await context.withClient((client) => client.admin().removeVoter(voter, { timeoutMs }));
   if (context.json) context.output.json({ ...voter, removed: true });
-  else context.output.line(`controller ${voter.id} votes no more`);
+  else context.output.line(`controller ${voter.id} is no longer a voter`);
   return undefined;
 };
 
@@ -93,6 +93,6 @@ export const transferLeader: Action<Pick<VoterFlags, 'timeoutMs'>> = async (cont
   const to = id === undefined ? undefined : Number(id);
   const { leaderId } = await context.withClient((client) => client.admin().transferQuorumLeadership(to, { timeoutMs }));
   if (context.json) context.output.json({ leaderId });
-  else context.output.line(`controller ${leaderId} leads`);
+  else context.output.line(`controller ${leaderId} is now the leader`);
   return undefined;
 };

@@ -31,33 +31,33 @@ export const generate: Action<GenerateFlags> = async (context, _args, flags) => 
     return { topics: await named, brokers: (await admin.describeCluster()).brokers };
   });
   const before = topics.flatMap(placesOf);
-  if (before.length === 0) throw new CliError('there are no topics whose replicas could be moved');
+  if (before.length === 0) throw new CliError('There are no topics to reassign');
   const moving = before.filter(({ isMoving }) => isMoving).length;
   if (moving > 0) {
-    const advice = 'wait until they have ("barnabas reassign list"), or cancel them';
-    throw new CliError(`${count(moving, 'partition')} of these topics move already: ${advice}`);
+    const advice = 'Wait for the reassignments to finish ("barnabas reassign list"), or cancel them.';
+    throw new CliError(`These topics already have ${count(moving, 'partition')} being reassigned. ${advice}`);
   }
   const unknown = flags.brokers?.find((id) => !brokers.some((broker) => broker.id === id));
-  if (unknown !== undefined) throw new UsageError(`there is no broker ${unknown}: see "barnabas brokers list"`);
+  if (unknown !== undefined) throw new UsageError(`Broker ${unknown} does not exist. See "barnabas brokers list".`);
   const allowed = brokers.filter(({ id, decommissioning }) => flags.brokers?.includes(id) ?? !decommissioning);
   const most = Math.max(flags.replicationFactor ?? 0, ...before.map(({ replicas }) => replicas.length));
   const wanted = flags.replicationFactor ?? most;
   if (allowed.length < wanted) {
     throw new UsageError(
-      `${count(wanted, 'replica')} need as many brokers, and there are ${allowed.length} to choose from`,
+      `Cannot place ${count(wanted, 'replica')}: the number of eligible brokers is ${allowed.length}`,
     );
   }
   const plan = planReassignment(before, { brokers: allowed, replicationFactor: flags.replicationFactor });
   const changed = plan.filter((one, index) => !isEqual(one.replicas, before[index]?.replicas ?? []));
   if (flags.backup !== undefined) await writeBackup(flags.backup, `${formatPlan(before)}\n`);
   if (changed.length === 0) {
-    context.note('the replicas are where they should be: there is nothing to reassign');
+    context.note('the replicas are already well placed; nothing to reassign');
     return undefined;
   }
   context.output.line(formatPlan(changed));
   context.note(
-    `${changed.length} of ${count(before.length, 'partition')} change, ${count(movedReplicas(before, plan), 'replica')} move` +
-      `; save the plan, then: barnabas reassign execute --plan FILE`,
+    `the plan changes ${changed.length} of ${count(before.length, 'partition')} and moves ${count(movedReplicas(before, plan), 'replica')}` +
+      '; save it, then run: barnabas reassign execute --plan FILE',
   );
   return undefined;
 };
@@ -81,9 +81,9 @@ export const execute: Action<ExecuteFlags> = async (context, _args, flags) => {
     await begin(admin, plan, flags);
     if (flags.wait === true) return finish(context, admin, plan, flags);
     if (context.json) context.output.json({ started: plan.length });
-    else context.output.line(`reassignment of ${count(plan.length, 'partition')} has begun`);
+    else context.output.line(`started reassignment of ${count(plan.length, 'partition')}`);
     context.note(
-      `see how far it is${flags.throttle === undefined ? '' : ', and remove the throttle,'} with: barnabas reassign verify --plan ${flags.plan}`,
+      `check its progress${flags.throttle === undefined ? '' : ' and remove the throttle'} with: barnabas reassign verify --plan ${flags.plan}`,
     );
     return EXIT_OK;
   });
@@ -109,7 +109,7 @@ interface CancelFlags {
 
 export const cancel: Action<CancelFlags> = async (context, _args, flags) => {
   if ((flags.plan === undefined) === (flags.all !== true))
-    throw new UsageError('cancel what? Give --plan FILE or --all');
+    throw new UsageError('Specify the reassignments to cancel with either --plan FILE or --all');
   const plan = flags.plan === undefined ? undefined : await readPlan(context, flags.plan);
   return context.withClient(async (client) => {
     const admin = client.admin();
@@ -124,7 +124,7 @@ export const cancel: Action<CancelFlags> = async (context, _args, flags) => {
     if (flags.preserveThrottles !== true) await unthrottle(admin, plan ?? cancelled);
     if (context.json)
       context.output.json({ cancelled: cancelled.map(({ topic, partition }) => ({ topic, partition })) });
-    else if (cancelled.length === 0) context.note('no reassignment is under way: there was nothing to cancel');
+    else if (cancelled.length === 0) context.note('no reassignment is in progress; nothing to cancel');
     else context.output.line(`cancelled ${count(cancelled.length, 'reassignment')}`);
     return EXIT_OK;
   });
@@ -133,7 +133,7 @@ export const cancel: Action<CancelFlags> = async (context, _args, flags) => {
 export const list: Action<object> = async (context) => {
   const ongoing = await context.withClient((client) => client.admin().listPartitionReassignments());
   if (context.json) context.output.json(ongoing);
-  else if (ongoing.length === 0) context.note('no reassignment is under way');
+  else if (ongoing.length === 0) context.note('no reassignment is in progress');
   else {
     const rows = ongoing.map(({ topic, partition, replicas, addingReplicas, removingReplicas }) => [
       topic,
@@ -163,12 +163,12 @@ async function report(context: CommandContext, admin: Admin, state: PlanState, f
       .filter((one) => one.state !== 'complete')
       .map((one) => [one.topic, String(one.partition), one.replicas.join(','), one.current.join(','), one.state]);
     if (rows.length > 0) context.output.table(['topic', 'partition', 'wanted', 'replicas', 'state'], rows);
-    context.output.line(`${of('complete').length} of ${count(state.plan.length, 'partition')} are as planned`);
+    context.output.line(`${of('complete').length} of ${count(state.plan.length, 'partition')} match the plan`);
   }
   const stopped = of('not begun').length + of('no such partition').length;
   if (isOver && stopped > 0) {
     context.note(
-      `${count(stopped, 'partition')} not as planned, and not moving: execute the plan again, or make another`,
+      `${count(stopped, 'partition')} neither matching the plan nor being reassigned; execute the plan again, or generate a new one`,
     );
   }
   return of('complete').length === state.standings.length ? EXIT_OK : EXIT_FAILED;
@@ -186,7 +186,7 @@ async function finish(
     const progress = { done: plan.length - busy, total: plan.length, text: `${count(busy, 'partition')} moving` };
     return busy === 0 ? { ...progress, result: state } : progress;
   };
-  const interrupted = 'interrupted; the reassignment goes on: see "barnabas reassign list"';
+  const interrupted = 'Interrupted. The reassignment continues. See "barnabas reassign list".';
   const state = await waitUntilDone(context, look, { intervalMs: flags.intervalMs, interrupted });
   return report(context, admin, state, flags);
 }
@@ -195,14 +195,14 @@ async function writeBackup(file: string, text: string): Promise<void> {
   try {
     await writeFile(file, text);
   } catch (error) {
-    throw new CliError(`cannot write the backup ${file} (${writeFailure(file, error)}): choose another place for it`);
+    throw new CliError(`Cannot write the backup ${file} (${writeFailure(file, error)}). Choose another path.`);
   }
 }
 
 // ---- reading
 
 async function readPlan(context: CommandContext, file: string): Promise<readonly PartitionReplicas[]> {
-  const plan = { what: 'the plan', make: 'make one with "barnabas reassign generate"' };
+  const plan = { what: 'the plan', make: 'Create a plan with "barnabas reassign generate".' };
   const { text, where } = await readText(context, file, plan);
   return parsePlan(text, where);
 }

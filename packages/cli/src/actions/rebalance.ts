@@ -48,15 +48,17 @@ export const rebalance: Action<RebalanceFlags> = (context, _args, flags) =>
 async function once(context: CommandContext, admin: Admin, flags: RebalanceFlags): Promise<number> {
   const ongoing = await admin.listPartitionReassignments();
   if (ongoing.length > 0) {
-    const advice = 'wait until they are done: "barnabas reassign list"';
+    const advice = 'Wait for the reassignments to finish ("barnabas reassign list").';
     if (flags.everyMs === undefined)
-      throw new CliError(`${count(ongoing.length, 'partition')} moving already: ${advice}`);
-    context.note(`${count(ongoing.length, 'partition')} moving already: looking again later`);
+      throw new CliError(`The cluster already has ${count(ongoing.length, 'partition')} being reassigned. ${advice}`);
+    context.note(`${count(ongoing.length, 'partition')} already being reassigned; retrying later`);
     return EXIT_OK;
   }
   const loads = await measureLoads(admin, flags.measureMs, context.terminal.interrupted);
   if (loads.leftOut.length > 0) {
-    context.note(`without ${loads.leftOut.map((id) => `broker ${id}`).join(', ')}: silent, stopping, or being emptied`);
+    context.note(
+      `excluding ${loads.leftOut.map((id) => `broker ${id}`).join(', ')}: unresponsive, shutting down or being decommissioned`,
+    );
   }
   const { tolerance, maxBytes = Number.MAX_SAFE_INTEGER } = flags;
   const result = balance(loads.partitions, { brokers: loads.brokers, tolerance: tolerance / 100, maxBytes });
@@ -89,11 +91,13 @@ function tell(context: CommandContext, loads: ClusterLoads, result: Balance, fla
   });
   context.output.table(['broker', 'disk', 'written', 'as leader', 'replicas', 'leaders'], rows);
   if (changes.length === 0) {
-    context.note(`the brokers are even within ${flags.tolerance} %, or as even as their partitions allow`);
+    context.note(`the brokers are balanced within ${flags.tolerance} %, or as closely as their partitions allow`);
     return;
   }
   const moved = count(movedReplicas(loads.partitions, changes), 'replica');
-  context.note(`${count(changes.length, 'partition')} change, ${moved} move: ${formatBytes(copiedBytes)} to copy`);
+  context.note(
+    `the plan changes ${count(changes.length, 'partition')} and moves ${moved}: ${formatBytes(copiedBytes)} to copy`,
+  );
 }
 
 const perSecond = (rate: number): string => `${formatBytes(Math.round(rate))}/s`;
@@ -106,7 +110,7 @@ async function writePlan(file: string, changes: readonly PartitionReplicas[]): P
   try {
     await writeFile(file, `${formatPlan(changes)}\n`);
   } catch (error) {
-    throw new CliError(`cannot write the plan ${file} (${writeFailure(file, error)}): choose another place for it`);
+    throw new CliError(`Cannot write the plan ${file} (${writeFailure(file, error)}). Choose another path.`);
   }
 }
 
@@ -127,8 +131,8 @@ async function carryOut(
       const progress = { done: at + portion.length - moving, total: changes.length, text: `${moving} moving` };
       return moving > 0 ? progress : { ...progress, result: states.filter((state) => state === 'complete').length };
     };
-    const begun = `the ${count(portion.length, 'partition')} that have begun go on`;
-    const interrupted = `interrupted: ${begun}, and nothing else does. "barnabas reassign cancel --all" takes them back`;
+    const begun = `The reassignment of ${count(portion.length, 'partition')} continues`;
+    const interrupted = `Interrupted. ${begun}, and no more will start. To revert it, run "barnabas reassign cancel --all".`;
     done += await waitUntilDone(context, look, { intervalMs, interrupted });
     if (throttle !== undefined) await unthrottle(admin, portion);
     await electPreferred(admin, portion);

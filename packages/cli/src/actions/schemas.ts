@@ -18,7 +18,7 @@ function ask<T>(context: CommandContext, use: (schemas: SchemaAdmin) => Promise<
 export const list: Action<{ readonly deleted?: boolean }> = async (context, [prefix = ''], { deleted = false }) => {
   const versions = await ask(context, (schemas) => schemas.list({ prefix, includeDeleted: deleted }));
   if (context.json) context.output.json(versions);
-  else if (versions.length === 0) context.note('there are no schemas: make one with "barnabas schemas register"');
+  else if (versions.length === 0) context.note('no schemas found; add one with "barnabas schemas register"');
   else {
     const rows = versions.map((one) => [
       one.subject,
@@ -43,7 +43,7 @@ export const check: Action<SchemaFlags> = async (context, [subject = '', file = 
   const schema = await schemaOf(context, file, flags);
   const problems = await ask(context, (schemas) => schemas.check(subject, schema));
   if (context.json) context.output.json({ compatible: problems.length === 0, problems });
-  else if (problems.length === 0) context.output.line(`it can be registered for ${subject}`);
+  else if (problems.length === 0) context.output.line(`the schema is compatible with ${subject}`);
   else for (const problem of problems) context.output.line(problem);
   return problems.length === 0 ? undefined : EXIT_FAILED;
 };
@@ -71,11 +71,11 @@ export const remove: Action<{ readonly permanent?: boolean } & ConfirmFlags> = a
   const [subject = '', given] = args;
   const { permanent = false } = flags;
   // What is not deleted for good can be registered again, and its records can be read.
-  if (permanent) await mustConfirm(context, flags, `delete schemas of ${subject} for good`);
+  if (permanent) await mustConfirm(context, flags, `permanently delete schemas of ${subject}`);
   const chosen = { permanent, ...(given === undefined ? {} : { version: Number(given) }) };
   const versions = await ask(context, (schemas) => schemas.delete(subject, chosen));
   if (context.json) context.output.json({ subject, versions, permanent });
-  else context.output.line(`deleted ${subject} version ${versions.join(', ')}${permanent ? ' for good' : ''}`);
+  else context.output.line(`deleted ${subject} version ${versions.join(', ')}${permanent ? ' permanently' : ''}`);
   return undefined;
 };
 
@@ -102,13 +102,16 @@ const TYPES: readonly (readonly [pattern: RegExp, type: SchemaType])[] = [
 ];
 
 async function schemaOf(context: CommandContext, file: string, flags: SchemaFlags): Promise<NewSchema> {
-  const { text } = await readText(context, file, { what: 'the schema', make: 'name a file with a schema' });
+  const { text } = await readText(context, file, {
+    what: 'the schema',
+    make: 'Specify a file that contains a schema.',
+  });
   const type = (flags.type?.toUpperCase() as SchemaType | undefined) ?? TYPES.find(([name]) => name.test(file))?.[1];
   return { text, ...(type === undefined ? {} : { type }), references: (flags.reference ?? []).map(referenceOf) };
 }
 
 function referenceOf(given: string): SchemaReference {
   const [, name = '', subject = '', version = '-1'] = /^([^=]+)=(.+?)(?::(\d{1,9}))?$/.exec(given) ?? [];
-  if (name === '') throw new UsageError(`--reference ${given} is not NAME=SUBJECT or NAME=SUBJECT:VERSION`);
+  if (name === '') throw new UsageError(`--reference must be NAME=SUBJECT or NAME=SUBJECT:VERSION, not ${given}`);
   return { name, subject, version: Number(version) };
 }

@@ -20,7 +20,7 @@ export const listShareGroups: Action<ListFlags> = async (context, _args, { state
   const found = all.filter(({ consumers }) => state?.includes(stateOf(consumers)) ?? true);
   if (context.json) context.output.json(found);
   else if (found.length === 0)
-    context.note(state === undefined ? 'there are no share groups' : `no share group is ${state.join(' or ')}`);
+    context.note(state === undefined ? 'no share groups found' : `no share group is ${state.join(' or ')}`);
   else {
     const rows = found.map(({ groupId, consumers }) => [groupId, String(consumers)]);
     context.output.table(['group', 'consumers'], rows);
@@ -42,7 +42,7 @@ export const describeShareGroups: Action<DescribeFlags> = async (context, args, 
     return admin.describe(await namedShareGroups(admin, args, flags));
   });
   if (context.json) context.output.json(found);
-  else if (found.length === 0) context.note('there are no share groups');
+  else if (found.length === 0) context.note('no share groups found');
   else context.output.table(...(state ? stateTable(found) : members ? memberTable(found) : partitionTable(found)));
   return undefined;
 };
@@ -53,7 +53,7 @@ async function namedShareGroups(
   args: readonly string[],
   { allGroups = false }: GroupsFlags,
 ): Promise<readonly string[]> {
-  if (args.length > 0 === allGroups) throw new UsageError('which groups? Name them, or give --all-groups');
+  if (args.length > 0 === allGroups) throw new UsageError('No groups specified. Name them, or use --all-groups.');
   return allGroups ? (await admin.list()).map(({ groupId }) => groupId) : args;
 }
 
@@ -101,14 +101,16 @@ interface ResetFlags {
 
 export const resetShareGroup: Action<ResetFlags> = async (context, [groupId = ''], flags) => {
   const spec = specOf(flags);
-  if (flags.dryRun === true && flags.execute === true) throw new UsageError('give --dry-run or --execute, not both');
+  if (flags.dryRun === true && flags.execute === true)
+    throw new UsageError('--dry-run and --execute are mutually exclusive');
   if (flags.allTopics === true && flags.topic !== undefined)
-    throw new UsageError('reset which partitions? Give --topic NAME[:PARTITION,…] or --all-topics, not both');
+    throw new UsageError('Specify the partitions to reset with either --topic NAME[:PARTITION,…] or --all-topics');
   await context.withClient(async (client) => {
     const admin = client.admin();
     const before = await consumedOf(admin, groupId);
     const partitions = flags.topic === undefined ? before : await partitionsOf(admin, flags.topic);
-    if (partitions.length === 0) throw new UsageError(`${groupId} has consumed nothing: name topics with --topic`);
+    if (partitions.length === 0)
+      throw new UsageError(`Group ${groupId} has not consumed any topic. Specify topics with --topic.`);
     const questions = partitions.map(({ topic, partition }) => ({ topic, partition, spec }));
     const found = await admin.listOffsets(questions);
     // No record is so young: on to the end.
@@ -128,7 +130,7 @@ export const resetShareGroup: Action<ResetFlags> = async (context, [groupId = ''
       ]);
       context.output.table(['topic', 'partition', 'start-offset', 'new-start-offset'], rows);
     }
-    if (flags.execute !== true) context.note('nothing was changed: this is what --execute would do');
+    if (flags.execute !== true) context.note('dry run: nothing was changed; add --execute to apply');
   });
   return undefined;
 };
@@ -141,7 +143,7 @@ function specOf({ toEarliest = false, toLatest = false, toDatetime }: ResetFlags
   ];
   const [only] = given;
   if (only !== undefined && given.length === 1) return only;
-  throw new UsageError('reset to where? Give one of --to-earliest, --to-latest, --to-datetime');
+  throw new UsageError('No reset target specified. Use one of --to-earliest, --to-latest, --to-datetime.');
 }
 
 async function consumedOf(
@@ -172,13 +174,13 @@ export const deleteShareOffsets: Action<DeleteOffsetsFlags> = async (context, [g
     const known = new Set(group?.partitions.map(nameOf));
     const partitions = (await partitionsOf(admin, topic)).filter((one) => known.has(nameOf(one)));
     const names = topic.map((one) => one.topic).join(', ');
-    if (partitions.length === 0) throw new CliError(`group ${groupId} has consumed nothing of ${names}`);
+    if (partitions.length === 0) throw new CliError(`Group ${groupId} has no offsets for ${names}`);
     const offsets = partitions.map((one) => ({ ...one, startOffset: FORGOTTEN }));
     await admin.shareGroups().alterOffsets(groupId, offsets);
     return partitions;
   });
   if (context.json) context.output.json({ groupId, deleted: forgotten });
-  else context.note(`group ${groupId} has forgotten ${count(forgotten.length, 'partition')}`);
+  else context.note(`deleted the offsets of group ${groupId} for ${count(forgotten.length, 'partition')}`);
   return undefined;
 };
 
@@ -189,7 +191,7 @@ export const deleteShareGroups: Action<GroupsFlags & ConfirmFlags> = async (cont
     const admin = client.admin().shareGroups();
     const ids = await namedShareGroups(admin, args, flags);
     if (ids.length === 0) return ids;
-    await mustConfirm(context, flags, `forget what these groups are done with: ${ids.join(', ')}`);
+    await mustConfirm(context, flags, `delete these share groups and their delivery state: ${ids.join(', ')}`);
     await admin.delete(ids);
     return ids;
   });
@@ -201,6 +203,6 @@ export const deleteShareGroups: Action<GroupsFlags & ConfirmFlags> = async (cont
 export const redriveDeadLetters: Action<object> = async (context, [groupId = '']) => {
   const records = await context.withClient((client) => client.admin().shareGroups().redrive(groupId));
   if (context.json) context.output.json({ groupId, records });
-  else context.note(`sent ${count(records, 'dead letter')} back`);
+  else context.note(`redrove ${count(records, 'dead letter')}`);
   return undefined;
 };

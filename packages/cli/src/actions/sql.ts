@@ -23,7 +23,7 @@ const PROMPT = 'sql> ';
 export const sql: Action<SqlFlags> = async (context, words, flags) => {
   const { file } = flags;
   const { terminal } = context;
-  if (file !== undefined && words.length > 0) throw new UsageError('give a statement or a file, not both');
+  if (file !== undefined && words.length > 0) throw new UsageError('Specify either a statement or a file, not both');
   return context.withClient(async (client) => {
     if (words.length === 0 && file === undefined && terminal.stdinIsTerminal === true) {
       return converse(context, client, flags);
@@ -37,7 +37,7 @@ export const sql: Action<SqlFlags> = async (context, words, flags) => {
 async function statementsOf(context: CommandContext, file: string): Promise<string> {
   const { text } = await readText(context, file, {
     what: 'statements from',
-    make: 'write statements into it, each with a ; behind it',
+    make: 'Specify a file of statements that each end with a semicolon.',
   });
   return text;
 }
@@ -82,7 +82,9 @@ async function run(
 async function converse(context: CommandContext, client: BarnabasClient, flags: SqlFlags): Promise<number> {
   const { terminal, output } = context;
   const lines = createInterface({ input: terminal.stdin, output: terminal.stdout, prompt: PROMPT, historySize: 1_000 });
-  context.note('Statements end with ; and Ctrl-D ends the command. SHOW STREAMS; and SHOW FUNCTIONS; are a beginning.');
+  context.note(
+    'End each statement with a semicolon, and press Ctrl-D to exit. To get started, try SHOW STREAMS; or SHOW FUNCTIONS;',
+  );
   let given = '';
   let running: AbortController | undefined;
   // While a line is read, the terminal gives Ctrl-C to the reader: it ends the statement, or what is typed of one.

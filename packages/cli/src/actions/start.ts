@@ -80,6 +80,6 @@ function examples(bootstrap: string): string {
     `  echo hello | ${program}${option} produce greetings`,
     `  ${program}${option} consume greetings --from-beginning`,
     '',
-    'Ctrl-C stops it; the data stays.',
+    'Press Ctrl-C to stop. The data is kept.',
   ].join('\n');
 }

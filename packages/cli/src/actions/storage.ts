@@ -96,11 +96,11 @@ async function firstUsersOf(
   if (named.length === 0) return [];
   if (!roles.includes('controller') || initialControllers === false) {
     throw new UsageError(
-      '--add-scram is for the first controllers of a cluster; later "barnabas users set" adds users',
+      '--add-scram applies only to the initial controllers of a cluster. Add users later with "barnabas users set".',
     );
   }
   const twice = named.find((one, at) => named.findIndex((two) => isSame(one, two)) !== at);
-  if (twice !== undefined) throw new UsageError(`${twice.name} has two passwords for ${twice.mechanism}`);
+  if (twice !== undefined) throw new UsageError(`User ${twice.name} has two passwords for ${twice.mechanism}`);
   const asked = [...new Set(named.filter(({ password }) => password === undefined).map(({ name }) => name))];
   const typed = asked.length === 0 ? [] : await passwordsFrom(context, asked);
   return Promise.all(named.map((user) => toFirstUser(user, user.password ?? typed[asked.indexOf(user.name)] ?? '')));
@@ -113,7 +113,7 @@ function foundersOf(config: ControllerConfig, flags: FormatFlags): readonly Foun
   const { standalone = false, initialControllers } = flags;
   const self = config['node.id'];
   if (standalone && initialControllers !== undefined) {
-    throw new UsageError('--standalone, --initial-controllers and --no-initial-controllers exclude each other');
+    throw new UsageError('--standalone, --initial-controllers and --no-initial-controllers are mutually exclusive');
   }
   if (standalone) return [{ id: self, endpoint: endpointOf(config), directoryId: generateClusterId() }];
   const configured = config['controller.quorum.voters'] ?? [];
@@ -121,18 +121,20 @@ function foundersOf(config: ControllerConfig, flags: FormatFlags): readonly Foun
     const knowsOthers =
       config['controller.quorum.bootstrap.servers'] !== null || configured.some(({ id }) => id !== self);
     if (knowsOthers) return [];
-    throw new UsageError('a controller that joins must find the others: set controller.quorum.bootstrap.servers');
+    throw new UsageError(
+      'A joining controller must be able to find the quorum. Set controller.quorum.bootstrap.servers.',
+    );
   }
   const founders =
     initialControllers ?? configured.map((voter): Founder => ({ id: voter.id, endpoint: formatAddress(voter) }));
   if (initialControllers === undefined && configured.length < 2) {
     throw new UsageError(
-      'who votes first? Give --standalone, --initial-controllers id@host:port:directoryId,… with this one in it, or --no-initial-controllers for one that joins',
+      'No initial voters specified. Use --standalone, --initial-controllers id@host:port:directoryId,… (including this controller), or --no-initial-controllers to join an existing quorum.',
     );
   }
   if (!founders.some(({ id }) => id === self)) {
     throw new UsageError(
-      `controller ${self} is not among the first controllers: give --no-initial-controllers, or correct the list`,
+      `Controller ${self} is not one of the initial controllers. Correct the list, or use --no-initial-controllers.`,
     );
   }
   return founders;
@@ -144,7 +146,7 @@ function endpointOf(config: ControllerConfig): string {
   const place = config['controller.advertised.listeners']?.[0] ?? self ?? config['controller.listeners'][0];
   if (place === undefined || place.port === 0 || ['', '0.0.0.0', '::'].includes(place.host)) {
     throw new UsageError(
-      'where is this controller reached? Set controller.listeners, or controller.advertised.listeners, to a host and a port',
+      'Cannot determine the address of this controller. Set controller.listeners or controller.advertised.listeners to a host and port.',
     );
   }
   return formatAddress(place);
@@ -152,7 +154,7 @@ function endpointOf(config: ControllerConfig): string {
 
 function formattedAlready(directory: string): CliError {
   return new CliError(
-    `${directory} is formatted already: nothing was changed; see "barnabas storage info", or add --ignore-formatted`,
+    `${directory} is already formatted, so nothing was changed. See "barnabas storage info", or add --ignore-formatted.`,
   );
 }
 
@@ -162,7 +164,7 @@ export const info: Action<DirectoryFlags> = async (context, _args, flags) => {
   const log = path.join(root, 'controller');
   const controller = existsSync(log) ? await controllerIdentity(storesWith(flags.encryptionKeys), log) : undefined;
   if (node === undefined && controller === undefined) {
-    throw new CliError(`${root} is not formatted: "barnabas storage format" does that, or the first start of a node`);
+    throw new CliError(`${root} is not formatted. Run "barnabas storage format", or start a node, which formats it.`);
   }
   const facts = {
     directory: root,
@@ -183,14 +185,14 @@ export const info: Action<DirectoryFlags> = async (context, _args, flags) => {
 export const acceptLoss: Action<DirectoryFlags> = async (context, _args, flags) => {
   const { dataDir } = flags;
   const log = path.join(path.resolve(dataDir), 'controller');
-  if (!existsSync(log)) throw new CliError(`${path.resolve(dataDir)} holds no controller's metadata log`);
+  if (!existsSync(log)) throw new CliError(`${path.resolve(dataDir)} does not contain a controller's metadata log`);
   const directory = openDataDirectory(dataDir);
   try {
     const { lastIndex, dropped } = await acceptControllerLoss(storesWith(flags.encryptionKeys), log);
     if (context.json) context.output.json({ directory: log, lastIndex, dropped });
     else {
       context.output.line(
-        `the metadata log ends at entry ${lastIndex} now; ${dropped} behind it could not be kept. Restart the brokers, too: logs of topics that the metadata have lost are put aside`,
+        `the metadata log now ends at entry ${lastIndex}; later entries discarded: ${dropped}. Restart the brokers too: they set aside the logs of topics that are no longer in the metadata.`,
       );
     }
     return undefined;

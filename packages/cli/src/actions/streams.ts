@@ -44,7 +44,7 @@ export const describeApplication: Action<object> = async (context, [applicationI
     const admin = client.admin();
     const internal = await internalTopics(admin, applicationId);
     const [group] = await admin.groupLag([applicationId]);
-    if (group === undefined) throw new CliError(`there is no application ${applicationId}`);
+    if (group === undefined) throw new CliError(`Application ${applicationId} does not exist`);
     const lags = new Map<string, number>();
     for (const { topic, lag = 0 } of group.partitions) lags.set(topic, (lags.get(topic) ?? 0) + lag);
     const inputs = [...lags.keys()].filter((topic) => internalKind(applicationId, topic) === undefined);
@@ -86,7 +86,7 @@ interface ResetFlags extends TargetFlags {
 
 export const resetApplication: Action<ResetFlags> = async (context, [applicationId = ''], flags) => {
   const { dryRun = false, execute = false, force = false } = flags;
-  if (dryRun && execute) throw new UsageError('give --dry-run or --execute, not both');
+  if (dryRun && execute) throw new UsageError('--dry-run and --execute are mutually exclusive');
   const scenario = scenarioOf(flags, { to: 'earliest' });
   await context.withClient(async (client) => {
     const admin = client.admin();
@@ -97,7 +97,7 @@ export const resetApplication: Action<ResetFlags> = async (context, [application
     const internal = await internalTopics(admin, applicationId);
     const isNamed = flags.inputTopics !== undefined || file !== undefined;
     if (committed.size === 0 && internal.length === 0 && !isNamed) {
-      throw new CliError(`application ${applicationId} has committed nothing and has no internal topics`);
+      throw new CliError(`Application ${applicationId} has no committed offsets and no internal topics`);
     }
     const ofFile = file === undefined ? undefined : aimsOfFile(applicationId, file, flags);
     const selected =
@@ -135,7 +135,7 @@ export const resetApplication: Action<ResetFlags> = async (context, [application
       for (const name of deleted) context.output.line(`${execute ? 'deleted' : 'delete'} ${name}`);
     }
     if (members > 0) context.note(`${execute ? 'removed' : 'remove'} ${count(members, 'member')} of the group`);
-    if (!execute) context.note('nothing was changed: this is what --execute would do');
+    if (!execute) context.note('dry run: nothing was changed; add --execute to apply');
   });
   return undefined;
 };
@@ -157,9 +157,9 @@ function aimsOfFile(
   { fromFile, inputTopics }: ResetFlags,
 ): readonly Aim[] {
   return file.map(({ groupId = applicationId, topic, partition, offset }) => {
-    if (groupId !== applicationId) throw new CliError(`${fromFile}: it has offsets of group ${groupId}`);
+    if (groupId !== applicationId) throw new CliError(`${fromFile} contains offsets of another group: ${groupId}`);
     if (inputTopics?.includes(topic) === false) {
-      throw new CliError(`${fromFile}: it has offsets of topic ${topic}, which --input-topics does not name`);
+      throw new CliError(`${fromFile} contains offsets of topic ${topic}, which is not listed in --input-topics`);
     }
     return { topic, partition, reset: { to: 'offset', offset } };
   });
@@ -177,7 +177,7 @@ async function inputPartitions(
   }
   const internal = selected.find(({ topic }) => internalKind(applicationId, topic) !== undefined);
   if (internal !== undefined) {
-    throw new CliError(`${internal.topic} is an internal topic of ${applicationId}: a reset deletes it`);
+    throw new CliError(`${internal.topic} is an internal topic of ${applicationId}, which a reset deletes`);
   }
   return partitionsOf(admin, selected);
 }
@@ -190,6 +190,6 @@ function topicsToDelete(
   const all = internal.map(({ name }) => name);
   const strange = named?.find((name) => !all.includes(name));
   if (strange === undefined) return named === undefined ? all : [...new Set(named)];
-  const choice = all.length === 0 ? 'it has none' : `choose from ${all.join(', ')}`;
-  throw new CliError(`${strange} is no internal topic of ${applicationId}: ${choice}`);
+  const choice = all.length === 0 ? 'It has none.' : `Choose from ${all.join(', ')}.`;
+  throw new CliError(`${strange} is not an internal topic of ${applicationId}. ${choice}`);
 }

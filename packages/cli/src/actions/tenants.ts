@@ -42,12 +42,12 @@ export const create: Action<CreateFlags> = async (
   await context.withClient(async (client) => {
     const admin = client.admin();
     if ((await admin.describeTenants()).some((tenant) => tenant.name === name)) {
-      throw new CliError(`tenant ${name} exists: change it with "barnabas tenants alter ${name}"`);
+      throw new CliError(`Tenant ${name} already exists. Change it with "barnabas tenants alter ${name}".`);
     }
     await change(admin, name, ops);
   });
-  const who = users.length === 0 ? 'no user yet (see "barnabas tenants alter")' : users.join(', ');
-  context.output.line(`created tenant ${name}: names that begin with ${prefix} are for ${who}`);
+  const who = users.length === 0 ? 'no users yet (see "barnabas tenants alter")' : users.join(', ');
+  context.output.line(`created tenant ${name}: prefix ${prefix} is reserved for ${who}`);
   return undefined;
 };
 
@@ -58,9 +58,10 @@ export const alter: Action<AlterFlags> = async (
 ) => {
   const ops: AlterConfigOp[] = [...limitOps(limits), ...gone.map((key) => ({ key, op: 'delete' as const }))];
   if (ops.length + addUser.length + removeUser.length === 0) {
-    throw new UsageError('nothing to alter: give users, limits, --set or --delete');
+    throw new UsageError('Nothing to alter. Specify users, limits, --set or --delete.');
   }
-  if (gone.includes('prefix')) throw new UsageError('a tenant has a prefix: --set prefix=… changes it');
+  if (gone.includes('prefix'))
+    throw new UsageError("A tenant's prefix cannot be deleted. Change it with --set prefix=…");
   await context.withClient(async (client) => {
     const admin = client.admin();
     const [tenant] = await admin.describeTenants({ names: [name] });
@@ -78,14 +79,14 @@ export const alter: Action<AlterFlags> = async (
 export const list: Action<object> = async (context) => {
   const tenants = await context.withClient((client) => client.admin().describeTenants());
   if (context.json) context.output.json(tenants);
-  else if (tenants.length === 0) context.note('there are no tenants: see "barnabas tenants create --help"');
+  else if (tenants.length === 0) context.note('no tenants found; see "barnabas tenants create --help"');
   else context.output.table(...tableOf(tenants));
   return undefined;
 };
 
 export const describe: Action<object> = async (context, [name = '']) => {
   const tenants = await context.withClient((client) => client.admin().describeTenants({ names: [name] }));
-  if (tenants.length === 0) throw new CliError(`tenant ${name} is another team's: ask an administrator`);
+  if (tenants.length === 0) throw new CliError(`Not authorized to describe tenant ${name}. Ask an administrator.`);
   if (context.json) {
     context.output.json(tenants);
     return undefined;
@@ -110,8 +111,8 @@ export const remove: Action<object> = async (context, [name = '']) => {
     );
     return tenant?.topics ?? 0;
   });
-  const rest = topics === 0 ? '' : `; its topics are still there: ${topics}`;
-  context.output.line(`tenant ${name} is deleted${rest}`);
+  const rest = topics === 0 ? '' : `; topics kept: ${topics}`;
+  context.output.line(`deleted tenant ${name}${rest}`);
   return undefined;
 };
 

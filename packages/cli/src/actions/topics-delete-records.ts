@@ -29,7 +29,7 @@ interface Cut extends TopicPartition {
 
 export const deleteRecords: Action<DeleteRecordsFlags> = async (context, args, flags) => {
   if (args.length > 0 === (flags.fromFile !== undefined)) {
-    throw new UsageError('of which topics? Name them, or give --from-file');
+    throw new UsageError('No topics specified. Name them, or use --from-file.');
   }
   const file = flags.fromFile === undefined ? undefined : await fromFile(context, flags.fromFile);
   await context.withClient(async (client) => {
@@ -45,8 +45,10 @@ export const deleteRecords: Action<DeleteRecordsFlags> = async (context, args, f
         .deleteRecords(deleted.map(({ topic, partition, to }) => ({ topic, partition, beforeOffset: to })));
       for (const { topic, partition, waitingRecords = 0 } of results) {
         if (waitingRecords === 0) continue;
-        const were = waitingRecords === 1 ? 'record that was deleted was' : 'records that were deleted were';
-        context.note(`${waitingRecords} ${were} to be delivered later from ${topic}-${partition}, and will not be`);
+        const were = waitingRecords === 1 ? 'deleted record was' : 'deleted records were';
+        context.note(
+          `${waitingRecords} ${were} scheduled for delayed delivery from ${topic}-${partition} and will not be delivered`,
+        );
       }
     }
     report(context, cuts, isDone);
@@ -55,7 +57,7 @@ export const deleteRecords: Action<DeleteRecordsFlags> = async (context, args, f
 };
 
 async function fromFile(context: CommandContext, file: string): Promise<readonly RecordsToDelete[]> {
-  const make = 'it is {"partitions":[{"topic":"t","partition":0,"offset":100}],"version":1}';
+  const make = 'The expected format is {"partitions":[{"topic":"t","partition":0,"offset":100}],"version":1}.';
   const { text, where } = await readText(context, file, { what: 'the file', make });
   return parseRecordsToDelete(text, where);
 }
@@ -66,11 +68,13 @@ async function fromArguments(
   { beforeOffset, before, all = false }: DeleteRecordsFlags,
 ): Promise<readonly RecordsToDelete[]> {
   if (beforeOffset === undefined && before === undefined && !all) {
-    throw new UsageError('which records? Give --before-offset, --before or --all');
+    throw new UsageError('Specify the records to delete with one of --before-offset, --before or --all');
   }
   const partitions = await partitionsOf(client, args, undefined);
   if (beforeOffset !== undefined && partitions.length > 1) {
-    throw new UsageError('--before-offset is for one partition: name it as in clicks:0, or use --before or --all');
+    throw new UsageError(
+      '--before-offset requires a single partition. Specify one, as in clicks:0, or use --before or --all.',
+    );
   }
   const places = partitions.map(({ topic, partition }) => ({ topic, partition }));
   if (before === undefined) return places.map((place) => ({ ...place, beforeOffset: beforeOffset ?? -1 }));
@@ -89,7 +93,7 @@ async function checked(admin: Admin, wanted: readonly RecordsToDelete[]): Promis
     const end = ends[index]?.offset ?? 0;
     if (beforeOffset > end) {
       throw new CliError(
-        `${topic}-${partition} ends at offset ${end}, before ${beforeOffset}: nothing was deleted`,
+        `Offset ${beforeOffset} is beyond the end of ${topic}-${partition} (offset ${end}), so nothing was deleted`,
         undefined,
         'OFFSET_OUT_OF_RANGE',
       );
@@ -111,5 +115,5 @@ function report({ json, output, note }: CommandContext, cuts: readonly Cut[], is
   }
   const rows = cuts.map(({ topic, partition, from, to }) => [topic, String(partition), String(from), String(to)]);
   output.table(['topic', 'partition', 'first-offset', isDone ? 'now' : 'would-be'], rows);
-  if (!isDone) note('nothing was deleted: leave out --dry-run to do it');
+  if (!isDone) note('dry run: nothing was deleted; omit --dry-run to delete');
 }

@@ -44,16 +44,16 @@ export const describeTopics: Action<DescribeFlags> = async (context, names, flag
     return undefined;
   }
   if (belowMinIsr > 0) {
-    const which = `${count(belowMinIsr, 'partition')} with fewer replicas in sync than min.insync.replicas`;
-    context.note(`${which}: writes with acks=all are refused; see "barnabas topics describe --under-min-isr"`);
+    const which = `${count(belowMinIsr, 'partition')} with fewer in-sync replicas than min.insync.replicas`;
+    context.note(`${which}: writes with acks=all are rejected; see "barnabas topics describe --under-min-isr"`);
   }
   if (described.length === 0)
     context.note(
       hasFilter(flags)
         ? `no partition is ${filterText(flags)}`
         : flags.withOverrides === true
-          ? 'no topic has a configuration of its own'
-          : 'there are no topics',
+          ? 'no topic has configuration overrides'
+          : 'no topics found',
     );
   described.forEach((topic, index) => {
     if (index > 0) context.output.line('');
@@ -81,10 +81,10 @@ async function namedTopics(
 ): Promise<readonly TopicDescription[]> {
   const { topicId } = flags;
   if (topicId === undefined) return chosenTopics(admin, names, hasFilter(flags));
-  if (names.length > 0) throw new UsageError('which topic? Give its name or --topic-id, not both');
+  if (names.length > 0) throw new UsageError('Specify either a topic name or --topic-id, not both');
   const found = (await admin.listTopics({ internal: true })).filter((topic) => topic.topicId === topicId);
   if (found.length > 0) return found;
-  throw new CliError(`no topic has the id ${topicId}: it may have been deleted`, undefined, 'UNKNOWN_TOPIC_ID');
+  throw new CliError(`No topic has the id ${topicId}. It may have been deleted.`, undefined, 'UNKNOWN_TOPIC_ID');
 }
 
 function hasFilter({ underReplicated, unavailable, underMinIsr, atMinIsr }: DescribeFlags): boolean {
@@ -227,7 +227,7 @@ function lossesOf(topic: string, { partition, lostReplicas = [] }: Described): r
     const from =
       fromOffset < 0 ? 'records' : `records from offset ${fromOffset} ${toOffset < 0 ? 'on' : `to ${toOffset}`}`;
     const accept = `barnabas leader-election --type unclean --topic ${topic} --partition ${partition}`;
-    return `partition ${partition}: broker ${brokerId} has lost ${from}, and no replica in sync has them. To go on without them: ${accept}`;
+    return `partition ${partition}: broker ${brokerId} has lost ${from}, and no in-sync replica has them. To accept the loss, run: ${accept}`;
   });
 }
 

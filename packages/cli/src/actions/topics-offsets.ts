@@ -20,7 +20,7 @@ export const topicOffsets: Action<OffsetsFlags> = async (context, args, { time: 
     const partitions = await partitionsOf(client, topics, undefined);
     return admin.listOffsets(partitions.map(({ topic, partition }) => ({ topic, partition, spec })));
   });
-  if (found.length === 0 && !context.json) context.note('there are no topics');
+  if (found.length === 0 && !context.json) context.note('no topics found');
   if (context.json) context.output.json(found);
   // As with Kafka's tool nothing stands for no offset, where no record is that young.
   else

@@ -52,9 +52,7 @@ export const verifyReplicas: Action<VerifyFlags> = async (context, names, flags)
   else print(context, verified);
   if (alone > 0) context.note(`${count(alone, 'partition')} with a single replica: nothing to compare`);
   if (!context.json && verified.length > 0) {
-    const verdict = isGood
-      ? 'all replicas are equal up to the high watermark'
-      : 'not all replicas are equal: see above';
+    const verdict = isGood ? 'all replicas match up to the high watermark' : 'not all replicas match (see above)';
     context.note(`compared ${count(verified.length, 'partition')}: ${verdict}`);
   }
   return isGood ? EXIT_OK : EXIT_FAILED;
@@ -111,7 +109,7 @@ async function compactedTopics(
     return (topic) => names.has(topic);
   } catch (error) {
     if (!hasCode(error, 'TOPIC_AUTHORIZATION_FAILED')) throw error;
-    context.note('cleanup.policy may not be seen: all topics are compared as if they were compacted');
+    context.note('not authorized to read cleanup.policy; comparing all topics as if they were compacted');
     return () => true;
   }
 }
@@ -147,7 +145,8 @@ function print(context: CommandContext, verified: readonly Verified[]): void {
         context.note(`${name}: broker ${brokerId} differs from its leader at ${where}: ${difference.why}`);
       }
       const more = differences.length - SHOWN;
-      if (more > 0) context.note(`${name}: broker ${brokerId} differs in ${count(more, 'more range')}; --json has all`);
+      if (more > 0)
+        context.note(`${name}: broker ${brokerId} differs in ${count(more, 'more range')}; use --json to list all`);
       if (why !== undefined) context.note(`${name}: broker ${brokerId} cannot be read: ${why.message}`);
     }
   }

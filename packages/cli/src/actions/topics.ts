@@ -40,7 +40,7 @@ export const createTopics: Action<CreateFlags> = async (context, names, flags) =
   );
   for (const { name, result } of outcomes) {
     if (context.json) context.output.json(result ?? { name, created: false });
-    else if (result === undefined) context.output.line(`${name} exists already`);
+    else if (result === undefined) context.output.line(`${name} already exists`);
     else
       context.output.line(
         `created ${name}: ${count(result.partitions ?? 0, 'partition')}, replication factor ${result.replicationFactor}`,
@@ -63,7 +63,7 @@ export const listTopics: Action<ListFlags> = async (context, names, { internal =
     topicId,
   }));
   if (context.json) context.output.json(summaries);
-  else if (summaries.length === 0) context.note('there are no topics: make one with "barnabas topics create NAME"');
+  else if (summaries.length === 0) context.note('no topics found; create one with "barnabas topics create NAME"');
   else {
     const rows = summaries.map((topic) => [
       topic.name,
@@ -90,11 +90,11 @@ export const alterTopic: Action<AlterFlags> = async (context, [name = ''], flags
     ...deleteConfig.map((key) => ({ key, op: 'delete' as const })),
   ];
   if (partitions === undefined && ops.length === 0) {
-    throw new UsageError('nothing to alter: give --partitions, --config key=value or --delete-config key');
+    throw new UsageError('Nothing to alter. Use --partitions, --config key=value or --delete-config key.');
   }
   if (flags.replicaAssignment !== undefined && partitions === undefined) {
     throw new UsageError(
-      '--replica-assignment goes with --partitions N: replicas of other partitions move by "reassign"',
+      '--replica-assignment requires --partitions N. To move the replicas of existing partitions, use "barnabas reassign".',
     );
   }
   await context.withClient(async (client) => {
@@ -194,5 +194,5 @@ async function oneByOne<T>(
 function withProgress(error: unknown, done: number, all: number): unknown {
   if (all === 1 || !(error instanceof Error)) return error;
   const { errorName } = error as { errorName?: string };
-  return new CliError(`${error.message} (${done} of ${count(all, 'topic')} were done)`, undefined, errorName);
+  return new CliError(`${error.message} (${done} of ${count(all, 'topic')} succeeded)`, undefined, errorName);
 }

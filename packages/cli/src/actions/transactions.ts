@@ -19,7 +19,7 @@ export const listTransactions: Action<ListFlags> = async (context, _args, flags)
   const found = all.filter(({ transactionalId }) => idPattern?.test(transactionalId) ?? true);
   if (context.json) context.output.json(found);
   else if (found.length === 0)
-    context.note(idPattern === undefined ? 'there are no transactional ids' : 'no transactional id matches');
+    context.note(idPattern === undefined ? 'no transactional ids found' : 'no transactional id matches');
   else {
     const rows = found.map((one) => [
       one.transactionalId,
@@ -44,7 +44,7 @@ export const describeTransaction: Action<object> = async (context, [transactiona
     ['state', found.isPrepared ? `${found.state}, prepared` : found.state],
     ['coordinator', String(coordinatorId)],
     ['producer id', `${producerId}, epoch ${producerEpoch}`],
-    ['time-out', `${timeoutMs} ms`],
+    ['timeout', `${timeoutMs} ms`],
     ['open since', startedMs === undefined ? '-' : new Date(startedMs).toISOString()],
     ['partitions', partitions.map(({ topic, partition }) => `${topic}-${partition}`).join(', ') || '-'],
     ['groups', groups.join(', ') || '-'],
@@ -61,7 +61,7 @@ export const describeProducers: Action<object> = async (context, topics) => {
       .producers(await partitionsOf(client, topics, undefined)),
   );
   if (context.json) context.output.json(found);
-  else if (found.length === 0) context.note('no producer with an id has written there lately');
+  else if (found.length === 0) context.note('no idempotent or transactional producer has written there recently');
   else {
     const rows = found.map((one) => [
       ...[one.topic, String(one.partition), String(one.producerId), String(one.producerEpoch)],
@@ -83,7 +83,9 @@ interface AbortFlags {
 export const abortTransaction: Action<AbortFlags> = async (context, [id], { topic, partition, producerId }) => {
   const isHanging = topic !== undefined && partition !== undefined && producerId !== undefined;
   if ((id === undefined) !== isHanging) {
-    throw new UsageError('name a transactional id, or --topic, --partition and --producer-id of one that hangs');
+    throw new UsageError(
+      'Specify a transactional id, or --topic, --partition and --producer-id for a hanging transaction',
+    );
   }
   await context.withClient(async (client) => {
     const transactions = client.admin().transactions();
@@ -92,7 +94,7 @@ export const abortTransaction: Action<AbortFlags> = async (context, [id], { topi
   });
   const what = isHanging ? `producer ${producerId} in ${topic}-${partition}` : id;
   if (context.json) context.output.json({ aborted: what });
-  else context.output.line(`the transaction of ${what} is aborted`);
+  else context.output.line(`aborted the transaction of ${what}`);
   return undefined;
 };
 
@@ -111,7 +113,7 @@ export const findHanging: Action<HangingFlags> = async (context, _args, { topic,
     return admin.transactions().findHanging(partitions, maxOpenMs);
   });
   if (context.json) context.output.json(found);
-  else if (found.length === 0) context.note('no transaction hangs');
+  else if (found.length === 0) context.note('no hanging transactions found');
   else {
     const rows = found.map((one) => [
       ...[one.topic, String(one.partition), String(one.producerId), String(one.producerEpoch)],
@@ -126,5 +128,5 @@ export const findHanging: Action<HangingFlags> = async (context, _args, { topic,
 function toState(text: string): TransactionState {
   const state = TRANSACTION_STATES.find((one) => one.toLowerCase() === text.trim().toLowerCase());
   if (state !== undefined) return state;
-  throw new UsageError(`--state ${text}: a state is one of ${TRANSACTION_STATES.join(', ')}`);
+  throw new UsageError(`Invalid --state ${text}: must be one of ${TRANSACTION_STATES.join(', ')}`);
 }

@@ -73,7 +73,7 @@ async function makePlan(flags: UpFlags, dataDir: string): Promise<ClusterPlan> {
   const taken = plan.nodes.flatMap(({ port, httpPort }) => [port, httpPort ?? port]).find((one) => kafkaPorts.has(one));
   if (taken === undefined) return plan;
   throw new UsageError(
-    `--kafka-port ${flags.kafkaPort} needs port ${taken}, which a node of the cluster uses. Choose another.`,
+    `--kafka-port ${flags.kafkaPort} needs port ${taken}, which a node of the cluster uses. Choose another port.`,
   );
 }
 
@@ -116,7 +116,7 @@ async function waitUntilReady(
         if (serving === brokers) return;
         if (performance.now() > deadline) {
           throw new CliError(
-            `only ${serving} of ${brokers} brokers are ready after ${READY_TIMEOUT_MS / 1000} s: see their logs`,
+            `Only ${serving} of ${brokers} brokers are ready after ${READY_TIMEOUT_MS / 1000} s. Check their logs.`,
           );
         }
         await sleep(READY_POLL_MS);

@@ -17,14 +17,14 @@ export const list: Action<object> = async (context) => {
   }
   const rows = users.map(({ name, credentials }) => [name, credentials.map(({ mechanism }) => mechanism).join(', ')]);
   context.output.table(['user', 'mechanisms'], rows);
-  if (rows.length === 0) context.note('there are no users with passwords: add one with "barnabas users set NAME"');
+  if (rows.length === 0) context.note('no users with passwords found; add one with "barnabas users set NAME"');
   return undefined;
 };
 
 export const set: Action<SetFlags> = async (context, [name = ''], { mechanism, iterations }) => {
   const password = await passwordFrom(context);
   await context.withClient((client) => client.admin().users().setPassword(name, password, { mechanism, iterations }));
-  context.output.line(`${name} has a password for ${mechanism}`);
+  context.output.line(`set the ${mechanism} password of ${name}`);
   return undefined;
 };
 
@@ -32,18 +32,18 @@ export const remove: Action<object> = async (context, [name = '']) => {
   await context.withClient(async (client) => {
     const users = client.admin().users();
     if ((await users.describe([name])).length > 0) return users.delete(name);
-    throw new CliError(`there is no user ${JSON.stringify(name)}: see "barnabas users list"`);
+    throw new CliError(`User ${JSON.stringify(name)} does not exist. See "barnabas users list".`);
   });
-  context.output.line(`${name} is removed`);
+  context.output.line(`removed user ${name}`);
   return undefined;
 };
 
 /** The first line: a password in an argument would be seen by all of the machine. */
 async function passwordFrom({ terminal, note }: CommandContext): Promise<string> {
-  if (terminal.stdinIsTerminal) note('Password, then Enter (it is shown):');
+  if (terminal.stdinIsTerminal) note('Enter the password (input is visible):');
   const [password = ''] = await typedLines(terminal, 1);
   if (password !== '') return password;
-  throw new UsageError('the password is read from the first line of standard input, and that is empty');
+  throw new UsageError('No password given: the first line of standard input is empty');
 }
 
 /** A line for each of these users, in their order. */
@@ -51,9 +51,9 @@ export async function passwordsFrom(
   { terminal, note }: CommandContext,
   users: readonly string[],
 ): Promise<readonly string[]> {
-  if (terminal.stdinIsTerminal) note(`Passwords of ${users.join(', ')}, each with Enter (they are shown):`);
+  if (terminal.stdinIsTerminal) note(`Enter the passwords of ${users.join(', ')}, one per line (input is visible):`);
   const passwords = await typedLines(terminal, users.length);
   const missing = users.find((_, at) => (passwords[at] ?? '') === '');
   if (missing === undefined) return passwords;
-  throw new UsageError(`the password of ${missing} is a line of standard input, and that is empty or missing`);
+  throw new UsageError(`No password given for ${missing}: its line of standard input is empty or missing`);
 }

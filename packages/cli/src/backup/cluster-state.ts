@@ -79,8 +79,8 @@ export type ClusterState = z.infer<typeof schema>;
 export async function readState(directory: string, keysFile: string | null): Promise<ClusterState> {
   const file = path.join(directory, FILE);
   const bytes = await encryptedObjects(directory, keysFile).read(FILE, 0, Number.MAX_SAFE_INTEGER);
-  if (bytes === undefined) throw new CliError(`${directory} holds no finished backup: ${FILE} is missing`);
-  return parseJson(String(bytes), schema, (problem) => new CliError(`${file} cannot be used: ${problem}`));
+  if (bytes === undefined) throw new CliError(`${directory} does not contain a complete backup: ${FILE} is missing`);
+  return parseJson(String(bytes), schema, (problem) => new CliError(`Cannot use ${file}: ${problem}`));
 }
 
 export async function writeState(directory: string, keysFile: string | null, state: ClusterState): Promise<void> {

@@ -43,7 +43,7 @@ export async function followedUsers(
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw new CliError(
-      `users cannot be copied, since this machine does not reach the controllers as a node (${controllers.join(', ')}: ${why}): give --node-config with the configuration of a gateway, or --no-users`,
+      `Cannot copy users, because this machine cannot connect to the controllers as a node (${controllers.join(', ')}: ${why}). Use --node-config with a gateway's configuration, or --no-users.`,
     );
   }
 }

@@ -29,12 +29,13 @@ const EMPTY = Buffer.alloc(0);
 export async function payloadsOf(file: string, delimiter: Buffer): Promise<readonly Buffer[]> {
   const bytes = await readAtMost(createReadStream(file), MAX_PAYLOAD_FILE_BYTES).catch((error: unknown) => {
     const { code = 'failed' } = error as NodeJS.ErrnoException;
-    throw new CliError(`cannot read the payloads ${file} (${code}): name a file with a value on each line`);
+    throw new CliError(`Cannot read the payload file ${file} (${code}). Specify a file with one value per line.`);
   });
-  if (bytes === undefined) throw new CliError(`cannot read the payloads ${file}: ${tooLarge(MAX_PAYLOAD_FILE_BYTES)}`);
+  if (bytes === undefined)
+    throw new CliError(`Cannot read the payload file ${file}: ${tooLarge(MAX_PAYLOAD_FILE_BYTES)}`);
   const values = splitPayloads(bytes, delimiter);
   if (values.length > 0) return values;
-  throw new CliError(`${file} holds no payloads: write a value on each line, or name what stands between them`);
+  throw new CliError(`${file} contains no payloads. Put one value on each line, or set --payload-delimiter.`);
 }
 
 /** Nothing behind the last delimiter is no value; elsewhere it is an empty one. */

@@ -8,7 +8,7 @@ function wholePattern(text: string): RegExp {
   try {
     return new RegExp(`^(?:${text})$`, 'u');
   } catch {
-    throw new InvalidArgumentError("Must be a regular expression, as 'billing-.*' is.");
+    throw new InvalidArgumentError("Must be a regular expression, such as 'billing-.*'.");
   }
 }
 

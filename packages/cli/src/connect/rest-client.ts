@@ -39,12 +39,12 @@ export async function callWorker<Answer>(given: string, method: Method, path: st
   } catch (error) {
     const reason = error instanceof Error && error.cause instanceof Error ? error.cause.message : String(error);
     throw new CliError(
-      `no Connect worker answers at ${url} (${reason}): start one with "barnabas connect start", or name another with BARNABAS_CONNECT_URL`,
+      `No Connect worker responds at ${url} (${reason}). Start one with "barnabas connect start", or set BARNABAS_CONNECT_URL to another address.`,
     );
   }
   if (response.status === 401) {
     throw new CliError(
-      `the worker at ${url} asks for a user and a password: set BARNABAS_CONNECT_URL=https://USER:PASSWORD@HOST:PORT`,
+      `The worker at ${url} requires a user name and password. Set BARNABAS_CONNECT_URL=https://USER:PASSWORD@HOST:PORT`,
     );
   }
   const text = await response.text();

@@ -28,9 +28,9 @@ export function unknownWorkerKeys(given: readonly string[]): readonly string[] {
   const needless = given.filter((key) => NEEDLESS.test(key));
   const others = given.filter((key) => !known.includes(key) && !OPEN_TO_WORKERS.test(key) && !NEEDLESS.test(key));
   return [
-    ...(needless.length === 0 ? [] : [`these keys are not needed here: ${needless.join(', ')}`]),
+    ...(needless.length === 0 ? [] : [`these keys are not needed in Barnabas: ${needless.join(', ')}`]),
     ...others.map((key) =>
-      MISSING.test(key) ? `${key} does nothing: there is no such setting here` : unknownKey(key, known).text,
+      MISSING.test(key) ? `${key} is not supported and has no effect` : unknownKey(key, known).text,
     ),
   ];
 }

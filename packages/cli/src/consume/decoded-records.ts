@@ -41,7 +41,7 @@ export class DecodedRecords {
     } catch (error) {
       if (!(error instanceof BarnabasError) || error.errorName !== 'RESOURCE_NOT_FOUND') throw error;
       this.#readers.set(id, null);
-      this.note(`there is no schema with id ${id}: its records are printed as they are`);
+      this.note(`schema id ${id} not found; printing its records undecoded`);
     }
   }
 
@@ -62,7 +62,9 @@ export class DecodedRecords {
       } catch (error) {
         const why = error instanceof Error ? error.message : String(error);
         const { topic, partition } = place;
-        throw new CliError(`the record at ${topic}-${partition} offset ${record.offset} is not by its schema: ${why}`);
+        throw new CliError(
+          `The record at ${topic}-${partition} offset ${record.offset} does not match its schema: ${why}`,
+        );
       }
     };
     // By name: records of batches have getters.

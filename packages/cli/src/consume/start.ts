@@ -13,7 +13,7 @@ export function offsetFlag(text: string): OffsetFlag {
   if (text === 'end' || text === 'latest') return 'latest';
   const value = /^-?\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (!Number.isSafeInteger(value)) {
-    throw new InvalidArgumentError('Must be an offset, -N for N before the end, beginning or end.');
+    throw new InvalidArgumentError('Must be an offset, -N for N records before the end, "beginning" or "end".');
   }
   return text.startsWith('-') ? { beforeEnd: -value } : { offset: value };
 }
@@ -56,11 +56,11 @@ function parseTopic(text: string): { readonly topic: string; readonly numbers: r
   const [topic = '', list] = text.split(':', 2);
   if (list === undefined) return { topic, numbers: undefined };
   if (/^\d{1,9}(,\d{1,9})*$/.test(list)) return { topic, numbers: list.split(',').map(Number) };
-  throw new UsageError(`${JSON.stringify(text)} is neither a topic nor partitions of one, as in clicks:0,2`);
+  throw new UsageError(`${JSON.stringify(text)} is not a valid topic or partition list, such as clicks or clicks:0,2`);
 }
 
 function noSuchPartition(topic: string, partition: number, count: number): CliError {
-  const text = `topic ${topic} has no partition ${partition}: choose one from 0 to ${count - 1}`;
+  const text = `Topic ${topic} has no partition ${partition}. Choose from 0 to ${count - 1}.`;
   return new CliError(text, undefined, 'UNKNOWN_TOPIC_OR_PARTITION');
 }
 

@@ -25,7 +25,7 @@ export async function readWhole(
 ): Promise<number> {
   const dead = partitions.find(({ hasLeader }) => !hasLeader);
   if (dead !== undefined) {
-    const text = `${dead.topic}-${dead.partition} has no leader and cannot be read: see "barnabas topics describe --unavailable"`;
+    const text = `Cannot read ${dead.topic}-${dead.partition}: it has no leader. See "barnabas topics describe --unavailable".`;
     throw new CliError(text, undefined, 'LEADER_NOT_AVAILABLE');
   }
   const consumer = client.consumer({ isolationLevel, autoOffsetReset: 'earliest' });

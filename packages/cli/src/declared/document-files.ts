@@ -7,7 +7,7 @@ import { CliError } from '../errors.js';
 import { readText } from '../text/read-file.js';
 
 const DOCUMENTS = /\.(ya?ml|json)$/i;
-const MAKE = 'name a file, a directory, or - for standard input';
+const MAKE = 'Specify a file, a directory, or - for standard input.';
 
 export async function readFiles(context: CommandContext, names: readonly string[]): Promise<readonly NamedText[]> {
   const texts: NamedText[] = [];
@@ -24,7 +24,7 @@ function filesOf(name: string): readonly string[] {
   try {
     isDirectory = statSync(name).isDirectory();
   } catch (error) {
-    throw new CliError(`cannot read ${name} (${(error as NodeJS.ErrnoException).code ?? 'failed'}): ${MAKE}`);
+    throw new CliError(`Cannot read ${name} (${(error as NodeJS.ErrnoException).code ?? 'failed'}). ${MAKE}`);
   }
   if (!isDirectory) return [name];
   return readdirSync(name, { withFileTypes: true })
@@ -41,17 +41,17 @@ export function sourcesOf(
   return ({ file: document }) => ({
     async file(name) {
       const file = path.resolve(path.dirname(document), name);
-      return (await readText(context, file, { what: 'the file', make: 'paths begin where the document is' })).text;
+      return (await readText(context, file, { what: 'the file', make: 'Paths are relative to the document.' })).text;
     },
     variable(name) {
       const value = context.terminal.environment[name];
-      return value === undefined ? refused(`the environment has no variable ${name}`) : Promise.resolve(value);
+      return value === undefined ? refused(`environment variable ${name} is not set`) : Promise.resolve(value);
     },
     secret(name, key) {
       const value = secrets.get(name)?.get(key);
       const problem = secrets.has(name) ? `Secret ${name} has no key ${key}` : `there is no Secret ${name}`;
       return value === undefined
-        ? refused(`${problem} among the documents: give it with another -f, or use password.env or password.file`)
+        ? refused(`${problem} among the documents; add it with another -f, or use password.env or password.file`)
         : Promise.resolve(value);
     },
     ownPassword: () => Promise.resolve(undefined),

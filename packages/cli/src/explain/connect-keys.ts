@@ -68,7 +68,7 @@ function classes(
 }
 
 function section(name: string, about: string, keys: readonly ConfigKey[]): Section {
-  return { name, about, chapter: 'Keys of Connect', entries: keys.map(toEntry) };
+  return { name, about, chapter: 'Connect configuration keys', entries: keys.map(toEntry) };
 }
 
 function toEntry({ name, type, default: text, documentation }: ConfigKey): KeyEntry {

@@ -69,8 +69,8 @@ export interface Section {
 
 export const CHAPTERS = [
   'Configuration keys',
-  'Keys of Connect',
-  'Options of programs',
+  'Connect configuration keys',
+  'Library options',
   'Errors',
   'Metrics',
   'Tools',

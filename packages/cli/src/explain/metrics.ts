@@ -198,7 +198,7 @@ const LINE = /^(\w+)(?:\{([\w,]+)\})? (\w+) (.*?)(?: \(([A-Za-z, -]+)\))?\.?$/;
 
 function toEntry(line: string): MetricEntry {
   const [, name = '', labels = '', type = '', meaning = '', names = ''] = LINE.exec(line) ?? [];
-  if (name === '') throw new Error(`not a line of a metric: ${line}`);
+  if (name === '') throw new Error(`Invalid metric line: ${line}`);
   const kafka = names === '' ? [] : names.split(', ');
   return { kind: 'metric', name, aliases: kafka, type, labels: labels === '' ? [] : labels.split(','), kafka, meaning };
 }

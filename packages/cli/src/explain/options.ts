@@ -20,7 +20,7 @@ export function optionSections(): readonly Section[] {
     .map((line) => line.split('|'));
   return Object.entries(ABOUT).map(([section, about]) => ({
     name: section,
-    chapter: 'Options of programs',
+    chapter: 'Library options',
     about,
     entries: rows.filter(([list]) => list === section).map(toEntry),
   }));

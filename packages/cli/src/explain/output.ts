@@ -14,7 +14,7 @@ function factsOf(entry: Entry): Facts {
       return [
         ['type', entry.allowed === undefined ? entry.type : `${entry.type}: ${entry.allowed}`],
         ['default', defaultOf(entry)],
-        ['meaning', entry.dynamic ? `${meaning} May be changed while the node runs.` : meaning],
+        ['meaning', entry.dynamic ? `${meaning} Can be changed at runtime.` : meaning],
       ];
     case 'option':
       return [
@@ -48,7 +48,7 @@ function factsOf(entry: Entry): Facts {
 }
 
 function defaultOf({ required, default: text }: KeyEntry): string {
-  if (required) return 'none: must be given';
+  if (required) return 'none (required)';
   return text === '' ? 'empty' : (text ?? 'not set');
 }
 
@@ -139,7 +139,7 @@ export function overview(sections: readonly Section[], columns: number): string 
 }
 
 const EXAMPLES = `
-Give one of these names, or that of a key, error or metric, or a part of it:
+Specify one of these sections, or all or part of the name of a key, error or metric:
   barnabas explain retention.ms
   barnabas explain NOT_LEADER_OR_FOLLOWER     also 6, or UNAVAILABLE
   barnabas explain BytesInPerSec              by Kafka's name, or barnabas_bytes_in_total

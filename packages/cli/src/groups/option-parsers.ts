@@ -17,7 +17,7 @@ function statesIn<State extends string>(text: string, known: readonly State[]): 
   return text.split(',').map((part) => {
     const state = known.find((one) => one.toLowerCase() === part.trim().toLowerCase());
     if (state !== undefined) return state;
-    throw new InvalidArgumentError(`Must be of ${known.join(', ')}, with commas between them.`);
+    throw new InvalidArgumentError(`Must be a comma-separated list of ${known.join(', ')}.`);
   });
 }
 
@@ -30,5 +30,7 @@ export function dateTime(text: string): number {
 export function duration(text: string): number {
   const ms = parseSpan(text);
   if (ms !== undefined) return ms;
-  throw new InvalidArgumentError('Must be a duration of days, hours, minutes and seconds like 7d, 1h30m or PT1H30M.');
+  throw new InvalidArgumentError(
+    'Must be a duration in days, hours, minutes and seconds, such as 7d, 1h30m or PT1H30M.',
+  );
 }

@@ -34,7 +34,7 @@ export function parseOffsets(text: string, where: string): readonly FileOffset[]
   const seen = new Set<string>();
   for (const { groupId = '', topic, partition } of offsets) {
     const key = JSON.stringify([groupId, topic, partition]);
-    if (seen.has(key)) throw bad(where, `${topic}-${partition} stands in it twice`);
+    if (seen.has(key)) throw bad(where, `${topic}-${partition} appears twice`);
     seen.add(key);
   }
   return offsets;
@@ -99,10 +99,12 @@ function offsetOf({ cells, line }: CsvRow, columns: Columns, where: string): Fil
 
 function lostDigits(cells: readonly string[]): string {
   const short = cells.find((cell) => /^\d([.,]\d+)?E\+?\d+$/i.test(cell) && wholeNumberCell(cell) === undefined);
-  return short === undefined ? '' : `, where a spreadsheet has cut the digits of ${short}: export the file again`;
+  return short === undefined ? '' : `, in which a spreadsheet has rounded ${short} (export the file again)`;
 }
 
 function bad(where: string, problem: string): CliError {
   const form = 'topic,partition,offset, or group,topic,partition,offset for several groups';
-  return new CliError(`${where} has no offsets that can be read: ${problem}; a line is ${form}, as --export prints it`);
+  return new CliError(
+    `${where} is not a valid offsets file: ${problem}. Each line must be ${form}, as printed by --export.`,
+  );
 }

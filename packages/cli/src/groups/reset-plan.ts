@@ -59,10 +59,10 @@ export function planOffset(reset: Reset, facts: PartitionFacts): PlannedOffset |
       return planned(logEndOffset);
     case 'current':
       if (committed !== undefined) return planned(committed);
-      return planned(logEndOffset, `nothing is committed for ${name}: it goes to the end, ${logEndOffset}`);
+      return planned(logEndOffset, `${name} has no committed offset; using the end offset ${logEndOffset}`);
     case 'time':
       if (facts.found !== undefined) return planned(facts.found);
-      return planned(logEndOffset, `no record of ${name} is that young: it goes to the end, ${logEndOffset}`);
+      return planned(logEndOffset, `${name} has no record at or after that time; using the end offset ${logEndOffset}`);
     case 'offset':
       return within(facts, reset.offset, planned);
     case 'shift':
@@ -77,9 +77,9 @@ function within(
 ): PlannedOffset {
   const name = `${topic}-${partition}`;
   if (wanted > logEndOffset)
-    return planned(logEndOffset, `${wanted} is above the end of ${name}: it goes to ${logEndOffset}`);
+    return planned(logEndOffset, `offset ${wanted} is beyond the end of ${name}; using ${logEndOffset}`);
   if (wanted < logStartOffset) {
-    return planned(logStartOffset, `${wanted} is below the start of ${name}: it goes to ${logStartOffset}`);
+    return planned(logStartOffset, `offset ${wanted} is before the start of ${name}; using ${logStartOffset}`);
   }
   return planned(wanted);
 }

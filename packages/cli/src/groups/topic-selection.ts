@@ -44,6 +44,6 @@ export async function partitionsOf(
 }
 
 function noSuchPartition(topic: string, partition: number, all: number): CliError {
-  const text = `topic ${topic} has no partition ${partition}: choose from 0 to ${all - 1}`;
+  const text = `Topic ${topic} has no partition ${partition}. Choose from 0 to ${all - 1}.`;
   return new CliError(text, undefined, 'UNKNOWN_TOPIC_OR_PARTITION');
 }

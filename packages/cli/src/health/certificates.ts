@@ -31,7 +31,7 @@ export function certificateOf(address: string): Promise<ShownCertificate> {
       settle();
     };
     socket.setTimeout(CONNECT_TIMEOUT_MS, () =>
-      end(() => reject(Object.assign(new Error('no answer'), { code: 'ETIMEDOUT' }))),
+      end(() => reject(Object.assign(new Error('no response'), { code: 'ETIMEDOUT' }))),
     );
     socket.once('error', (error) => end(() => reject(error)));
     socket.once('secureConnect', () => {
@@ -50,7 +50,7 @@ export function judgeCertificate(
 ): readonly Finding[] {
   const items = [address];
   const days = Math.floor((validToMs - nowMs) / DAY_MS);
-  const advice = 'put a new one into the file of ssl.keystore.location, which nodes read by themselves';
+  const advice = 'write a new certificate to the ssl.keystore.location file; nodes reload it automatically';
   const about = (severity: Finding['severity'], text: string, what = advice): Finding => ({
     check: 'certificates',
     severity,
@@ -62,13 +62,15 @@ export function judgeCertificate(
   if (nowMs < validFromMs) {
     const when = new Date(validFromMs).toISOString();
     findings.push(
-      about('critical', `the certificate of ${name} holds from ${when} on`, 'set the clocks of both by NTP'),
+      about('critical', `the certificate of ${name} is not valid until ${when}`, 'synchronize both clocks with NTP'),
     );
   } else if (nowMs >= validToMs) findings.push(about('critical', `the certificate of ${name} has expired`));
-  else if (days < LEAST_DAYS) findings.push(about('warning', `the certificate of ${name} ends in ${days} days`));
+  else if (days < LEAST_DAYS) findings.push(about('warning', `the certificate of ${name} expires in ${days} days`));
   if (wrongName !== undefined) {
-    const text = `the certificate of ${name} does not hold for ${address}: ${wrongName}`;
-    findings.push(about('critical', text, 'make one for this name, or correct advertised.listeners of the node'));
+    const text = `the certificate of ${name} is not valid for ${address}: ${wrongName}`;
+    findings.push(
+      about('critical', text, "issue a certificate for this name, or correct the node's advertised.listeners"),
+    );
   }
   return findings;
 }

@@ -19,14 +19,14 @@ export function judgeConfiguration({ brokers, quorum, topics, minIsr }: ClusterF
       {
         check: 'min-isr-unreachable',
         severity: 'critical',
-        text: 'with min.insync.replicas above the number of replicas: writes with acks=all are always refused',
+        text: 'with min.insync.replicas above the replication factor: writes with acks=all are always rejected',
         advice: 'lower min.insync.replicas, or add replicas with "barnabas reassign generate --replication-factor"',
       },
     ),
     ...about(brokers.length > 1 ? named(({ replicas }) => replicas === 1) : [], 'topic', {
       check: 'single-replicas',
       severity: 'warning',
-      text: 'with one replica: with its broker its records are away, and with its disk lost',
+      text: 'with a single replica: records are unavailable while the broker is down, and lost if its disk fails',
       advice: 'add replicas with "barnabas reassign generate --replication-factor 3"',
     }),
     ...about(
@@ -35,8 +35,8 @@ export function judgeConfiguration({ brokers, quorum, topics, minIsr }: ClusterF
       {
         check: 'min-isr-all',
         severity: 'warning',
-        text: 'with as many min.insync.replicas as replicas: one broker that stops ends writes with acks=all',
-        advice: 'set min.insync.replicas one below the number of replicas',
+        text: 'with min.insync.replicas equal to the replication factor: writes with acks=all fail if one broker stops',
+        advice: 'set min.insync.replicas to one less than the replication factor',
       },
     ),
     ...(voters > 0 && voters % 2 === 0 ? [evenVoters(voters)] : []),
@@ -45,14 +45,20 @@ export function judgeConfiguration({ brokers, quorum, topics, minIsr }: ClusterF
 }
 
 function evenVoters(voters: number): Finding {
-  const text = `${count(voters, 'controller')} bear no more failures than ${voters - 1}`;
-  return { check: 'even-controllers', severity: 'warning', text, advice: 'run an odd number of them', items: [] };
+  const text = `${count(voters, 'controller')} tolerate no more failures than ${voters - 1}`;
+  return {
+    check: 'even-controllers',
+    severity: 'warning',
+    text,
+    advice: 'run an odd number of controllers',
+    items: [],
+  };
 }
 
 const singleVoter: Finding = {
   check: 'single-controller',
   severity: 'warning',
-  text: 'one controller: while it is away no leader is chosen and no topic made',
-  advice: 'run three, and add them with "barnabas quorum add-voter"',
+  text: 'only one controller: leaders cannot be elected and topics cannot be created while it is down',
+  advice: 'run three controllers; add them with "barnabas quorum add-voter"',
   items: [],
 };

@@ -58,8 +58,8 @@ export function judge(facts: ClusterFacts): readonly Finding[] {
     ...about([...leaderless], 'partition', {
       check: 'offline-partitions',
       severity: 'critical',
-      text: 'without a leader: nothing can be written or read',
-      advice: 'start the brokers of their replicas',
+      text: 'without a leader: reads and writes fail',
+      advice: 'start the brokers that host their replicas',
     }),
     ...about(
       unwritable.map(({ topic, partition }) => `${topic}-${partition}`),
@@ -67,8 +67,9 @@ export function judge(facts: ClusterFacts): readonly Finding[] {
       {
         check: 'offline-partitions',
         severity: 'critical',
-        text: `offline: nothing can be written (${unwritable[0]?.reason.message ?? ''})`,
-        advice: 'make room on the disks of their leaders, or repair them: see "barnabas topics describe --unavailable"',
+        text: `offline: writes fail (${unwritable[0]?.reason.message ?? ''})`,
+        advice:
+          'free up space on the leaders\' disks, or repair the disks; see "barnabas topics describe --unavailable"',
       },
     ),
     ...about(
@@ -77,8 +78,8 @@ export function judge(facts: ClusterFacts): readonly Finding[] {
       {
         check: 'under-min-isr',
         severity: 'critical',
-        text: 'with fewer replicas in sync than min.insync.replicas: writes with acks=all are refused',
-        advice: 'start the brokers of their replicas',
+        text: 'with fewer in-sync replicas than min.insync.replicas: writes with acks=all are rejected',
+        advice: 'start the brokers that host their replicas',
       },
     ),
     ...about(
@@ -87,16 +88,17 @@ export function judge(facts: ClusterFacts): readonly Finding[] {
       {
         check: 'under-replicated',
         severity: 'warning',
-        text: 'with replicas that are not in sync',
-        advice: 'wait while they catch up, or start their brokers: see "barnabas topics describe --under-replicated"',
+        text: 'with out-of-sync replicas',
+        advice:
+          'wait for the replicas to catch up, or start their brokers; see "barnabas topics describe --under-replicated"',
       },
     ),
     ...stallFindings(facts),
     ...about(named(sharesMachine(brokers)), 'partition', {
       check: 'one-machine',
       severity: 'warning',
-      text: 'with all replicas on one machine, though there are others: they fail together',
-      advice: 'spread them with "barnabas reassign generate" and "barnabas reassign execute"',
+      text: 'with all replicas on one machine, although other machines are available: one failure takes all replicas offline',
+      advice: 'spread the replicas with "barnabas reassign generate" and "barnabas reassign execute"',
     }),
     ...about(
       brokers.filter(({ fenced }) => fenced).map(({ id }) => String(id)),
@@ -104,8 +106,8 @@ export function judge(facts: ClusterFacts): readonly Finding[] {
       {
         check: 'fenced-brokers',
         severity: 'warning',
-        text: 'fenced: not heard from, or not ready yet',
-        advice: 'start them, or forget those that are gone for good with "barnabas brokers unregister"',
+        text: 'fenced: not sending heartbeats, or not ready yet',
+        advice: 'start the brokers, or remove permanently lost ones with "barnabas brokers unregister"',
       },
     ),
   ];
@@ -115,7 +117,7 @@ export function judge(facts: ClusterFacts): readonly Finding[] {
 const noBrokers: Finding = {
   check: 'brokers',
   severity: 'critical',
-  text: 'no broker has registered: nothing can be written or read',
+  text: 'no broker has registered: reads and writes fail',
   advice: 'start one with "barnabas start --role broker"',
   items: [],
 };
@@ -154,9 +156,15 @@ function stallFindings({ stalled = [] }: ClusterFacts): readonly Finding[] {
 function quorumFindings({ quorum, quorumError }: ClusterFacts): readonly Finding[] {
   if (quorum === undefined || quorum.leaderId < 0) {
     const why = quorumError === undefined ? '' : ` (${quorumError})`;
-    const text = `the controllers have no leader, or do not answer${why}: topics and leaders cannot change`;
+    const text = `the controllers have no leader or do not respond${why}: topics and leaders cannot change`;
     return [
-      { check: 'quorum', severity: 'critical', text, advice: 'start controllers until most of them run', items: [] },
+      {
+        check: 'quorum',
+        severity: 'critical',
+        text,
+        advice: 'start controllers until a majority is running',
+        items: [],
+      },
     ];
   }
   const silent = quorum.voters.filter(
@@ -170,8 +178,8 @@ function quorumFindings({ quorum, quorumError }: ClusterFacts): readonly Finding
     {
       check: 'controllers',
       severity: 'warning',
-      text: `not heard from for ${SILENT_MS / 1000} s${isLast ? ', and without one more nothing can change' : ''}`,
-      advice: 'start them, or take their votes away with "barnabas quorum remove-voter"',
+      text: `unresponsive for ${SILENT_MS / 1000} s${isLast ? '; one more failure would lose the quorum' : ''}`,
+      advice: 'start the controllers, or remove them from the quorum with "barnabas quorum remove-voter"',
     },
   );
 }

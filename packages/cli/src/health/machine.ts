@@ -61,13 +61,13 @@ export function judgeReach(nodes: readonly ReachedNode[]): readonly Finding[] {
   return nodes.flatMap(({ name, address, problem, code, certificate, clockMs }): readonly Finding[] => {
     const items = [address];
     if (problem === 'name') {
-      const text = `the name of ${name} does not resolve here: ${address} (${code ?? ''})`;
-      const advice = 'correct DNS or /etc/hosts, or advertised.listeners of the node';
+      const text = `the host name of ${name} does not resolve on this machine: ${address} (${code ?? ''})`;
+      const advice = "correct DNS, /etc/hosts or the node's advertised.listeners";
       return [{ check: 'names', severity: 'critical', text, advice, items }];
     }
     if (problem === 'connection') {
-      const text = `${name} does not answer at ${address} (${code ?? ''})`;
-      const advice = 'start it, let firewalls pass its port, or correct advertised.listeners of the node';
+      const text = `${name} does not respond at ${address} (${code ?? ''})`;
+      const advice = 'start the node, open its port in the firewall, or correct its advertised.listeners';
       return [{ check: 'addresses', severity: 'critical', text, advice, items }];
     }
     if (certificate !== undefined) return judgeCertificate(name, address, certificate, Date.now());
@@ -75,7 +75,7 @@ export function judgeReach(nodes: readonly ReachedNode[]): readonly Finding[] {
     const ahead = from > 0 ? from : Math.min(to, 0);
     if (Math.abs(ahead) < CLOCK_LIMIT_MS) return [];
     const text = `the clock of ${name} is ${Math.round(Math.abs(ahead) / 1_000)} s ${ahead > 0 ? 'ahead of' : 'behind'} this machine's`;
-    return [{ check: 'clocks', severity: 'warning', text, advice: 'let both be set by NTP', items }];
+    return [{ check: 'clocks', severity: 'warning', text, advice: 'synchronize both clocks with NTP', items }];
   });
 }
 
@@ -121,7 +121,8 @@ export function judgeMachine({ disk, openFiles }: MachineFacts): readonly Findin
       check: 'disk',
       severity: disk.freeBytes < LEAST_FREE_BYTES ? 'critical' : 'warning',
       text: `${formatBytes(disk.freeBytes)} of ${formatBytes(disk.totalBytes)} are free for ${disk.directory}`,
-      advice: 'make room, lower retention.ms or retention.bytes of topics, or name another disk with --data-dir',
+      advice:
+        "free up space, lower the topics' retention.ms or retention.bytes, or choose another disk with --data-dir",
       items: [disk.directory],
     });
   }
@@ -129,8 +130,8 @@ export function judgeMachine({ disk, openFiles }: MachineFacts): readonly Findin
     findings.push({
       check: 'open-files',
       severity: 'warning',
-      text: `a process may have ${openFiles} files open here, which a node with many partitions and clients exceeds`,
-      advice: 'raise it with "ulimit -n 100000" before a node starts, or LimitNOFILE of its systemd unit',
+      text: `the open file limit is ${openFiles}, which is too low for a node with many partitions and clients`,
+      advice: 'raise it with "ulimit -n 100000" before starting the node, or with LimitNOFILE in its systemd unit',
       items: [],
     });
   }

@@ -49,7 +49,7 @@ export class MetadataShell {
   runWords([name, ...words]: readonly string[]): Iterable<string> {
     if (name === undefined) return [];
     const command = this.#commands.get(name);
-    if (command === undefined) throw new UsageError(`there is no command ${name}: try "help"`);
+    if (command === undefined) throw new UsageError(`Unknown command ${name}. Type "help" to list the commands.`);
     return command.run(words);
   }
 
@@ -67,24 +67,24 @@ export class MetadataShell {
   }
 
   readonly #commands = new Map<string, Command>([
-    ['ls', { usage: 'ls [PATH…]', does: 'names in a directory', run: (words) => this.#list(words) }],
-    ['cd', { usage: 'cd [PATH]', does: 'go to a directory', run: (words) => this.#go(words) }],
-    ['pwd', { usage: 'pwd', does: 'where you are', run: () => [this.#line(pathOf(this.#at))] }],
+    ['ls', { usage: 'ls [PATH…]', does: 'list a directory', run: (words) => this.#list(words) }],
+    ['cd', { usage: 'cd [PATH]', does: 'change the current directory', run: (words) => this.#go(words) }],
+    ['pwd', { usage: 'pwd', does: 'print the current directory', run: () => [this.#line(pathOf(this.#at))] }],
     [
       'cat',
-      { usage: 'cat PATH…', does: 'a file, or all below a directory, as JSON', run: (words) => this.#show(words) },
+      { usage: 'cat PATH…', does: 'print a file or a whole directory as JSON', run: (words) => this.#show(words) },
     ],
-    ['tree', { usage: 'tree [PATH…]', does: 'all below a directory, indented', run: (words) => this.#tree(words) }],
+    ['tree', { usage: 'tree [PATH…]', does: 'print a directory tree', run: (words) => this.#tree(words) }],
     [
       'find',
       {
         usage: 'find [PATH…] [-name PATTERN]',
-        does: 'paths of all below a directory',
+        does: 'list the paths under a directory',
         run: (words) => this.#search(words),
       },
     ],
-    ['help', { usage: 'help', does: 'this list', run: () => this.#help() }],
-    ['exit', { usage: 'exit', does: 'end; Ctrl-D does too', run: () => this.#exit() }],
+    ['help', { usage: 'help', does: 'show this list', run: () => this.#help() }],
+    ['exit', { usage: 'exit', does: 'exit the shell (or press Ctrl-D)', run: () => this.#exit() }],
   ]);
 
   *#list(words: readonly string[]): Generator<string> {
@@ -102,13 +102,14 @@ export class MetadataShell {
   #go(words: readonly string[]): readonly string[] {
     const [place, ...more] = words.length === 0 ? [{ names: [], node: this.root }] : this.#places(words);
     if (place === undefined || more.length > 0) throw new UsageError('cd takes one directory');
-    if (place.node.kind === 'file') throw new UsageError(`${pathOf(place.names)} is no directory: "cat" shows it`);
+    if (place.node.kind === 'file')
+      throw new UsageError(`${pathOf(place.names)} is not a directory. Use "cat" to show it.`);
     this.#at = place.names;
     return [];
   }
 
   *#show(words: readonly string[]): Generator<string> {
-    if (words.length === 0) throw new UsageError('cat takes a path: see "ls"');
+    if (words.length === 0) throw new UsageError('cat requires a path. Use "ls" to list paths.');
     for (const { node } of this.#places(words)) {
       const value = valueOf(node);
       if (this.#json) yield stringifyJson(value);
@@ -130,7 +131,7 @@ export class MetadataShell {
     const at = words.indexOf('-name');
     const [pattern, ...more] = at === -1 ? ['*'] : words.slice(at + 1);
     if (pattern === undefined || more.length > 0)
-      throw new UsageError('a pattern such as orders* follows -name, at the end');
+      throw new UsageError('-name must come last, followed by one pattern such as orders*');
     const matcher = patternOf(pattern);
     for (const start of this.#places(at === -1 ? words : words.slice(0, at))) {
       for (const { names } of below(start)) {
@@ -141,7 +142,7 @@ export class MetadataShell {
 
   *#help(): Generator<string> {
     for (const { usage, does } of this.#commands.values()) yield this.#line(`${usage.padEnd(30)} ${does}`);
-    yield this.#line('In paths, * stands for any characters and ? for one; quotes keep blanks.');
+    yield this.#line('In paths, * matches any characters and ? matches one. Use quotes around spaces.');
   }
 
   #exit(): readonly string[] {
@@ -155,7 +156,7 @@ export class MetadataShell {
       const found = this.#find(path);
       if (found.length === 0) {
         const where = path.startsWith('/') ? '' : ` in ${pathOf(this.#at)}`;
-        throw new UsageError(`there is no ${path}${where}: see "ls"`);
+        throw new UsageError(`Path ${path} not found${where}. Use "ls" to list paths.`);
       }
       return found;
     });

@@ -3,7 +3,7 @@ import { UsageError } from '../errors.js';
 
 /** Words with blanks between; within quotes, blanks belong to a word. */
 export function splitWords(line: string): readonly string[] {
-  if (/["']/.test(line.replaceAll(/"[^"]*"|'[^']*'/g, ''))) throw new UsageError('a quote is not closed');
+  if (/["']/.test(line.replaceAll(/"[^"]*"|'[^']*'/g, ''))) throw new UsageError('Unterminated quote');
   const words = [...line.matchAll(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g)].map(([word]) => word);
   return words.map((word) => word.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2'));
 }

@@ -43,14 +43,15 @@ const LEAST_INTERVAL_MS = 100;
 /** Throws a UsageError for a file that has no flow to this cluster, or leaves open which one this is. */
 export function planOf(file: Keys, into: string | undefined, set: Keys = {}): MakerPlan {
   const clusters = listOf(file['clusters']);
-  if (clusters.length < 2) throw new UsageError('this is no file of MirrorMaker: "clusters" must name two or more');
+  if (clusters.length < 2)
+    throw new UsageError('Not a MirrorMaker configuration file: "clusters" must list at least two clusters');
   const flows = clusters.flatMap((source) =>
     clusters.filter((target) => isEnabled(file, source, target)).map((target) => ({ source, target })),
   );
   const here = into ?? onlyOne(clusters.filter((one) => flows.some(({ target }) => target === one)));
-  if (!clusters.includes(here)) throw new UsageError(`the file has no cluster ${here}, only ${clusters.join(', ')}`);
+  if (!clusters.includes(here)) throw new UsageError(`The file has no cluster ${here}, only ${clusters.join(', ')}`);
   const sources = flows.filter(({ target }) => target === here).map(({ source }) => source);
-  if (sources.length === 0) throw new UsageError(`nothing is mirrored to ${here}: no flow to it has enabled=true`);
+  if (sources.length === 0) throw new UsageError(`Nothing is mirrored to ${here}: no flow to it has enabled=true`);
   const links = sources.map((source) => ({ name: source, settings: { ...linkOf(file, source, here), ...set } }));
   for (const { name, settings } of links) check(name, settings);
   return { links, notes: notesOf(file, clusters, here) };
@@ -67,9 +68,11 @@ const isEnabled = (file: Keys, source: string, target: string): boolean =>
 
 function onlyOne(targets: readonly string[]): string {
   const [first, ...others] = targets;
-  if (first === undefined) throw new UsageError('nothing is mirrored: no flow has enabled=true');
+  if (first === undefined) throw new UsageError('Nothing is mirrored: no flow has enabled=true');
   if (others.length === 0) return first;
-  throw new UsageError(`say with --into which cluster this one is: ${[first, ...others].join(' or ')}`);
+  throw new UsageError(
+    `The file has several target clusters. Specify this one with --into: ${[first, ...others].join(' or ')}`,
+  );
 }
 
 function linkOf(file: Keys, source: string, target: string): Keys {
@@ -105,7 +108,7 @@ function prefixOf(flow: (key: string) => string | undefined, source: string): st
   const short = policy.slice(policy.lastIndexOf('.') + 1);
   if (short === 'IdentityReplicationPolicy') return '';
   if (short === 'DefaultReplicationPolicy') return `${source}${flow('replication.policy.separator') ?? '.'}`;
-  throw new UsageError(`there is no ${policy} here: leave it out of the file, and give --set topic.prefix=…`);
+  throw new UsageError(`${policy} is not supported. Remove it from the file, and use --set topic.prefix=…`);
 }
 
 /** One interval serves for all that a link looks at: the shortest. */
@@ -119,17 +122,17 @@ function intervalOf(file: Keys, flow: string): string | undefined {
 
 /** What a person has to prepare on the brokers. */
 function check(name: string, settings: Keys): void {
-  if (settings['bootstrap.servers'] === undefined) throw new UsageError(`the file has no ${name}.bootstrap.servers`);
+  if (settings['bootstrap.servers'] === undefined) throw new UsageError(`The file has no ${name}.bootstrap.servers`);
   const isLogin = settings['sasl.username'] !== undefined && settings['sasl.password.location'] === undefined;
   if (isLogin) {
     throw new UsageError(
-      `write the password of ${settings['sasl.username']} to a file on every broker, and name it with --set sasl.password.location=FILE: links keep no secrets`,
+      `Links do not store secrets. Write the password of ${settings['sasl.username']} to a file on every broker, and use --set sasl.password.location=FILE.`,
     );
   }
   for (const key of ['ssl.truststore.location', 'ssl.keystore.location']) {
     if (/\.(jks|p12|pfx|pkcs12)$/i.test(settings[key] ?? ''))
       throw new UsageError(
-        `${key} must be a PEM file on every broker: make one of ${settings[key]}, and name it with --set ${key}=FILE`,
+        `${key} must be a PEM file on every broker. Convert ${settings[key]} to PEM, and use --set ${key}=FILE.`,
       );
   }
 }
@@ -157,5 +160,5 @@ function notesOf(file: Keys, clusters: readonly string[], here: string): readonl
 
 function unknown(key: string, known: readonly string[]): string {
   const [near] = nearNames(key, known, 1);
-  return near === undefined ? 'neither MirrorMaker nor a link has it' : `unknown; did you mean ${near}?`;
+  return near === undefined ? 'not a MirrorMaker or link configuration key' : `unknown; did you mean ${near}?`;
 }

@@ -3,25 +3,25 @@
 type Answers = readonly (readonly [keys: RegExp, answer: string])[];
 
 const OWN: Answers = [
-  [/^clusters$/, 'each link names the other cluster in bootstrap.servers'],
-  [/^replication\.policy\./, 'a link has topic.prefix, which is empty where mirrors keep the names of their sources'],
+  [/^clusters$/, 'each link specifies its source cluster in bootstrap.servers'],
+  [/^replication\.policy\./, 'use topic.prefix; if it is empty, mirror topics keep their source names'],
   [
     /^(refresh|sync)\.(topics|groups|topic\.configs|topic\.acls|group\.offsets)\.interval\.seconds$|^emit\.checkpoints\.interval\.seconds$/,
-    'a link has refresh.interval.ms for all of these',
+    'refresh.interval.ms replaces all of these intervals',
   ],
   [
     /^(emit\.checkpoints|sync\.group\.offsets|refresh\.groups)\.enabled$/,
-    'a link copies the committed offsets of groups that match "groups"; where that is empty, none',
+    'a link copies the committed offsets of groups that match "groups", or none if that is empty',
   ],
   [/^refresh\.topics\.enabled$/, 'new topics that match are always mirrored'],
   [
     /^(offset-syncs|checkpoints|heartbeats|emit\.(heartbeats|offset-syncs)|offset\.lag)\./,
-    'mirrors have the offsets of their sources, and "barnabas mirrors list" tells how far they are',
+    'mirror topics keep their source offsets, and "barnabas mirrors list" shows their lag',
   ],
-  [/^replication\.factor$/, 'mirrors get default.replication.factor of the brokers'],
+  [/^replication\.factor$/, "mirror topics use the brokers' default.replication.factor"],
   [
     /^(topic|group|config\.property)\.filter\.class$/,
-    'a link has patterns: topics, groups, config.properties, and …exclude of each',
+    'use the patterns topics, groups and config.properties, and their .exclude keys',
   ],
 ];
 
@@ -29,17 +29,14 @@ const OWN: Answers = [
 const COMMON: Answers = [
   [
     /^(tasks\.max|((offset|status|config)\.storage|(key|value|header)\.converter|dedicated\.mode|exactly\.once|worker|task|listeners|rest|plugin|producer|admin)(\..*)?|(admin|consumer\.poll)\.timeout\.ms|use\.defaults\.from|group\.id|client\.id|name|connector\.class|metric.*)$/,
-    'brokers follow by themselves: no workers, tasks or producers are there to be set up',
+    'brokers replicate directly, so there are no workers, tasks or producers to configure',
   ],
-  [/^consumer\./, 'a link has fetch.window.bytes and throttled.rate'],
+  [/^consumer\./, 'use fetch.window.bytes and throttled.rate'],
   [
     /^ssl\.((key|trust)store\.(password|type)|protocol|provider|cipher\.suites|enabled\.protocols|(key|trust)manager\.algorithm)$|^ssl\.key\.password$/,
-    'certificates and keys are in PEM files without a password',
+    'certificates and keys are read from unencrypted PEM files',
   ],
-  [
-    /^sasl\.jaas\.config$/,
-    'a link has sasl.username, and sasl.password.location names a file with the password on every broker',
-  ],
+  [/^sasl\.jaas\.config$/, 'use sasl.username, and set sasl.password.location to a password file on every broker'],
 ];
 
 /** Only for keys that MirrorMaker alone has. */

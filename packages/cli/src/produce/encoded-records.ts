@@ -51,7 +51,8 @@ function encoded<B extends Uint8Array | null | undefined>(
     return writer.encode(parseJson(Buffer.from(bytes).toString()));
   } catch (error) {
     const { subject, version } = writer.schema;
-    const why = error instanceof SyntaxError ? 'it is no JSON' : error instanceof Error ? error.message : String(error);
-    throw new CliError(`${place} does not fit version ${version} of schema ${subject}: ${why}`);
+    const why =
+      error instanceof SyntaxError ? 'it is not valid JSON' : error instanceof Error ? error.message : String(error);
+    throw new CliError(`${place} does not match version ${version} of schema ${subject}: ${why}`);
   }
 }

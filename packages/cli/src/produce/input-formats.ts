@@ -34,7 +34,8 @@ export function openInput(flags: InputFlags, note: (text: string) => void): Reco
   const lines = (lineFormat: string | undefined) =>
     new RecordLines({ ...flags, format: lineFormat, maxLineBytes: flags.maxRequestSize });
   if (format === 'csv' || format === 'tsv') {
-    if (encoding === 'binary') throw new UsageError(`--format ${format} reads text: use --encoding auto or name one`);
+    if (encoding === 'binary')
+      throw new UsageError(`--format ${format} requires text input. Use --encoding auto, or specify a text encoding.`);
     if (flags.nullMarker !== undefined) {
       throw new UsageError(`--null-marker does not apply to --format ${format}, in which an empty field is null`);
     }
@@ -46,7 +47,9 @@ export function openInput(flags: InputFlags, note: (text: string) => void): Reco
   const stray = CSV_ONLY.find((name) => flags[name] !== undefined);
   if (stray !== undefined) throw new UsageError(`${OPTION_NAMES[stray]} requires --format csv or --format tsv`);
   if (keyField !== undefined && format !== undefined && format !== 'json') {
-    throw new UsageError('--key-field cannot be used with a format string: use %k in it, or --format csv, tsv or json');
+    throw new UsageError(
+      '--key-field cannot be used with a format string. Use %k in the string, or --format csv, tsv or json.',
+    );
   }
   if (format === 'json' || keyField !== undefined) {
     const byLine = lines(keyField === undefined ? format : undefined);

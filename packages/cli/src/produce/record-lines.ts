@@ -25,7 +25,7 @@ export class RecordLines implements RecordSource {
     const encoding = encodingOf(options.encoding);
     if (encoding === undefined) {
       throw new UsageError(
-        `--encoding ${options.encoding} is not known: use auto, binary, utf-8, utf-16le, utf-16be, windows-1252 or another name of the Encoding Standard`,
+        `Unknown --encoding ${options.encoding}. Use auto, binary, utf-8, utf-16le, utf-16be, windows-1252 or another name from the Encoding Standard.`,
       );
     }
     this.#lines = new InputLines(encoding, options.maxLineBytes);
@@ -78,7 +78,7 @@ export class RecordLines implements RecordSource {
     if (error instanceof RecordInputError) return new CliError(`line ${this.line} ${error.message}`);
     if (error instanceof InputError) return new CliError(error.message);
     if (!(error instanceof LineTooLongError)) return error;
-    const text = `${error.message}: raise --max-request-size and the topic's max.message.bytes`;
+    const text = `${error.message}. Raise --max-request-size and the topic's max.message.bytes.`;
     return new CliError(text, EXIT_FAILED, 'MESSAGE_TOO_LARGE');
   }
 }

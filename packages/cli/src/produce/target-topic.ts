@@ -53,7 +53,10 @@ export class TargetTopic {
       this.name,
       others.map(({ name }) => name),
     );
-    const doubt = meant === undefined ? '' : `. If you meant ${meant}: "barnabas topics delete ${this.name}"`;
+    const doubt =
+      meant === undefined
+        ? ''
+        : `. If you meant ${meant}, remove the new topic with "barnabas topics delete ${this.name}"`;
     this.note(`created topic ${this.name}, which did not exist, with ${count(partitions.length, 'partition')}${doubt}`);
   }
 
@@ -67,6 +70,6 @@ export class TargetTopic {
       { timeoutMs: TIMEOUT_MS, isWanted: () => true },
     );
     this.partitions = partition + 1;
-    this.note(`topic ${name} has ${count(this.partitions, 'partition')} now, since records name them`);
+    this.note(`increased topic ${name} to ${count(this.partitions, 'partition')}, because the records specify them`);
   }
 }

@@ -66,7 +66,7 @@ export function readProfile(name: string, environment: Variables): Profile {
   const found = asFile ?? listProfiles(environment).find((profile) => profile.name === name);
   if (found === undefined) {
     throw new UsageError(
-      `there is no profile ${JSON.stringify(name)}: see "barnabas profiles", or make it with "barnabas profiles set ${isName(name) ? name : 'NAME'} bootstrap.servers=host:port"`,
+      `Profile ${JSON.stringify(name)} does not exist. See "barnabas profiles", or create it with "barnabas profiles set ${isName(name) ? name : 'NAME'} bootstrap.servers=host:port".`,
     );
   }
   const settings = Object.entries(loadYaml(found.file).values).map(([key, value]) => [key, String(value)] as const);
@@ -80,7 +80,7 @@ export function connectionOf({ name, file, settings }: Profile): ProfileConnecti
     if (KNOWN_KEYS.includes(key)) continue;
     if (!SECURITY_KEY.test(key)) {
       throw new UsageError(
-        `profile ${name} has ${key}, which the command does not know: it takes ${KNOWN_KEYS.join(', ')}, security.protocol, ssl.… and sasl.…`,
+        `Profile ${name} has the unknown key ${key}. Valid keys: ${KNOWN_KEYS.join(', ')}, security.protocol, ssl.… and sasl.…`,
       );
     }
     security[key] = key.endsWith('.location') && file !== '' ? path.resolve(path.dirname(file), value) : value;
@@ -95,7 +95,7 @@ export function connectionOf({ name, file, settings }: Profile): ProfileConnecti
     };
   } catch {
     throw new UsageError(
-      `profile ${name} has ${JSON.stringify(servers)} for bootstrap.servers: it is host:port, or several with commas between them`,
+      `Profile ${name} has an invalid bootstrap.servers value ${JSON.stringify(servers)}. It must be a comma-separated list of host:port addresses.`,
     );
   }
 }
@@ -108,17 +108,18 @@ export function writeProfile(
   mayReplace: boolean,
 ): string {
   if (!isName(name))
-    throw new UsageError(`${JSON.stringify(name)} is no name for a profile: use letters, digits, - and _`);
+    throw new UsageError(`Invalid profile name ${JSON.stringify(name)}. Use letters, digits, - and _.`);
   const [directory] = profileDirectories(environment);
   const hasOwn = environment['HOME'] !== undefined || environment['XDG_CONFIG_HOME'] !== undefined;
-  if (directory === undefined || !hasOwn) throw new CliError('where are profiles kept? Set HOME or XDG_CONFIG_HOME');
+  if (directory === undefined || !hasOwn)
+    throw new CliError('Cannot locate the profile directory. Set HOME or XDG_CONFIG_HOME.');
   connectionOf({ name, file: '', settings });
   const file = path.join(directory, `${name}.yaml`);
   const existing = listProfiles(environment).find(
     (profile) => profile.name === name && path.dirname(profile.file) === directory,
   );
   if (existing !== undefined && !(mayReplace && existing.file === file)) {
-    throw new CliError(`profile ${name} is there already: edit ${existing.file}, or add --replace`);
+    throw new CliError(`Profile ${name} already exists. Edit ${existing.file}, or add --replace.`);
   }
   // A text of JSON is one of YAML.
   const lines = Object.entries(settings).map(([key, value]) => {
@@ -130,7 +131,7 @@ export function writeProfile(
     writeFileSync(file, lines.join(''), { mode: 0o600 });
   } catch (error) {
     throw new CliError(
-      `cannot write ${file} (${writeFailure(file, error)}): set XDG_CONFIG_HOME to a directory that can be written`,
+      `Cannot write ${file} (${writeFailure(file, error)}). Set XDG_CONFIG_HOME to a writable directory.`,
     );
   }
   return file;

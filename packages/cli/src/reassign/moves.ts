@@ -54,9 +54,10 @@ function directoriesOf({ topic, partition, replicas, logDirs = [] }: PartitionRe
 /** As Kafka's tool does: who does not know of other moves would be surprised by what they take of disks and network. */
 function mustBeAlone(ongoing: readonly OngoingReassignment[]): void {
   if (ongoing.length === 0) return;
-  const advice = 'wait until they are done ("barnabas reassign list"), or add --additional to begin these beside them';
+  const advice =
+    'Wait for them to finish ("barnabas reassign list"), or add --additional to run this plan concurrently';
   throw new CliError(
-    `${count(ongoing.length, 'partition')} moving already: ${advice}, which also changes the throttle of a plan that is under way`,
+    `The cluster already has reassignments in progress for ${count(ongoing.length, 'partition')}. ${advice}. That option also changes the throttle of a running plan.`,
   );
 }
 
@@ -152,7 +153,7 @@ export function placesOf({ name, partitions }: TopicDescription): readonly Place
 
 function missing({ topic, partition }: PartitionReplicas): never {
   throw new CliError(
-    `the plan names ${topic}-${partition}, which does not exist: see "barnabas topics describe ${topic}"`,
+    `The plan includes ${topic}-${partition}, which does not exist. See "barnabas topics describe ${topic}".`,
   );
 }
 

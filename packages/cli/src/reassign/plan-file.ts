@@ -39,11 +39,12 @@ export function parsePlan(text: string, where: string): readonly PartitionReplic
   const seen = new Set<string>();
   for (const { topic, partition, replicas, log_dirs: logDirs = replicas } of partitions) {
     const name = `${topic}-${partition}`;
-    if (seen.has(name)) throw bad(where, `${name} stands in it twice`);
+    if (seen.has(name)) throw bad(where, `${name} appears twice`);
     seen.add(name);
-    if (new Set(replicas).size < replicas.length) throw bad(where, `${name} has a broker twice: ${replicas.join(',')}`);
+    if (new Set(replicas).size < replicas.length)
+      throw bad(where, `${name} lists a broker twice: ${replicas.join(',')}`);
     if (logDirs.length !== replicas.length) {
-      throw bad(where, `${name} has ${replicas.length} replicas, and log_dirs for ${logDirs.length}`);
+      throw bad(where, `${name} has ${replicas.length} replicas but ${logDirs.length} log_dirs`);
     }
   }
   return partitions.map(({ topic, partition, replicas, log_dirs: logDirs = [] }) => ({
@@ -66,5 +67,7 @@ function planText(text: string): string {
 
 function bad(where: string, problem: string): CliError {
   const form = '{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}';
-  return new CliError(`${where} is no plan: ${problem}; a plan is ${form}, as "barnabas reassign generate" prints it`);
+  return new CliError(
+    `${where} is not a valid plan: ${problem}. The expected format is ${form}, as printed by "barnabas reassign generate".`,
+  );
 }

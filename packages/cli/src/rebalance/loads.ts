@@ -108,7 +108,7 @@ async function writtenRecords(
   };
   const [starts, before, startedMs] = [await ask('earliest'), await ask('latest'), performance.now()];
   await sleep(measureMs, undefined, { signal }).catch(() => {
-    throw new CliError('interrupted before anything was moved');
+    throw new CliError('Interrupted before anything was moved');
   });
   const after = await ask('latest');
   const seconds = (performance.now() - startedMs) / 1000;

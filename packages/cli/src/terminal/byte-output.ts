@@ -88,7 +88,7 @@ export class ByteOutput implements ByteSink {
     if (kept.length === head.length) return;
     this.push();
     const left = head.filter((_, column) => !kept.includes(column)).map((title) => title.toUpperCase());
-    note(`no room for ${left.join(', ')}: widen the terminal, or use --json`);
+    note(`omitted columns ${left.join(', ')}; widen the terminal, or use --json`);
   }
 
   json(value: unknown): void {

@@ -23,10 +23,10 @@ export async function mustConfirm(
   const { terminal, output } = context;
   const text = typeof what === 'string' ? what : await what();
   output.push();
-  terminal.stderr.write(`${text}? It cannot be taken back. [y/N] `);
+  terminal.stderr.write(`${text}? This cannot be undone. [y/N] `);
   const answer = await firstLine(terminal);
   if (/^\s*y(es)?\s*$/i.test(answer)) return;
-  throw new CliError('nothing was changed: answer y, or give --yes');
+  throw new CliError('Nothing was changed. Answer y to confirm, or use --yes.');
 }
 
 function firstLine({ stdin, interrupted }: CommandContext['terminal']): Promise<string> {

@@ -26,7 +26,7 @@ export async function interruptible<T>(work: Promise<T>, signal: AbortSignal, gr
   const over = new Promise<never>((_, reject) => {
     let timer: NodeJS.Timeout | undefined;
     const onAbort = (): void => {
-      timer = setTimeout(() => reject(new CliError('interrupted before it was done', EXIT_INTERRUPTED)), graceMs);
+      timer = setTimeout(() => reject(new CliError('Interrupted before completion', EXIT_INTERRUPTED)), graceMs);
     };
     signal.addEventListener('abort', onAbort, { once: true });
     if (signal.aborted) onAbort();

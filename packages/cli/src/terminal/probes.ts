@@ -12,6 +12,6 @@ export async function startProbes(
 ): Promise<HttpServer | undefined> {
   if (place === undefined) return undefined;
   const address = parseAddress(place);
-  if (address === undefined) throw new UsageError(`--http is host:port, not ${place}`);
+  if (address === undefined) throw new UsageError(`--http must be host:port, not ${place}`);
   return startHttpServer({ ...address, notReady, metricsPage });
 }

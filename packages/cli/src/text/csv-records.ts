@@ -46,7 +46,7 @@ export class CsvRecords {
   ) {
     const unknown = columns?.find((name) => /^%.$/.test(name) && !Object.hasOwn(PARTS, name));
     if (unknown !== undefined) {
-      throw new UsageError(`--columns: ${unknown} is not a part of a record: use ${Object.keys(PARTS).join(' ')}`);
+      throw new UsageError(`--columns: ${unknown} is not a record attribute. Use ${Object.keys(PARTS).join(' ')}.`);
     }
     this.#columns = columns;
   }

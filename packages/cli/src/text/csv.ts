@@ -36,7 +36,7 @@ function likeliestSeparator(text: string): string {
 function rowsOf(text: string, separator: string, firstLine: number): CsvRow[] {
   return splitRows(text.split(LINE_END), separator).map(({ cells, first, problem }) => {
     const line = firstLine + first;
-    if (problem === 'unclosed-quote') throw new CsvError(`line ${line} has a quote that is not closed`);
+    if (problem === 'unclosed-quote') throw new CsvError(`line ${line} has an unterminated quote`);
     if (problem !== undefined) throw new CsvError(`line ${line} has text after a closing quote`);
     const trimmed = cells.map((cell) => cell.trim());
     return { line, cells: trimmed.slice(0, trimmed.findLastIndex((cell) => cell !== '') + 1) };

@@ -79,16 +79,16 @@ export class InputLines {
     const remarks: string[] = [];
     if (this.#kept > 0) {
       const what = this.#kept === 1 ? 'a carriage return' : `carriage returns at the end of ${this.#kept} lines`;
-      const text = `line 1 does not end as text of Windows does, so ${what} (first: line ${this.#firstKept}) belongs to the value`;
+      const text = `line 1 has no Windows line ending, so the values include ${what} (first: line ${this.#firstKept})`;
       remarks.push(`${text}; if the input is text, add --encoding utf-8`);
     }
     if (this.#firstForeign > 0) {
-      const text = `line ${this.#firstForeign} is not UTF-8, and was sent as the bytes that it is`;
-      remarks.push(`${text}; if it is text, name its encoding, as with --encoding windows-1252`);
+      const text = `line ${this.#firstForeign} is not valid UTF-8 and was sent as raw bytes`;
+      remarks.push(`${text}; if it is text, specify its encoding, such as --encoding windows-1252`);
     }
     if (this.#holdsReturns) {
       remarks.push(
-        "the input has carriage returns and no newline, so it is one line; tr '\\r' '\\n' makes lines of it",
+        "the input has carriage returns but no newline, so it was read as one line; split it with tr '\\r' '\\n'",
       );
     }
     return remarks;
@@ -122,7 +122,7 @@ export class InputLines {
     const unmarked = start.length < SURE_BYTES ? undefined : unmarkedUtf16(start.subarray(0, SURE_BYTES));
     if (unmarked !== undefined) {
       throw new InputError(
-        `the input looks like UTF-16 without a byte order mark: add --encoding ${unmarked}, or --encoding binary to send bytes as they are`,
+        `The input looks like UTF-16 without a byte order mark. Add --encoding ${unmarked}, or --encoding binary to send raw bytes.`,
       );
     }
     const { encoding, markBytes } = explained(() => detectEncoding(start, true));
@@ -150,7 +150,7 @@ function explained<Result>(read: () => Result): Result {
     return read();
   } catch (error) {
     if (!(error instanceof TextEncodingError)) throw error;
-    const other = 'name its encoding with --encoding, or send bytes as they are with --encoding binary';
+    const other = 'specify the encoding with --encoding, or send raw bytes with --encoding binary';
     throw new InputError(`${error.message}; or ${other}`);
   }
 }

@@ -16,5 +16,5 @@ export function parseJson<Schema extends z.ZodType>(
   const parsed = schema.safeParse(json);
   if (parsed.success) return parsed.data;
   const [first] = parsed.error.issues;
-  throw refuse(`at ${first?.path.join('.') || 'the top'}: ${first?.message ?? 'not understood'}`);
+  throw refuse(`at ${first?.path.join('.') || 'the top level'}: ${first?.message ?? 'invalid value'}`);
 }

@@ -34,10 +34,10 @@ export async function readText(
       text === undefined ? tooLarge(MAX_FILE_BYTES) : `it is nested deeper than the limit of ${MAX_NESTING} levels`;
   } catch (error) {
     const { code = 'failed' } = error as NodeJS.ErrnoException;
-    if (!(error instanceof TextEncodingError)) throw new CliError(`cannot read ${what} ${where} (${code}): ${make}`);
+    if (!(error instanceof TextEncodingError)) throw new CliError(`Cannot read ${what} ${where} (${code}). ${make}`);
     problem = error.message;
   }
-  throw new CliError(`cannot read ${what} ${where}: ${problem}`);
+  throw new CliError(`Cannot read ${what} ${where}: ${problem}`);
 }
 
 /** Undefined, without reading further, if the stream has more bytes. */

@@ -110,14 +110,16 @@ function field(letter: string | undefined): RecordWriter {
   const known = letter !== undefined && Object.hasOwn(FIELDS, letter) ? FIELDS[letter] : undefined;
   if (known !== undefined) return known;
   const names = Object.keys(FIELDS).map((name) => `%${name}`);
-  throw new FormatError(`%${letter ?? ''} is no field of a record: use ${names.join(' ')} or %% for a per cent`);
+  throw new FormatError(`%${letter ?? ''} is not a record field. Use ${names.join(' ')}, or %% for a percent sign.`);
 }
 
 /** A backslash that begins no escape is a mistake in a format. */
 export function escapeAt(format: string, at: number): { readonly byte: number; readonly length: number } {
   const escape = readEscape(format, at);
   if (escape !== undefined) return escape;
-  throw new FormatError(`\\${format[at + 1] ?? ''} is no escape: use \\n \\t \\r \\0 \\xHH or \\\\ for a backslash`);
+  throw new FormatError(
+    `\\${format[at + 1] ?? ''} is not a valid escape sequence. Use \\n \\t \\r \\0 \\xHH, or \\\\ for a backslash.`,
+  );
 }
 
 /** The common case, a value and a newline, without going through parts. */

@@ -47,7 +47,7 @@ function jsonReader(field: string): (line: Buffer) => InputRecord {
   return (line) => {
     const found = fieldOf(parsedLine(line), field, names);
     if (found === undefined) {
-      throw new RecordInputError(`has no field ${shortenedJson(field)}, which is to be the key: correct the line`);
+      throw new RecordInputError(`is missing the key field ${shortenedJson(field)}: correct the line`);
     }
     const text = typeof found === 'string' ? found : stringifyJson(found);
     return { key: found === null ? null : Buffer.from(text), value: line };
@@ -83,7 +83,7 @@ function keyedReader(keySeparator: string, orNull: (bytes: Buffer) => Buffer | n
     if (end !== -1) return { key: orNull(line.subarray(0, end)), value: orNull(line.subarray(end + separator.length)) };
     if (isBlank(line)) return undefined;
     throw new RecordInputError(
-      `has no key separator ${JSON.stringify(keySeparator)}: correct the line, or leave out --key-separator`,
+      `has no key separator ${JSON.stringify(keySeparator)}: correct the line, or omit --key-separator`,
     );
   };
 }
@@ -109,12 +109,12 @@ function fieldReaders(orNull: (bytes: Buffer) => Buffer | null): Readonly<Record
 function timestampOf(text: string): number {
   const at = parseTime(text);
   if (at !== undefined) return at;
-  throw new RecordInputError(`has ${shortenedJson(text)} for a time: write ${TIME_FORMS}`);
+  throw new RecordInputError(`has the invalid timestamp ${shortenedJson(text)}: use ${TIME_FORMS}`);
 }
 
 function partitionOf(text: string): number {
   if (/^\d{1,9}$/.test(text)) return Number(text);
-  throw new RecordInputError(`has ${shortenedJson(text)} for a partition, which is a whole number from 0`);
+  throw new RecordInputError(`has the invalid partition ${shortenedJson(text)}: use an integer of 0 or greater`);
 }
 
 interface Field {
@@ -126,7 +126,7 @@ interface Field {
 
 function fieldsReader(format: string, orNull: (bytes: Buffer) => Buffer | null): (line: Buffer) => InputRecord {
   const { start, fields } = parseFields(format, fieldReaders(orNull));
-  const expected = () => `is not ${JSON.stringify(format)}`;
+  const expected = () => `does not match ${JSON.stringify(format)}`;
   return (line) => {
     const draft: Draft = { key: null, value: null };
     if (!line.subarray(0, start.length).equals(start)) throw new RecordInputError(`${expected()}: correct the line`);
@@ -134,12 +134,12 @@ function fieldsReader(format: string, orNull: (bytes: Buffer) => Buffer | null):
     for (const { letter, read, end } of fields) {
       const to = end === undefined ? line.length : line.indexOf(end, at);
       if (to === -1) {
-        throw new RecordInputError(`${expected()}: ${JSON.stringify(end?.toString())} is missing behind %${letter}`);
+        throw new RecordInputError(`${expected()}: ${JSON.stringify(end?.toString())} is missing after %${letter}`);
       }
       read(draft, line.subarray(at, to));
       at = to + (end?.length ?? 0);
     }
-    if (at < line.length) throw new RecordInputError(`${expected()}: it goes on behind the last field`);
+    if (at < line.length) throw new RecordInputError(`${expected()}: unexpected text after the last field`);
     return draft;
   };
 }
@@ -170,13 +170,11 @@ function parseFields(
     } else if (text[at] === '%' && letter !== '%') {
       const read = Object.hasOwn(readers, letter) ? readers[letter] : undefined;
       if (read === undefined)
-        throw new FormatError(`%${letter} is no field of a record: use %k %v %h %T %p, or %% for a per cent`);
+        throw new FormatError(`%${letter} is not a record field. Use %k %v %h %T %p, or %% for a percent sign.`);
       if (closeLiteral().length === 0 && fields.length > 0) {
-        throw new FormatError(
-          `nothing stands between %${fields.at(-1)?.letter ?? ''} and %${letter}: put a text there that ends the first`,
-        );
+        throw new FormatError(`%${fields.at(-1)?.letter ?? ''} and %${letter} need a separator between them`);
       }
-      if (fields.some((field) => field.letter === letter)) throw new FormatError(`%${letter} stands there twice`);
+      if (fields.some((field) => field.letter === letter)) throw new FormatError(`%${letter} appears twice`);
       fields.push({ letter, read, end: undefined });
       at += 2;
     } else {
@@ -187,7 +185,9 @@ function parseFields(
   }
   closeLiteral();
   if (!fields.some(({ letter }) => letter === 'v' || letter === 'k')) {
-    throw new FormatError('neither %k nor %v is there, so a record would be empty: use json, or fields as in %k\\t%v');
+    throw new FormatError(
+      'the format has neither %k nor %v, so records would be empty. Use json, or fields as in %k\\t%v.',
+    );
   }
   return { start, fields };
 }
@@ -202,7 +202,7 @@ function readHeaders(field: Buffer, orNull: (bytes: Buffer) => Buffer | null): r
     const equals = field.subarray(from, end).indexOf('=');
     if (equals <= 0) {
       throw new RecordInputError(
-        `has ${shortenedJson(field.toString('utf8', from, end))} for a header: they are key=value,key=value`,
+        `has the invalid header ${shortenedJson(field.toString('utf8', from, end))}: use key=value,key=value`,
       );
     }
     headers.push({

@@ -15,14 +15,14 @@ export async function typedLines(terminal: Terminal, count: number): Promise<rea
       text += reader.push(chunk);
       if (text.length > MAX_CHARACTERS)
         throw new CliError(
-          `cannot read standard input: a line is longer than the limit of ${MAX_CHARACTERS} characters`,
+          `Cannot read standard input: a line is longer than the limit of ${MAX_CHARACTERS} characters`,
         );
       const lines = linesOf(`${text}|`);
       if (lines.length > count) return lines.slice(0, count);
     }
     return linesOf(text + reader.end());
   } catch (error) {
-    if (error instanceof TextEncodingError) throw new CliError(`cannot read standard input: ${error.message}`);
+    if (error instanceof TextEncodingError) throw new CliError(`Cannot read standard input: ${error.message}`);
     throw error;
   }
 }

@@ -21,7 +21,7 @@ export async function chosenTopics(
     ({ name }) => !known.has(name) && patterns.some((pattern) => pattern.test(name)),
   );
   if (named.length + matching.length === 0)
-    throw new CliError(`no topic matches ${names.join(' or ')}: see "barnabas topics list"`);
+    throw new CliError(`No topic matches ${names.join(' or ')}. See "barnabas topics list".`);
   return [...named, ...matching];
 }
 
@@ -48,6 +48,6 @@ function toPattern(text: string): RegExp {
   try {
     return new RegExp(`^(?:${patternText(text)})$`, 'u');
   } catch {
-    throw new UsageError(`${text} is neither a name of a topic nor a regular expression: try 'orders.*'`);
+    throw new UsageError(`${text} is neither a topic name nor a valid regular expression, such as 'orders.*'`);
   }
 }

@@ -8,7 +8,7 @@ const LOOK_MS = 2_000;
 /** The error, or a better one. */
 export async function withMeantTopic(client: BarnabasClient, error: unknown): Promise<unknown> {
   if (!hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION')) return error;
-  const [, topic] = /^topic "?([\w.-]+)"? does not exist/.exec((error as Error).message) ?? [];
+  const [, topic] = /^topic "?([\w.-]+)"? does not exist/i.exec((error as Error).message) ?? [];
   if (topic === undefined) return error;
   const topics = await client
     .admin()
@@ -19,6 +19,6 @@ export async function withMeantTopic(client: BarnabasClient, error: unknown): Pr
     topics.map(({ name }) => name),
   );
   if (meant === undefined) return error;
-  const text = `topic ${topic} does not exist: did you mean ${meant}? "barnabas topics list" shows all`;
+  const text = `Topic ${topic} does not exist. Did you mean ${meant}? See "barnabas topics list".`;
   return new CliError(text, undefined, 'UNKNOWN_TOPIC_OR_PARTITION');
 }

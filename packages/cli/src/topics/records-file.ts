@@ -30,11 +30,13 @@ export interface RecordsToDelete {
 export function parseRecordsToDelete(text: string, where: string): readonly RecordsToDelete[] {
   const refuse = (problem: string) => {
     const form = '{"partitions":[{"topic":"t","partition":0,"offset":100}],"version":1}';
-    return new CliError(`${where} does not say which records to delete: ${problem}; the form is ${form}`);
+    return new CliError(
+      `${where} is not a valid list of records to delete: ${problem}. The expected format is ${form}.`,
+    );
   };
   const { partitions } = parseJson(text, schema, refuse);
   const names = partitions.map(({ topic, partition }) => `${topic}-${partition}`);
   const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice !== undefined) throw refuse(`${twice} stands in it twice`);
+  if (twice !== undefined) throw refuse(`${twice} appears twice`);
   return partitions.map(({ topic, partition, offset }) => ({ topic, partition, beforeOffset: offset }));
 }

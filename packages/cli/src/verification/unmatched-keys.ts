@@ -60,7 +60,9 @@ export class UnmatchedKeys {
     }
     if (onlyAt === undefined || kind === 'tombstone') return;
     if (this.#byKey.size >= MAX_KEYS) {
-      throw new CliError(`more than ${MAX_KEYS} keys are not compacted equally far: try again later, or use --since`);
+      throw new CliError(
+        `Compaction progress differs for more than ${MAX_KEYS} keys. Try again later, or use --since.`,
+      );
     }
     const record = { offset, side: onlyAt };
     this.#byKey.set(key, record);

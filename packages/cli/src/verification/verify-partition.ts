@@ -57,7 +57,7 @@ export async function verifyPartition(
       if (slowest === undefined) break;
       const message = await slowest.next();
       if (message === undefined) {
-        if (slowest === leader) throw leader.error ?? new CliError(`leader ${leader.brokerId} sends nothing more`);
+        if (slowest === leader) throw leader.error ?? new CliError(`Leader ${leader.brokerId} stopped sending records`);
         continue;
       }
       for (const { source, comparison } of followers) {

@@ -101,7 +101,7 @@ class SpawnedBroker implements BrokerProcess {
     child.on('error', () => {});
     const exited = once(child, 'exit').then(([code, signal]: (number | string | null)[]) => {
       return {
-        reason: typeof signal === 'string' ? `was ended by ${signal}` : `ended with code ${code}`,
+        reason: typeof signal === 'string' ? `was terminated by ${signal}` : `exited with status ${code}`,
         code: undefined,
       };
     });

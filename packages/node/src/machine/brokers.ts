@@ -119,17 +119,19 @@ export class MachineBrokers implements Role {
       if (this.#isStopping) return;
       const { reason, code } = served.end;
       if (!hasServed && !served.hasServed) {
-        kept.firstServes.reject(new CliError(`broker ${id} cannot start: ${reason}`, undefined, code));
+        kept.firstServes.reject(new CliError(`Broker ${id} cannot start: ${reason}`, undefined, code));
         return;
       }
       hasServed = true;
       if (!served.hasServed && this.running.length === 0) {
-        this.#failed.reject(new CliError(`no broker of this machine runs, and broker ${id} cannot start: ${reason}`));
+        this.#failed.reject(
+          new CliError(`No broker is running on this machine, and broker ${id} cannot start: ${reason}`),
+        );
         return;
       }
       const pauseMs = kept.backoff.afterEnd(clock.monotonic());
-      const action = `it is started again in ${(pauseMs / 1_000).toFixed(1)} s; if that recurs, look at its log before this line`;
-      logger.warn('A broker of this machine has ended', { action, nodeId: id, reason });
+      const action = `it will be restarted in ${(pauseMs / 1_000).toFixed(1)} s; if this recurs, check its earlier log lines`;
+      logger.warn('Broker process exited', { action, nodeId: id, reason });
       await this.#pause(pauseMs);
     }
   }
@@ -167,8 +169,8 @@ export class MachineBrokers implements Role {
         this.#watch(kept, process, lastMs);
         return;
       }
-      const action = 'it is started again; see what it did before: its process did not get to anything else';
-      logger.warn('A broker of this machine does not answer, and is ended', { action, nodeId: kept.broker.id });
+      const action = 'it will be restarted; check its earlier log lines to see what blocked its event loop';
+      logger.warn('Killing unresponsive broker process', { action, nodeId: kept.broker.id });
       process.kill();
     };
     const timer = timers.after(LOOK_MS, () => void look());

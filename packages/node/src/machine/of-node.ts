@@ -32,8 +32,8 @@ export function brokersOfMachine(options: MachineOptions): MachineBrokers | unde
   // A machine that now has fewer processors still holds the logs of all its earlier brokers.
   const count = wanted === 'auto' ? Math.max(usableProcessors(), highestNumber(folders)) : wanted;
   for (const id of brokersLeftOut(broker, count, folders)) {
-    const action = `raise barnabas.brokers.per.machine, or run "barnabas brokers decommission ${id}" and delete its folder`;
-    environment.logger.warn('A broker has logs on this machine and is not started', { action, nodeId: id });
+    const action = `raise barnabas.brokers.per.machine, or run "barnabas brokers decommission ${id}" and delete its directory`;
+    environment.logger.warn('Found logs of a broker that is not started on this machine', { action, nodeId: id });
   }
   if (count === 1) return undefined;
   const brokers = planBrokers(broker, count, kafkaOf(config.given));

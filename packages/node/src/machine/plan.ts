@@ -41,7 +41,7 @@ const KAFKA = 'kafka.listener';
 export function planBrokers(config: SharedConfig, count: number, kafka: KafkaConfig): readonly MachineBroker[] {
   if (config['node.id'] >= ID_STEP) {
     throw refusal(
-      `node.id must be below ${ID_STEP} on a machine with several brokers, not ${config['node.id']}: the further ones have ids from ${ID_STEP} on (${ID_STEP + 1} is the second one of node 1)`,
+      `node.id must be below ${ID_STEP} on a machine with several brokers, not ${config['node.id']}. Additional brokers use ids from ${ID_STEP} up (${ID_STEP + 1} is the second broker of node 1).`,
     );
   }
   const ofKafka = kafka['kafka.listener'];
@@ -116,11 +116,11 @@ function checkPorts(listeners: readonly Listener[], steps: ReadonlyMap<string, n
       const other = taken.get(formatAddress({ host, port: own }));
       if (other !== undefined && other !== name) {
         throw refusal(
-          `${count} brokers have no room between the ports of listeners ${other} and ${name}, which would both be on ${own}: make them adjacent, or leave ${count} ports between them`,
+          `Cannot assign ports to ${count} brokers: listeners ${other} and ${name} would both use port ${own}. Make their ports adjacent, or leave ${count} ports between them.`,
         );
       }
       if (own > MAX_PORT)
-        throw refusal(`${count} brokers need ports up to ${own} for listener ${name}: choose a lower one`);
+        throw refusal(`${count} brokers need ports up to ${own} for listener ${name}. Choose a lower port.`);
       taken.set(formatAddress({ host, port: own }), name);
     }
   }

@@ -53,7 +53,7 @@ export class NodeProcess implements SupervisedNode {
       // Ignore errors from writing to a dead child. Its exit is handled instead.
       child.stdin?.on('error', () => {});
       await once(child, 'spawn');
-      if (child.pid === undefined) throw new CliError(`${node.role}-${node.id} could not be started`);
+      if (child.pid === undefined) throw new CliError(`Cannot start ${node.role}-${node.id}`);
       return new NodeProcess(node, child, child.pid);
     } finally {
       closeSync(log);
@@ -85,7 +85,7 @@ export class NodeProcess implements SupervisedNode {
     if (await isReady) return;
     const { code, signal } = await this.exited;
     throw new CliError(
-      `${this.#name} ended with ${signal ?? `code ${code}`} before it was ready: ${this.#lastWords()}`,
+      `${this.#name} exited with ${signal ?? `status ${code}`} before it was ready: ${this.#lastWords()}`,
     );
   }
 

@@ -87,15 +87,15 @@ export function planCluster(
 function checkRanges({ brokers, controllers, gateways }: ClusterShape, basePort: number): void {
   // With more nodes, one role's port range would overlap the next.
   if (gateways > MAX_HTTP) {
-    throw new UsageError(`more than ${MAX_HTTP} gateways need --base-port 0`);
+    throw new UsageError(`More than ${MAX_HTTP} gateways require --base-port 0`);
   }
   if (brokers > OFFSETS.controller - OFFSETS.broker) {
-    throw new UsageError(`more than ${OFFSETS.controller - OFFSETS.broker} brokers need --base-port 0`);
+    throw new UsageError(`More than ${OFFSETS.controller - OFFSETS.broker} brokers require --base-port 0`);
   }
   const highest = basePort + OFFSETS.controller + controllers - 1;
   if (highest > MAX_PORT) {
     throw new UsageError(
-      `--base-port must be at most ${MAX_PORT - OFFSETS.controller - controllers + 1}: ports up to ${highest} would be needed`,
+      `--base-port must be at most ${MAX_PORT - OFFSETS.controller - controllers + 1}, because the cluster would need ports up to ${highest}`,
     );
   }
 }

@@ -106,7 +106,7 @@ export class Supervisor {
     if (this.#over.signal.aborted || this.#options.stopped.aborted) return;
     report({ role, id, pid: child.pid, exited: exit.code, signal: exit.signal });
     if (restart && this.#isReady) await this.#restart(node);
-    else if (this.#running.size === 0) this.#fail(new CliError('no node is running any more'));
+    else if (this.#running.size === 0) this.#fail(new CliError('All nodes have exited'));
   }
 
   async #restart(node: PlannedNode): Promise<void> {

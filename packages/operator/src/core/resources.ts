@@ -82,13 +82,14 @@ function sameRule({ fields, among }: ObjectField, isTopic: boolean): object {
       const places = given.map((name) => `has(${one}.spec) && has(${one}.spec.${name}) ? ${one}.spec.${name} : `);
       return `(${places.join('')}${one}.metadata.name)`;
     };
-    const message = 'spec.name cannot change: what it names would stay behind. Delete this, and declare another';
+    const message =
+      'spec.name is immutable, because the existing object would be orphaned. Delete this resource and create another.';
     return { rule: `${nameOf('self')} == ${nameOf('oldSelf')}`, message };
   }
   const names = among?.names ?? [];
   const isSame = (name: string) =>
     `has(self.spec.${name}) == has(oldSelf.spec.${name}) && (!has(self.spec.${name}) || self.spec.${name} == oldSelf.spec.${name})`;
-  const message = `${names.join(', ')} cannot change: the quotas would stay. Delete this, and declare others`;
+  const message = `${names.join(', ')} cannot be changed, because the existing quotas would be orphaned. Delete this resource and create another.`;
   return { rule: names.map(isSame).join(' && '), message };
 }
 
@@ -100,27 +101,30 @@ function titleOf(name: string): string {
 const text = { type: 'string' };
 const STATUS: Schema = {
   type: 'object',
-  description: 'What the operator found.',
+  description: 'Status observed by the operator.',
   properties: {
-    observedGeneration: { type: 'integer', format: 'int64', description: 'The generation of the spec that it saw.' },
-    name: { ...text, description: 'What this stands for in the cluster.' },
-    secret: { ...text, description: 'The Secret with the password or certificate that the operator made.' },
-    topicId: { ...text, description: 'Of a topic.' },
-    sourceClusterId: { ...text, description: 'Of a mirror: the other cluster.' },
+    observedGeneration: {
+      type: 'integer',
+      format: 'int64',
+      description: 'Generation of the spec that the operator last processed.',
+    },
+    name: { ...text, description: 'The cluster object that this resource manages.' },
+    secret: { ...text, description: 'Secret that holds the generated password or certificate.' },
+    topicId: { ...text, description: 'Topic id (topics only).' },
+    sourceClusterId: { ...text, description: 'Id of the source cluster (mirrors only).' },
     lag: {
       type: 'integer',
       format: 'int64',
-      description:
-        'Records that a group, a sink connector or a mirror has not taken yet, when that was last looked at.',
+      description: 'Lag of the group, sink connector or mirror at the last check, in records.',
     },
     connectorStatus: {
       type: 'object',
-      description: 'Of a connector: its state and that of its tasks, as Kafka Connect tells them.',
+      description: 'State of the connector and its tasks, in Kafka Connect format (connectors only).',
       'x-kubernetes-preserve-unknown-fields': true,
     },
     conditions: {
       type: 'array',
-      description: 'Ready: whether the cluster is as declared.',
+      description: 'The Ready condition reports whether the cluster matches the spec.',
       'x-kubernetes-list-type': 'map',
       'x-kubernetes-list-map-keys': ['type'],
       items: {

@@ -49,14 +49,16 @@ export function resourcesOf(
   ];
   const given = named.filter((entry): entry is [ResourceType, string] => entry[1] !== undefined);
   if (given.length > 0) return given;
-  throw refuse('say what the rule is about: --topic, --group, --transactional-id or --cluster');
+  throw refuse('An ACL requires a resource: --topic, --group, --transactional-id or --cluster');
 }
 
 export function operationsOf(text: string, refuse: (problem: string) => Error): readonly Operation[] {
   return text.split(',').map((word) => {
     const operation = OPERATIONS.find((one) => one === wordOf(word));
     if (operation !== undefined) return operation;
-    throw refuse(`there is no operation ${JSON.stringify(word)}: ${OPERATIONS.join(', ').toLowerCase()}`);
+    throw refuse(
+      `Unknown operation ${JSON.stringify(word)}. Valid operations: ${OPERATIONS.join(', ').toLowerCase()}.`,
+    );
   });
 }
 

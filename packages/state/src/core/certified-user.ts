@@ -22,11 +22,11 @@ export const commonNameOf = (name: string): string =>
 export function checkCertified(name: string, { password }: Values): readonly FieldProblem[] {
   const commonName = commonNameOf(name);
   const isFit = /^[\w.@-]+$/.test(commonName) && commonName.length <= MAX_LENGTH;
-  const unfit = `${commonName} cannot stand in a certificate: use at most ${MAX_LENGTH} letters, digits and . _ @ -`;
+  const unfit = `${commonName} is not a valid certificate name; use at most ${MAX_LENGTH} letters, digits and . _ @ -`;
   return [
     ...(isFit ? [] : [{ path: ['spec'], text: unfit }]),
     ...(password === undefined
       ? []
-      : [{ path: ['spec', 'password'], text: 'spec.password is for users without a certificate' }]),
+      : [{ path: ['spec', 'password'], text: 'spec.password cannot be set for a user with a certificate' }]),
   ];
 }

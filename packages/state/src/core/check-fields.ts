@@ -33,11 +33,11 @@ export function checkField(field: Field, value: unknown, path: Path): readonly F
       if (value.length > field.maxItems) return refuse(`a list of at most ${field.maxItems}`);
       return value.flatMap((item, index) => checkField(field.items, item, [...path, index]));
     case 'object':
-      return isValues(value) ? checkObject(field, value, path) : refuse('an object with fields');
+      return isValues(value) ? checkObject(field, value, path) : refuse('an object');
     case 'texts':
-      return isValues(value) ? checkTexts(field, value, path) : refuse('names with values');
+      return isValues(value) ? checkTexts(field, value, path) : refuse('a map of names to values');
     case 'settings':
-      return isValues(value) ? checkSettings(field, value, path) : refuse('configuration keys with values');
+      return isValues(value) ? checkSettings(field, value, path) : refuse('a map of configuration keys to values');
   }
 }
 
@@ -47,12 +47,12 @@ function checkText(
   refuse: (allowed: string) => readonly FieldProblem[],
 ): readonly FieldProblem[] {
   if (choices !== undefined) return choices.some((one) => one === value) ? [] : refuse(choices.join(' or '));
-  if (typeof value === 'number' || typeof value === 'boolean') return refuse(`a text: write it as "${value}"`);
-  if (typeof value !== 'string' || value === '') return refuse('a text that is not empty');
+  if (typeof value === 'number' || typeof value === 'boolean') return refuse(`a string (write it as "${value}")`);
+  if (typeof value !== 'string' || value === '') return refuse('a non-empty string');
   if (words !== undefined && !value.split(',').every((word) => words.includes(wordOf(word)))) {
-    return refuse(`some of ${words.join(', ').toLowerCase()}, with commas between`);
+    return refuse(`a comma-separated list of ${words.join(', ').toLowerCase()}`);
   }
-  return value.length <= maxLength ? [] : refuse(`a text of at most ${maxLength} characters`);
+  return value.length <= maxLength ? [] : refuse(`a string of at most ${maxLength} characters`);
 }
 
 /** `describeConfigs`, `describe-configs` and `DESCRIBE_CONFIGS` are one. */
@@ -71,7 +71,7 @@ function checkObject(field: ObjectField, value: Values, path: Path): readonly Fi
     const known = Object.hasOwn(field.fields, name) ? field.fields[name] : undefined;
     const at = [...path, name];
     if (known !== undefined) problems.push(...checkField(known, inner, at));
-    else problems.push({ path: at, text: `there is no field ${nameOf(at)}: ${nearest(name, names)}` });
+    else problems.push({ path: at, text: `unknown field ${nameOf(at)}; ${nearest(name, names)}` });
   }
   for (const name of field.required ?? []) {
     if (value[name] === undefined) problems.push({ path, text: `${nameOf([...path, name])} is missing` });
@@ -84,13 +84,13 @@ function checkTexts({ required = [] }: TextsField, values: Values, path: Path): 
   const wrong = Object.entries(values).filter(([, value]) => !isScalar(value));
   return [
     ...missing.map((key) => ({ path, text: `${nameOf([...path, key])} is missing` })),
-    ...wrong.map(([key, value]) => ({ path: [...path, key], text: `${key} must be a text, not ${shown(value)}` })),
+    ...wrong.map(([key, value]) => ({ path: [...path, key], text: `${key} must be a string, not ${shown(value)}` })),
   ];
 }
 
 function nearest(name: string, names: readonly string[]): string {
   const meant = meantName(name, names);
-  return meant === undefined ? `there are ${names.join(', ')}` : `did you mean ${meant}?`;
+  return meant === undefined ? `valid fields are ${names.join(', ')}` : `did you mean ${meant}?`;
 }
 
 function checkAmong(among: Among | undefined, value: Values, path: Path): readonly FieldProblem[] {
@@ -116,9 +116,9 @@ function checkSettings({ definitions }: SettingsField, values: Values, path: Pat
         },
       ];
     }
-    if (value === null) return [{ path: at, text: `${key} has no value: leave it out for the default` }];
+    if (value === null) return [{ path: at, text: `${key} has no value; omit it to use the default` }];
     if (Array.isArray(value)) {
-      return [{ path: at, text: `${key} is a text, with commas between: "${value.join(',')}"` }];
+      return [{ path: at, text: `${key} must be a comma-separated string: "${value.join(',')}"` }];
     }
     try {
       definition.parsePartial(typedValues({ [key]: value }));

@@ -37,7 +37,7 @@ export function planConnector(connector: string, spec: ConnectorSpec, actual: Co
   }
   // Values may be secrets.
   const put: readonly Step[] =
-    changed.length === 0 ? [] : [{ do: 'putConnector', connector, config, change: `another ${changed.join(', ')}` }];
+    changed.length === 0 ? [] : [{ do: 'putConnector', connector, config, change: `changed ${changed.join(', ')}` }];
   const told: readonly Step[] =
     state === undefined || state === actual.state
       ? []

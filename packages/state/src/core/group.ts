@@ -12,7 +12,7 @@ import { SHARE_GROUP_FIELDS } from './share-group-fields.js';
 
 /** In one spelling, so that an hour and 60 minutes are no difference. */
 const beginning = custom<ShareReset>({
-  allowed: 'earliest, latest, or a time such as by_duration:PT1H',
+  allowed: 'earliest, latest, or a duration such as by_duration:PT1H',
   read: (text) => (isShareReset(text) ? shareResetOf(shareResetToProto(text)) : undefined),
   write: (reset) => reset,
 });
@@ -80,7 +80,7 @@ export function planGroup(name: string, { config }: GroupSpec, { ofConsumers, of
   );
   const exists = Object.keys(ofConsumers).length + Object.keys(shares).length > 0;
   if (Object.keys(wanted.ofConsumers).length > 0 && Object.keys(wanted.ofShares).length > 0) {
-    const refusals = ['spec.config has keys of consumer groups and of share groups: a group is one of the two'];
+    const refusals = ['spec.config mixes consumer group keys and share group keys, but a group has only one type'];
     return plan(exists, { refusals });
   }
   const resource = { type: 'group' as const, name };

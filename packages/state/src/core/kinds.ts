@@ -33,36 +33,36 @@ const MAX_REPLICAS = 32_767;
 
 const topic: ObjectField = {
   type: 'object',
-  doc: 'What the topic is to be. What is left out stays as it is.',
+  doc: 'Desired state of the topic. Omitted fields are left unchanged.',
   fields: {
     partitions: {
       type: 'whole',
       min: 1,
       max: 1_000_000,
-      doc: 'Partitions, which can only grow. Default: num.partitions.',
+      doc: 'Number of partitions. It can only be increased. Default: num.partitions.',
     },
     replicationFactor: {
       type: 'whole',
       min: 1,
       max: MAX_REPLICAS,
-      doc: 'Replicas of each partition. Default: default.replication.factor.',
+      doc: 'Number of replicas of each partition. Default: default.replication.factor.',
     },
-    config: settings('Settings of the topic. Those that are not in it go back to the defaults.', topicConfig),
+    config: settings('Topic configuration. Keys that are not listed are reset to their defaults.', topicConfig),
   },
 };
 
 const rule: ObjectField = {
   type: 'object',
-  doc: 'A rule, in the words of "barnabas acls add".',
+  doc: 'An ACL. The fields match the options of "barnabas acls add".',
   fields: {
-    topic: text('A topic, or * for all.'),
-    group: text('A group, or * for all.'),
-    transactionalId: text('A transactional id, or * for all.'),
-    cluster: { type: 'boolean', doc: 'The cluster itself.' },
-    operation: { type: 'text', words: OPERATIONS, doc: 'What, with commas between: read, write, create, …, or all.' },
-    host: text('From which address. Default: any.'),
-    prefixed: { type: 'boolean', doc: 'The name is the beginning of names.' },
-    deny: { type: 'boolean', doc: 'The rule denies, which wins over what others allow.' },
+    topic: text('Topic name, or * for all topics.'),
+    group: text('Group id, or * for all groups.'),
+    transactionalId: text('Transactional id, or * for all ids.'),
+    cluster: { type: 'boolean', doc: 'Whether the ACL applies to the cluster resource.' },
+    operation: { type: 'text', words: OPERATIONS, doc: 'Comma-separated operations: read, write, create, …, or all.' },
+    host: text('Client address that the ACL applies to. Default: any.'),
+    prefixed: { type: 'boolean', doc: 'Whether the resource name is a prefix.' },
+    deny: { type: 'boolean', doc: 'Whether the ACL denies access. Deny takes precedence over allow.' },
   },
   required: ['operation'],
   among: { names: ['topic', 'group', 'transactionalId', 'cluster'], min: 1 },
@@ -70,36 +70,42 @@ const rule: ObjectField = {
 
 const user: ObjectField = {
   type: 'object',
-  doc: 'What the user is to have. What is left out stays as it is.',
+  doc: 'Desired state of the user. Omitted fields are left unchanged.',
   fields: {
     authentication,
     password: {
       type: 'object',
-      doc: 'Where the password is. Left out, the operator makes one, and puts it into a Secret.',
+      doc: 'Source of the password. If omitted, the operator generates one and stores it in a Secret.',
       fields: {
         mechanism: {
           type: 'text',
           choices: ['SCRAM-SHA-512', 'SCRAM-SHA-256'],
-          doc: 'How it is kept. It logs in by PLAIN as well. Default: SCRAM-SHA-512.',
+          doc: 'SCRAM mechanism used to store the password. The password also works with PLAIN. Default: SCRAM-SHA-512.',
         },
         secretKeyRef: {
           type: 'object',
-          doc: 'In a Secret of the same namespace.',
-          fields: { name: text('Name of the Secret.'), key: text('Key in it. Default: password.') },
+          doc: 'Reads the password from a Secret in the same namespace.',
+          fields: { name: text('Name of the Secret.'), key: text('Key in the Secret. Default: password.') },
           required: ['name'],
         },
-        file: { ...text('In a file, whose first line it is. Beside the document.'), inFilesOnly: true },
-        env: { ...text('In a variable of the environment.'), inFilesOnly: true },
-        none: { type: 'boolean', doc: 'The user has no password: it is known by its certificate or token.' },
+        file: {
+          ...text('Reads the password from the first line of this file, relative to the document.'),
+          inFilesOnly: true,
+        },
+        env: { ...text('Reads the password from this environment variable.'), inFilesOnly: true },
+        none: {
+          type: 'boolean',
+          doc: 'Whether the user has no password and authenticates with a certificate or token.',
+        },
       },
       among: { names: ['secretKeyRef', 'file', 'env', 'none'], min: 1, max: 1 },
     },
-    quotas: settings('What the user may take of each node. All others of the user are taken away.', quotaConfig),
+    quotas: settings('Per-node quotas of the user. Quotas that are not listed are removed.', quotaConfig),
     acls: {
       type: 'list',
       items: rule,
       maxItems: 1_000,
-      doc: 'What the user may do. All other rules about the user are taken away.',
+      doc: 'ACLs of the user. ACLs that are not listed are removed.',
     },
   },
 };
@@ -108,22 +114,29 @@ const COMPATIBILITIES = ['BACKWARD', 'FORWARD', 'FULL'].flatMap((level) => [leve
 
 const schema: ObjectField = {
   type: 'object',
-  doc: 'What the newest version of the subject is to be. The subject is the name: TOPIC-value or TOPIC-key.',
+  doc: 'Desired latest version of the subject. The resource name is the subject: TOPIC-value or TOPIC-key.',
   fields: {
-    type: { type: 'text', choices: ['AVRO', 'JSON', 'PROTOBUF'], doc: 'The language of the schema. Default: AVRO.' },
-    schema: { type: 'text', maxLength: 1_000_000, doc: 'The schema itself.' },
-    file: { ...text('The file with the schema, beside the document.'), inFilesOnly: true },
+    type: { type: 'text', choices: ['AVRO', 'JSON', 'PROTOBUF'], doc: 'Schema type. Default: AVRO.' },
+    schema: { type: 'text', maxLength: 1_000_000, doc: 'Text of the schema.' },
+    file: { ...text('Path of the schema file, relative to the document.'), inFilesOnly: true },
     references: {
       type: 'list',
       maxItems: 100,
-      doc: 'Other schemas that it uses.',
+      doc: 'Schemas that this schema references.',
       items: {
         type: 'object',
-        doc: 'Another schema.',
+        doc: 'A schema reference.',
         fields: {
-          name: text('How the schema calls it: a type’s full name, a URI, the path of an import.'),
-          subject: text('Its subject.'),
-          version: { type: 'whole', min: 1, max: 2 ** 31 - 1, doc: 'Its version. Default: the latest.' },
+          name: text(
+            'Name used for the reference in the schema: a fully qualified type name, a URI or an import path.',
+          ),
+          subject: text('Subject of the referenced schema.'),
+          version: {
+            type: 'whole',
+            min: 1,
+            max: 2 ** 31 - 1,
+            doc: 'Version of the referenced schema. Default: the latest.',
+          },
         },
         required: ['name', 'subject'],
       },
@@ -131,7 +144,7 @@ const schema: ObjectField = {
     compatibility: {
       type: 'text',
       choices: [...COMPATIBILITIES, 'NONE'],
-      doc: 'What new versions must fit. Left out, it stays as it is.',
+      doc: 'Compatibility level for new versions. If omitted, it is left unchanged.',
     },
   },
   among: { names: ['schema', 'file'], min: 1, max: 1 },
@@ -139,12 +152,12 @@ const schema: ObjectField = {
 
 const clientQuota: ObjectField = {
   type: 'object',
-  doc: 'What callers may take of each node: a user, a client id, both together, or an address.',
+  doc: 'Per-node quotas for a user, a client id, a combination of both, or an IP address.',
   fields: {
-    user: text('A user, or <default> for all that have none of their own.'),
-    clientId: text('A client id, or <default>.'),
-    ip: text('An address, or <default>. It stands alone.'),
-    quotas: settings('The quotas. All others of these callers are taken away.', quotaConfig),
+    user: text('User name, or <default> for all users without their own quota.'),
+    clientId: text('Client id, or <default>.'),
+    ip: text('IP address, or <default>. It cannot be combined with user or clientId.'),
+    quotas: settings('Quotas of this entity. Quotas that are not listed are removed.', quotaConfig),
   },
   required: ['quotas'],
   among: { names: ['user', 'clientId', 'ip'], min: 1 },
@@ -152,10 +165,10 @@ const clientQuota: ObjectField = {
 
 const group: ObjectField = {
   type: 'object',
-  doc: 'What is set for a group before what its members ask for.',
+  doc: 'Group configuration, which overrides the values that members request.',
   fields: {
     config: settings(
-      'Settings of a consumer group, or of a share group. Those that are not in it go back to the defaults.',
+      'Consumer group or share group configuration. Keys that are not listed are reset to their defaults.',
       ...[groupConfig, shareGroupConfig],
     ),
   },
@@ -164,29 +177,31 @@ const group: ObjectField = {
 
 const mirror: ObjectField = {
   type: 'object',
-  doc: 'A link over which topics follow those of another cluster.',
-  fields: { config: settings('Settings of the link. Those that are not in it go back to the defaults.', mirrorConfig) },
+  doc: 'A link that mirrors topics from another cluster.',
+  fields: {
+    config: settings('Link configuration. Keys that are not listed are reset to their defaults.', mirrorConfig),
+  },
   required: ['config'],
 };
 
 const connector: ObjectField = {
   type: 'object',
-  doc: 'A connector of the Connect workers.',
+  doc: 'A connector that runs on the Connect workers.',
   fields: {
     config: {
       type: 'texts',
       required: ['connector.class'],
-      doc: 'Its whole configuration. Secrets are read by the workers, as in ${file:/secrets/db.properties:password}.',
+      doc: 'Complete connector configuration. The workers resolve secret references such as ${file:/secrets/db.properties:password}.',
     },
     initialState: {
       type: 'text',
       choices: ['RUNNING', 'PAUSED', 'STOPPED'],
-      doc: 'The state that it is made in. Default: RUNNING.',
+      doc: 'State in which the connector is created. Default: RUNNING.',
     },
     state: {
       type: 'text',
       choices: ['running', 'paused', 'stopped'],
-      doc: 'The state that it is kept in. Left out, it stays as it is told to be elsewhere.',
+      doc: 'State in which the connector is kept. If omitted, state changes made elsewhere are preserved.',
     },
   },
   required: ['config'],
@@ -194,10 +209,10 @@ const connector: ObjectField = {
 
 const sqlStatement: ObjectField = {
   type: 'object',
-  doc: 'The statement that makes it: CREATE STREAM, CREATE TABLE, or INSERT INTO … SELECT for a query of this name.',
+  doc: 'The defining statement: CREATE STREAM, CREATE TABLE, or INSERT INTO … SELECT for a query with this name.',
   fields: {
-    statement: { type: 'text', maxLength: 1_000_000, doc: 'The statement itself.' },
-    file: { ...text('The file with the statement, beside the document.'), inFilesOnly: true },
+    statement: { type: 'text', maxLength: 1_000_000, doc: 'Text of the statement.' },
+    file: { ...text('Path of the statement file, relative to the document.'), inFilesOnly: true },
   },
   among: { names: ['statement', 'file'], min: 1, max: 1 },
 };
@@ -208,49 +223,49 @@ const TABLE = {
     spec: topic,
     deletionPolicy: 'Retain',
     columns: ['partitions', 'replicationFactor'],
-    doc: 'A topic of a Barnabas cluster.',
+    doc: 'A topic in a Barnabas cluster.',
   },
   Schema: {
     plural: 'schemas',
     spec: schema,
     deletionPolicy: 'Retain',
     columns: ['type'],
-    doc: 'A schema of records, under a subject of the registry.',
+    doc: 'A record schema, registered under a subject in the schema registry.',
   },
   User: {
     plural: 'users',
     spec: user,
     deletionPolicy: 'Delete',
     columns: [],
-    doc: 'A user of a Barnabas cluster, with its quotas and access rules.',
+    doc: 'A user of a Barnabas cluster, with its quotas and ACLs.',
   },
   ClientQuota: {
     plural: 'clientquotas',
     spec: clientQuota,
     deletionPolicy: 'Delete',
     columns: ['user', 'clientId', 'ip'],
-    doc: 'Quotas of callers, by default or together.',
+    doc: 'Client quotas, including default quotas and quotas for a user and client id pair.',
   },
   Tenant: {
     plural: 'tenants',
     spec: tenantFields,
     deletionPolicy: 'Delete',
     columns: ['prefix'],
-    doc: 'A team with a part of a Barnabas cluster: its users, limits and quotas. Its deletion leaves its topics.',
+    doc: 'A tenant of a Barnabas cluster, with its users, limits and quotas. Deleting it keeps its topics.',
   },
   Group: {
     plural: 'groups',
     spec: group,
     deletionPolicy: 'Delete',
     columns: [],
-    doc: 'The settings of a consumer group or share group. Its deletion leaves the group and what it has read.',
+    doc: 'The configuration of a consumer group or share group. Deleting it keeps the group and its offsets.',
   },
   Mirror: {
     plural: 'mirrors',
     spec: mirror,
     deletionPolicy: 'Retain',
     columns: [],
-    doc: 'A link to another cluster. It can be deleted once its topics are promoted or deleted.',
+    doc: 'A mirror link to another cluster. It can be deleted once its topics are promoted or deleted.',
   },
   Connector: {
     plural: 'connectors',
@@ -264,20 +279,20 @@ const TABLE = {
     spec: sqlStatement,
     deletionPolicy: 'Delete',
     columns: [],
-    doc: 'A stream or table of SQL, or a query that adds to a stream. Its deletion leaves the topic.',
+    doc: 'A SQL stream or table, or a query that inserts into a stream. Deleting it keeps the topic.',
   },
 } as const satisfies Readonly<Record<string, Omit<Kind, 'name'>>>;
 
 export type KindName = keyof typeof TABLE;
 
 const NAME: ObjectField['fields'] = {
-  name: text('The name in the cluster, where Kubernetes does not take it. Default: metadata.name.'),
+  name: text('Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name.'),
 };
 const DELETION: ObjectField['fields'] = {
   deletionPolicy: {
     type: 'text',
     choices: ['Retain', 'Delete'],
-    doc: 'What becomes of it in the cluster when this is deleted.',
+    doc: 'Whether the object in the cluster is retained or deleted when this resource is deleted.',
   },
 };
 
@@ -313,7 +328,10 @@ export function declare(
   const name = clusterNameOf(kind.name, metadataName, spec);
   if (kind.name === 'User' && isCertified(values)) problems.push(...checkCertified(name ?? '', values));
   if (name !== undefined) return { declaration: { kind: kind.name, name, spec: rest }, problems };
-  const alone = { path: ['spec', 'ip'], text: 'spec.ip stands alone: users and client ids have quotas of their own' };
+  const alone = {
+    path: ['spec', 'ip'],
+    text: 'spec.ip cannot be combined with a user or client id; declare their quotas separately',
+  };
   return { declaration: { kind: kind.name, name: metadataName, spec: rest }, problems: [...problems, alone] };
 }
 

@@ -94,7 +94,7 @@ class Planner {
       while (draft.replicas.length < draft.wanted) {
         const next = this.#leastLoaded((id) => this.#mayAdd(draft, id));
         // RP2: whatever has been placed within the limits, they leave room for all that is wanted.
-        if (next === undefined) throw new Error(`too few brokers for ${draft.wanted} replicas`);
+        if (next === undefined) throw new Error(`Not enough brokers for ${draft.wanted} replicas`);
         this.#place(draft, next);
       }
     }

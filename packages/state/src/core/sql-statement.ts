@@ -22,9 +22,9 @@ const INTO = String.raw`^INSERT\s+INTO\s+(?:${NAME})\s*(?:\([^()]*\)\s*)?`;
 const INSERT = new RegExp(`(${INTO})${String.raw`(WITH\s*\(\s*)?`}`, 'iu');
 const VALUES = new RegExp(`${INTO}VALUES`, 'iu');
 const SHOWN_CHARACTERS = 200;
-const BEGINS_AGAIN = 'its query begins again: rows that the topic has come a second time, unless WITH has from=latest';
-const COMPUTED_ANEW =
-  'it is computed anew from the records that its sources still have: what was deleted counts no more';
+const BEGINS_AGAIN =
+  'its query restarts and writes duplicates of the rows already in the topic, unless WITH has from=latest';
+const COMPUTED_ANEW = 'it is recomputed from the records still in its sources, so deleted records no longer count';
 
 interface Wanted {
   readonly kind: SqlState['kind'];
@@ -50,7 +50,7 @@ export function planSqlStatement(name: string, { statement }: SqlStatementSpec, 
 
 export function planSqlRemoval(name: string, state: SqlState | undefined): Plan {
   if (state === undefined) return plan(false);
-  const change = state.kind === 'QUERY' ? 'ended' : 'dropped; its topic stays';
+  const change = state.kind === 'QUERY' ? 'terminated' : 'dropped; its topic is kept';
   return plan(true, { steps: [{ do: 'runSql', sql: removalOf(name, state), change }] });
 }
 
@@ -72,18 +72,18 @@ const removalOf = (name: string, { kind }: SqlState): string =>
 function read(name: string, statement: string): Wanted | string {
   const text = statement.trim().replace(/[;\s]+$/, '');
   if (partsOf(text).some((part, at) => at % 2 === 0 && part.includes(';')))
-    return 'spec.statement has several statements: declare each as an object of its own';
+    return 'spec.statement contains several statements; declare each as a separate object';
   const created = CREATE.exec(text);
   if (created !== null) {
     const [head, kind = '', made = ''] = created;
     if (bareName(made) !== name.toLowerCase())
-      return `spec.statement makes ${made}, and the object is called ${name}: spec.name gives it another name`;
+      return `spec.statement creates ${made}, but the object is named ${name}; set spec.name to match`;
     const rest = text.slice(head.length);
     return { kind: kind.toUpperCase() as 'STREAM' | 'TABLE', text: `CREATE ${kind.toUpperCase()} ${made}${rest}` };
   }
   const inserted = INSERT.exec(text);
   if (inserted === null || VALUES.test(text))
-    return 'spec.statement is CREATE STREAM, CREATE TABLE or INSERT INTO … SELECT';
+    return 'spec.statement must be CREATE STREAM, CREATE TABLE or INSERT INTO … SELECT';
   const [head, into = '', properties] = inserted;
   const own = `WITH (query_id='${name.replaceAll("'", "''")}'${properties === undefined ? ') ' : ', '}`;
   return { kind: 'QUERY', text: `${into.trimEnd()} ${own}${text.slice(head.length)}` };

@@ -17,23 +17,27 @@ const text = (doc: string): Field => ({ type: 'text', doc });
 
 const resource: ObjectField = {
   type: 'object',
-  doc: 'What the rule is about.',
+  doc: 'The resource that the ACL applies to.',
   fields: {
-    type: { type: 'text', choices: ['topic', 'group', 'cluster', 'transactionalId'], doc: 'Its type.' },
-    name: text('Its name; the cluster has none.'),
-    patternType: { type: 'text', choices: ['literal', 'prefix'], doc: 'Whether the name is whole. Default: literal.' },
+    type: { type: 'text', choices: ['topic', 'group', 'cluster', 'transactionalId'], doc: 'Resource type.' },
+    name: text('Resource name. Omit it for the cluster.'),
+    patternType: {
+      type: 'text',
+      choices: ['literal', 'prefix'],
+      doc: 'Whether the name is a literal or a prefix. Default: literal.',
+    },
   },
   required: ['type'],
 };
 
 const authentication: ObjectField = {
   type: 'object',
-  doc: 'How the user proves who it is.',
+  doc: 'How the user authenticates.',
   fields: {
     type: {
       type: 'text',
       choices: ['tls', 'tls-external', 'scram-sha-512'],
-      doc: 'tls: by a certificate that the operator issues, in the Secret NAME-barnabas. tls-external: by one that others issue. The principal of both is User:CN=NAME. scram-sha-512: by password.',
+      doc: 'tls: a certificate that the operator issues and stores in the Secret NAME-barnabas. tls-external: a certificate issued elsewhere. In both cases the principal is User:CN=NAME. scram-sha-512: a password.',
     },
   },
   required: ['type'],
@@ -41,16 +45,16 @@ const authentication: ObjectField = {
 
 const password: ObjectField = {
   type: 'object',
-  doc: 'Where the password is: as spec.password.',
+  doc: 'Source of the password. Equivalent to spec.password.',
   fields: {
     valueFrom: {
       type: 'object',
-      doc: 'Its place.',
+      doc: 'Location of the password.',
       fields: {
         secretKeyRef: {
           type: 'object',
-          doc: 'In a Secret of the same namespace.',
-          fields: { name: text('Name of the Secret.'), key: text('Key in it.') },
+          doc: 'Reads the password from a Secret in the same namespace.',
+          fields: { name: text('Name of the Secret.'), key: text('Key in the Secret.') },
           required: ['name', 'key'],
         },
       },
@@ -62,26 +66,30 @@ const password: ObjectField = {
 
 const authorization: ObjectField = {
   type: 'object',
-  doc: 'What the user may do: as spec.acls.',
+  doc: 'Permissions of the user. Equivalent to spec.acls.',
   fields: {
-    type: { type: 'text', choices: ['simple'], doc: 'By access rules.' },
+    type: { type: 'text', choices: ['simple'], doc: 'Authorization type. "simple" uses ACLs.' },
     acls: {
       type: 'list',
       maxItems: 1_000,
-      doc: 'All rules about the user.',
+      doc: 'All ACLs of the user.',
       items: {
         type: 'object',
-        doc: 'A rule.',
+        doc: 'An ACL.',
         fields: {
-          type: { type: 'text', choices: ['allow', 'deny'], doc: 'What it does. Default: allow.' },
+          type: {
+            type: 'text',
+            choices: ['allow', 'deny'],
+            doc: 'Whether the ACL allows or denies access. Default: allow.',
+          },
           resource,
           operations: {
             type: 'list',
             maxItems: 20,
-            doc: 'What it is about.',
+            doc: 'Operations that the ACL applies to.',
             items: { type: 'text', words: OPERATIONS, doc: 'Read, Write, Create and so on, or All.' },
           },
-          host: text('From which address. Default: any.'),
+          host: text('Client address that the ACL applies to. Default: any.'),
         },
         required: ['resource', 'operations'],
       },
@@ -114,8 +122,13 @@ function ruleOf({ type, resource: { type: kind, name = '*', patternType }, opera
 const WORDS: Readonly<Record<string, Words>> = {
   Topic: {
     fields: {
-      topicName: text('The name in the cluster: as spec.name.'),
-      replicas: { type: 'whole', min: 1, max: 32_767, doc: 'Replicas of each partition: as spec.replicationFactor.' },
+      topicName: text('Topic name in the cluster. Equivalent to spec.name.'),
+      replicas: {
+        type: 'whole',
+        min: 1,
+        max: 32_767,
+        doc: 'Number of replicas of each partition. Equivalent to spec.replicationFactor.',
+      },
     },
     translate: ({ topicName, replicas }) => ({ name: topicName, replicationFactor: replicas }),
   },
@@ -136,8 +149,13 @@ const WORDS: Readonly<Record<string, Words>> = {
   },
   Connector: {
     fields: {
-      class: text('The connector: as connector.class in spec.config.'),
-      tasksMax: { type: 'whole', min: 1, max: 10_000, doc: 'The most tasks: as tasks.max in spec.config.' },
+      class: text('Connector class. Equivalent to connector.class in spec.config.'),
+      tasksMax: {
+        type: 'whole',
+        min: 1,
+        max: 10_000,
+        doc: 'Maximum number of tasks. Equivalent to tasks.max in spec.config.',
+      },
     },
     translate: ({ class: name, tasksMax }) => ({ 'connector.class': name, 'tasks.max': tasksMax }),
   },
@@ -166,7 +184,7 @@ export function inOwnFields(
   const all = { ...among, ...Object.fromEntries(own) };
   return {
     spec: isConnector ? { ...rest, config: all } : all,
-    problems: twice.map((name) => ({ path: ['spec'], text: `${place} has ${name} already: say it once` })),
+    problems: twice.map((name) => ({ path: ['spec'], text: `${place} already sets ${name}; specify it only once` })),
   };
 }
 

@@ -27,25 +27,32 @@ const limit = (doc: string) => ({ type: 'whole' as const, min: 0, max: Number.MA
 
 export const tenantFields: ObjectField = {
   type: 'object',
-  doc: 'What the tenant is to have. What is left out stays as it is.',
+  doc: 'Desired state of the tenant. Omitted fields are left unchanged.',
   fields: {
-    prefix: { type: 'text', maxLength: 100, doc: 'How the names of its topics begin. Default: its name and a dot.' },
+    prefix: {
+      type: 'text',
+      maxLength: 100,
+      doc: "Prefix of the tenant's topic names. Default: the tenant name followed by a dot.",
+    },
     users: {
       type: 'list',
       maxItems: 1_000,
-      items: { type: 'text', maxLength: 255, doc: 'A user.' },
-      doc: 'Who may do everything with names that begin so. Others may no longer.',
+      items: { type: 'text', maxLength: 255, doc: 'A user name.' },
+      doc: 'Users with full access to names that have the prefix. Users that are not listed lose this access.',
     },
     limits: {
       type: 'object',
-      doc: 'How much it may have, replicas not counted. A limit that is left out is none.',
+      doc: 'Resource limits, not counting replicas. An omitted limit is unlimited.',
       fields: {
-        topics: limit('Topics.'),
-        partitions: limit('Partitions of all its topics.'),
-        storedBytes: { ...limit('Bytes in all its topics.'), isSize: true },
+        topics: limit('Maximum number of topics.'),
+        partitions: limit('Maximum number of partitions across all topics of the tenant.'),
+        storedBytes: { ...limit('Maximum number of bytes across all topics of the tenant.'), isSize: true },
       },
     },
-    quotas: settings('What its users may take of each node together. All others are taken away.', sharedQuotas),
+    quotas: settings(
+      'Per-node quotas shared by the users of the tenant. Quotas that are not listed are removed.',
+      sharedQuotas,
+    ),
   },
 };
 

@@ -42,7 +42,7 @@ export function planTopic(name: string, spec: TopicSpec, state: TopicState | und
       configs: config ?? {},
     };
     const change = [
-      partitions === undefined ? 'partitions as the cluster’s default' : counted(partitions, 'partition'),
+      partitions === undefined ? 'default number of partitions' : counted(partitions, 'partition'),
       ...(replicationFactor === undefined ? [] : [`replication factor ${replicationFactor}`]),
       ...Object.entries(config ?? {}).map(([key, value]) => `${key}=${value}`),
     ].join(', ');
@@ -68,13 +68,13 @@ function refusalsOf({ partitions, replicationFactor = 0 }: TopicSpec, state: Top
   const count = state.replicas.length;
   if (partitions !== undefined && partitions < count) {
     refusals.push(
-      `spec.partitions is ${partitions}, and the topic has ${count}: partitions cannot be taken away, so declare ${count} or more`,
+      `spec.partitions is ${partitions}, but the topic has ${count}. Partitions cannot be removed, so declare ${count} or more.`,
     );
   }
   const { brokers } = state;
   if (brokers !== undefined && brokers.length < replicationFactor) {
     const there = brokers.length === 1 ? 'there is 1' : `there are ${brokers.length}`;
-    refusals.push(`spec.replicationFactor is ${replicationFactor}: that needs as many brokers, and ${there}`);
+    refusals.push(`spec.replicationFactor is ${replicationFactor}, which requires that many brokers, but ${there}`);
   }
   return refusals;
 }
@@ -91,12 +91,12 @@ function moves(topic: string, replicationFactor: number, { replicas, brokers }: 
 /** Records go with their topic, so that needs a consent of its own. */
 export function planTopicRemoval(name: string, state: TopicState | undefined, mayDeleteRecords: boolean): Plan {
   if (state === undefined) return plan(false);
-  if (state.isInternal) return plan(true, { refusals: ['the cluster keeps this topic for itself'] });
+  if (state.isInternal) return plan(true, { refusals: ['this topic is internal to the cluster'] });
   if (state.hasRecords !== false && !mayDeleteRecords) return plan(true, { refusals: [HAS_RECORDS] });
   return plan(true, { steps: [{ do: 'deleteTopic', topic: name, change: 'deleted' }] });
 }
 
-const HAS_RECORDS = 'the topic has records, which would go with it: add --delete-records if they may';
+const HAS_RECORDS = 'the topic contains records; add --delete-records to delete it with its records';
 
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;

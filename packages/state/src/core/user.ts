@@ -44,7 +44,7 @@ export function planUser(name: string, spec: UserSpec, state: UserState): Plan {
             user: name,
             mechanism: password.mechanism,
             password: password.value,
-            change: `${hasCredential ? 'another' : 'a'} password for ${password.mechanism}`,
+            change: `${hasCredential ? 'new' : 'initial'} password for ${password.mechanism}`,
           },
         ]),
     ...(quotas === undefined
@@ -59,7 +59,7 @@ export function planUser(name: string, spec: UserSpec, state: UserState): Plan {
 }
 
 const NOT_TRIED =
-  'the password was not compared, since this listener takes no SCRAM logins: --reset-passwords sets it again';
+  'the password was not compared, because this listener does not support SCRAM; use --reset-passwords to set it again';
 
 function rulesStep(name: string, words: readonly RuleWords[], actual: readonly AccessRule[]): readonly Step[] {
   const wanted = byKey(words.flatMap((one) => rulesOf(principalOf(name), one, (problem) => new Error(problem))));
@@ -73,7 +73,7 @@ function rulesStep(name: string, words: readonly RuleWords[], actual: readonly A
   ];
   const change = [
     ...added.map(([, rule]) => `may ${ruleText(rule)}`),
-    ...gone.map(([, rule]) => `no longer: may ${ruleText(rule)}`),
+    ...gone.map(([, rule]) => `revoked: may ${ruleText(rule)}`),
   ].join(', ');
   return [{ do: 'alterConfigs', resource: { type: 'acl', name: '' }, ops, change }];
 }
@@ -84,7 +84,7 @@ export function planUserRemoval(name: string, state: UserState): Plan {
   const ops = state.mechanisms.map((key) => ({ key, op: 'delete' as const }));
   const resource = { type: 'user' as const, name };
   const credentials: readonly Step[] =
-    ops.length === 0 ? [] : [{ do: 'alterConfigs', resource, ops, change: 'no password' }];
+    ops.length === 0 ? [] : [{ do: 'alterConfigs', resource, ops, change: 'password removed' }];
   // Who cannot log in any more needs no rule that denies.
   return plan(empty.exists, { steps: [...credentials, ...empty.steps] });
 }

@@ -56,7 +56,7 @@ export function connectorWorks({ connector, tasks }: ConnectorRun, lag: number |
   }
   const waiting = tasks.find(({ state }) => state !== 'RUNNING') ?? (tasks.length === 0 ? connector : undefined);
   if (waiting === undefined) return { shown };
-  return { shown, problem: { reason: 'Starting', message: 'the tasks of the connector do not all run yet' } };
+  return { shown, problem: { reason: 'Starting', message: 'not all tasks of the connector are running yet' } };
 }
 
 function shownRun({ state, worker_id, trace, restart_at }: TaskRun): object {
@@ -65,9 +65,9 @@ function shownRun({ state, worker_id, trace, restart_at }: TaskRun): object {
 }
 
 /** The first line alone: the others are a stack. */
-function whyOf({ trace = 'its workers do not say why', restart_at: restartsAt }: TaskRun): string {
+function whyOf({ trace = 'the workers reported no cause', restart_at: restartsAt }: TaskRun): string {
   const [line = ''] = trace.slice(0, MAX_TRACE_LENGTH).split('\n');
-  return restartsAt === undefined ? line : `${line}; it starts again at ${restartsAt}`;
+  return restartsAt === undefined ? line : `${line}; it restarts at ${restartsAt}`;
 }
 
 export interface MirrorRun {
@@ -85,7 +85,7 @@ export function mirrorWorks({ coordinatorId, sourceClusterId, problems }: Mirror
   const [first] = problems;
   if (first !== undefined) return { shown, problem: { reason: 'SourceFailed', message: problems.join('; ') } };
   if (coordinatorId !== -1 && sourceClusterId !== '') return { shown };
-  return { shown, problem: { reason: 'Starting', message: 'the other cluster has not answered yet' } };
+  return { shown, problem: { reason: 'Starting', message: 'the source cluster has not responded yet' } };
 }
 
 export interface TopicRun {

@@ -79,7 +79,7 @@ class Reader implements ReadDocuments {
     if (error !== undefined) {
       const [problem = ''] = error.message.split('\n');
       const where = `${file}:${lines.linePos(error.pos[0]).line}`;
-      this.problems.push({ where, object: undefined, text: `this is not YAML: ${problem.replace(/:$/, '')}` });
+      this.problems.push({ where, object: undefined, text: `invalid YAML: ${problem.replace(/:$/, '')}` });
       return;
     }
     const whereOf = (path: Path) => `${file}:${lineOf(document, path, lines)}`;
@@ -102,7 +102,7 @@ class Reader implements ReadDocuments {
     const refuse = (text: string, path: Path = []) =>
       this.problems.push({ where: place.whereOf([...base, ...path]), object: titleOf(value), text });
     if (!isValues(value)) {
-      refuse('a document has apiVersion, kind, metadata and spec');
+      refuse('a document must have apiVersion, kind, metadata and spec');
       return;
     }
     const connector = connectorIn(value);
@@ -110,13 +110,15 @@ class Reader implements ReadDocuments {
       const { name, spec, above } = connector;
       if (name === undefined) return void refuse('name is missing');
       const inner = isValues(spec['config']) ? (spec['config']['name'] ?? name) : name;
-      if (inner !== name) return void refuse(`name is ${name}, and config.name is ${String(inner)}`);
+      if (inner !== name) return void refuse(`name is ${name}, but config.name is ${String(inner)}`);
       this.#declare(file, 'Connector', name, { spec, base, above }, place);
       return;
     }
     const { apiVersion, kind, metadata, spec, ...rest } = value;
     if (typeof apiVersion !== 'string' || typeof kind !== 'string') {
-      refuse(`apiVersion and kind are missing: begin with "apiVersion: ${API_VERSION}" and "kind: Topic"`);
+      refuse(
+        `apiVersion and kind are missing; start the document with "apiVersion: ${API_VERSION}" and a kind, such as "kind: Topic"`,
+      );
       return;
     }
     if (kind === 'List' && Array.isArray(value['items'])) {
@@ -129,14 +131,15 @@ class Reader implements ReadDocuments {
       else this.others.push(`${kind} ${typeof name === 'string' ? name : ''}`.trim());
       return;
     }
-    if (apiVersion !== API_VERSION) return void refuse(`there is ${API_VERSION}, and no ${apiVersion}`, ['apiVersion']);
+    if (apiVersion !== API_VERSION)
+      return void refuse(`unsupported apiVersion ${apiVersion}; use ${API_VERSION}`, ['apiVersion']);
     const known = kindOf(kind);
     const kinds = KINDS.map((one) => one.name).join(', ');
-    if (known === undefined) return void refuse(`there is no kind ${kind}: there are ${kinds}`, ['kind']);
+    if (known === undefined) return void refuse(`unknown kind ${kind}; valid kinds are ${kinds}`, ['kind']);
     if (typeof name !== 'string' || name === '') return void refuse('metadata.name is missing', ['metadata']);
     // The operator writes it, and `kubectl get -o yaml` shows it.
     const [extra] = Object.keys(rest).filter((key) => key !== 'status');
-    if (extra !== undefined) refuse(`there is no field ${extra}: there are metadata and spec`, [extra]);
+    if (extra !== undefined) refuse(`unknown field ${extra}; valid fields are metadata and spec`, [extra]);
     if (extra === undefined) this.#declare(file, known.name, name, { spec: spec ?? {}, base, above: 0 }, place);
   }
 
@@ -158,7 +161,7 @@ class Reader implements ReadDocuments {
     const where = place.whereOf(base);
     const same = this.declared.find((one) => one.kind === declaration.kind && one.name === declaration.name);
     for (const { text, path } of problems) this.problems.push({ where: place.whereOf(at(path)), object, text });
-    if (same !== undefined) this.problems.push({ where, object, text: `it is declared in ${same.where} as well` });
+    if (same !== undefined) this.problems.push({ where, object, text: `it is also declared in ${same.where}` });
     else if (problems.length === 0) this.declared.push({ ...declaration, where, file });
   }
 }
