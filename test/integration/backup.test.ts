@@ -62,7 +62,7 @@ test('a cluster comes back from its backup', async () => {
   await run(from, 'tenants', 'create', 'shop', '--user', 'ann', '--max-topics', '7');
   await run(from, 'configs', 'alter', '--group', 'billing', '--set', 'consumer.session.timeout.ms=50000');
   await run(from, 'configs', 'alter', '--client-metrics', 'lag', '--set', 'metrics=consumer.');
-  expect(await run(from, 'backup', 'create', directory)).toMatch(/2 topics, 2 groups, 1 user, 1 access rule$/m);
+  expect(await run(from, 'backup', 'create', directory)).toMatch(/2 topics, 2 groups, 1 user, 1 ACL$/m);
   expect(statSync(path.join(directory, 'backup.json')).mode & 0o077).toBe(0);
 
   // Again, with what has come and gone since, and encrypted from now on.
@@ -83,7 +83,7 @@ test('a cluster comes back from its backup', async () => {
   const unread = await command(['backup', 'restore', directory], { bootstrap: to });
   expect(unread).toMatchObject({ code: 1, err: expect.stringContaining('is encrypted with the key 2026') });
   expect(await run(to, 'backup', 'restore', directory, '--encryption-keys', keys)).toMatch(
-    /is restored: 1 topic, 2 groups, 1 user, 1 access rule$/m,
+    /is restored: 1 topic, 2 groups, 1 user, 1 ACL$/m,
   );
   const restored = nodes.client(fresh);
   const admin = restored.admin();
@@ -116,5 +116,5 @@ test('a cluster comes back from its backup', async () => {
   mkdirSync(other);
   writeFileSync(path.join(other, 'letter.txt'), 'dear K.');
   const kept = await command(['backup', 'create', other], { bootstrap: to });
-  expect(kept).toMatchObject({ code: 1, err: expect.stringContaining('holds something else') });
+  expect(kept).toMatchObject({ code: 1, err: expect.stringContaining('contains other files') });
 }, 240_000);

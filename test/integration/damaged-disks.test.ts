@@ -121,7 +121,10 @@ test('an only controller whose log is damaged does not start before the loss is 
   const accepted = await command(['storage', 'accept-loss', '--data-dir', nodes.directory('node')], {
     bootstrap: '127.0.0.1:1',
   });
-  expect(accepted).toMatchObject({ code: 0, out: expect.stringContaining('the metadata log ends at entry') as string });
+  expect(accepted).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('the metadata log now ends at entry') as string,
+  });
   const again = await start();
   const names = (await nodes.client(again).admin().listTopics()).map(({ name }) => name);
   expect(names).toEqual(['before']);

@@ -52,7 +52,7 @@ test('a plan moves replicas with their records; describe shows how far each is; 
   const plan = path.join(nodes.root, 'plan.json');
   writeFileSync(plan, await succeed('reassign', 'generate', '--topic', 't', '--brokers', '2,3'));
   await succeed('reassign', 'execute', '--plan', plan, '--throttle', '10000000', '--wait', '--interval-ms', '20');
-  expect(await succeed('reassign', 'verify', '--plan', plan)).toContain('are as planned');
+  expect(await succeed('reassign', 'verify', '--plan', plan)).toContain('match the plan');
   expect(await succeed('reassign', 'list')).toBe('');
   for (const argv of [
     ['--topic', 't'],

@@ -47,7 +47,7 @@ const refusal = (errorName: string) => expect.objectContaining({ errorName }) as
 
 test('a team has its names, its limits and its usage, and no part of another', async () => {
   expect(await tenants('create', 'shop', '--user', 'ann', '--user', 'bob', '--max-topics', '1')).toBe(
-    'created tenant shop: names that begin with shop. are for ann, bob\n',
+    'created tenant shop: prefix shop. is reserved for ann, bob\n',
   );
   expect(await tenants('create', 'bank', '--user', 'carl', '--prefix', 'money-')).toMatch(/^created tenant bank/);
   expect(await tenants('create', 'shop')).toContain('tenant shop exists');
@@ -91,6 +91,6 @@ test('a team has its names, its limits and its usage, and no part of another', a
   );
   await producer.close();
 
-  expect(await tenants('delete', 'shop')).toBe('tenant shop is deleted; its topics are still there: 1\n');
+  expect(await tenants('delete', 'shop')).toBe('deleted tenant shop; topics kept: 1\n');
   await expect(create(ann, 'shop.more')).rejects.toThrow(refusal('TOPIC_AUTHORIZATION_FAILED'));
 }, 60_000);

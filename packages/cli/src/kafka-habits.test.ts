@@ -40,15 +40,15 @@ test('each tool of Kafka is explained, with a command that exists', async () => 
 });
 
 test.each([
-  [['kafka-topics.sh', '--list'], 'unknown command \'kafka-topics.sh\': it is "barnabas topics" here'],
-  [['consumer-groups'], 'it is "barnabas groups" here'],
-  [['zookeeper-shell'], 'there is no ZooKeeper here'],
+  [['kafka-topics.sh', '--list'], 'unknown command \'kafka-topics.sh\': use "barnabas topics" instead'],
+  [['consumer-groups'], 'use "barnabas groups" instead'],
+  [['zookeeper-shell'], 'does not use ZooKeeper'],
   [
     ['groups', '--describe', '--group', 'g'],
-    'unknown option \'--describe\': "barnabas groups describe GROUP…" does that',
+    'unknown option \'--describe\': use "barnabas groups describe GROUP…" instead',
   ],
-  [['groups', 'describe', '--group', 'g'], 'names need no option: "barnabas groups describe GROUP…"'],
-  [['topics', 'delete', '--topic', 't'], 'names need no option: "barnabas topics delete NAME…"'],
+  [['groups', 'describe', '--group', 'g'], 'pass the name as an argument: "barnabas groups describe GROUP…"'],
+  [['topics', 'delete', '--topic', 't'], 'pass the name as an argument: "barnabas topics delete NAME…"'],
 ])('%j is answered with the command to type', async (argv, message) => {
   const { code, err } = await run(argv);
   expect(code).toBe(2);

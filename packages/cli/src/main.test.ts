@@ -51,7 +51,10 @@ describe('usage', () => {
     [['produce', 't', '--compression', 'rar'], 'Allowed choices are none, gzip, snappy, lz4, zstd; see'],
     [['produce', 't', '--partition', '-1'], 'Must be a whole number from 0'],
     [['produce'], "missing required argument 'topic'"],
-    [['consume', 't', '--offset', '1.5'], 'Must be an offset, -N for N before the end, beginning or end; see'],
+    [
+      ['consume', 't', '--offset', '1.5'],
+      'Must be an offset, -N for N records before the end, "beginning" or "end"; see',
+    ],
     [['consume', 't', '--offset', '99999999999999999999'], 'Must be an offset'],
     [['consume', 't', '--max-messages', '0'], 'Must be a whole number, at least 1; see'],
     [['consume', 't', '--max-messages', '9'.repeat(20)], 'Must be a whole number, at most 9007199254740991; see'],
@@ -59,13 +62,13 @@ describe('usage', () => {
     [['consume', 't', '--group', ''], 'Must have 1 to 255 characters; see'],
     [['consume', 't', '--group', 'g'.repeat(256)], 'Must have 1 to 255 characters; see'],
     [['consume', 't', '--offset', '1', '--from-beginning'], 'cannot be used with option'],
-    [['topics', 'list', '--bootstrap', 'nonsense'], 'Must be host:port'],
+    [['topics', 'list', '--bootstrap', 'nonsense'], 'list of host:port addresses'],
     [['topics', 'create', 't', '--config', 'retention.ms'], 'Must be key=value; see'],
-    [['configs', 'describe'], 'of what? Give --topic NAME, --broker ID, --group ID, --user NAME'],
-    [['configs', 'alter', '--topic', 't'], 'nothing to alter: give --set'],
-    [['topics', 'alter', 't'], 'nothing to alter: give --partitions'],
-    [['consume', 't', '--format', '%y'], '--format: %y is no field of a record'],
-    [['start', '--role', 'king'], '--role king is no role: use controller, broker, gateway'],
+    [['configs', 'describe'], 'No entity specified. Use --topic NAME, --broker ID, --group ID, --user NAME'],
+    [['configs', 'alter', '--topic', 't'], 'Nothing to alter. Use --set'],
+    [['topics', 'alter', 't'], 'Nothing to alter. Use --partitions'],
+    [['consume', 't', '--format', '%y'], '--format: %y is not a record field'],
+    [['start', '--role', 'king'], 'Unknown --role king. Valid roles: controller, broker, gateway'],
     [['up', '--base-port', '65500'], '--base-port must be at most'],
   ])('%j is refused in one line that says why', async (argv, message) => {
     const { code, out, err } = await run(argv);
@@ -98,7 +101,7 @@ describe('a cluster that is not there', () => {
     const { code, err } = await run(['topics', 'list', '--bootstrap', address]);
     expect(code).toBe(1);
     expect(err).toBe(
-      `barnabas: nothing answers at ${address} (ECONNREFUSED): start a node with "barnabas start", or name another with --bootstrap host:port [NETWORK_EXCEPTION]\n`,
+      `barnabas: Cannot connect to ${address} (ECONNREFUSED). Start a node with "barnabas start", or specify another address with --bootstrap host:port. [NETWORK_EXCEPTION]\n`,
     );
   });
 

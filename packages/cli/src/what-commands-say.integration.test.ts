@@ -58,14 +58,14 @@ test.each(COMMANDS)('%s with a wrong address', async (line) => {
     code: 1,
     out: '',
     bytes: Buffer.alloc(0),
-    err: `barnabas: nothing answers at ${address} (ECONNREFUSED): start a node with "barnabas start", or name another with --bootstrap host:port [NETWORK_EXCEPTION]\n`,
+    err: `barnabas: Cannot connect to ${address} (ECONNREFUSED). Start a node with "barnabas start", or specify another address with --bootstrap host:port. [NETWORK_EXCEPTION]\n`,
   });
 });
 
 test.each(COMMANDS)('%s without a login, where one is needed', async (line) => {
   const { code, err } = await run([...words(line), '-b', node.bootstrap ?? ''], { stdin: [Buffer.from('x\n')] });
   expect(err).toBe(
-    'barnabas: This listener requires authentication: give --profile a file with security.protocol, sasl.username and sasl.password, and see that they are right [SASL_AUTHENTICATION_FAILED]\n',
+    'barnabas: This listener requires authentication. Check security.protocol, sasl.username and sasl.password in the file given with --profile. [SASL_AUTHENTICATION_FAILED]\n',
   );
   expect(code).toBe(1);
 });
@@ -77,7 +77,7 @@ test('a wrong password', async () => {
   const { code, err } = await run(['topics', 'list', '--profile', profile]);
   expect([code, err]).toEqual([
     1,
-    expect.stringMatching(/sasl\.password, and see that they are right \[SASL_AUTH/) as string,
+    expect.stringMatching(/sasl\.password in the file given with --profile\. \[SASL_AUTH/) as string,
   ]);
 });
 
@@ -101,7 +101,7 @@ test.each([
 ])('%s: a topic that does not exist', async (line) => {
   const { code, out, err } = await run([...words(line), '-b', open]);
   expect(err).toMatch(
-    /^barnabas: topic "?gone"? does not exist: see "barnabas topics list", or create it with "barnabas topics create NAME" \[UNKNOWN_TOPIC_OR_PARTITION\]\n$/,
+    /^barnabas: topic "?gone"? does not exist. See "barnabas topics list", or create it with "barnabas topics create NAME"\. \[UNKNOWN_TOPIC_OR_PARTITION\]\n$/,
   );
   expect([code, out]).toEqual([1, '']);
 });
@@ -117,25 +117,25 @@ test.each([
   ['users remove gone', 'users'],
 ])('%s: something else that does not exist', async (line, command) => {
   const { code, err } = await run([...words(line), '-b', open]);
-  expect([code, err]).toEqual([1, expect.stringContaining(`see "barnabas ${command} list"`) as string]);
+  expect([code, err]).toEqual([1, expect.stringContaining(`See "barnabas ${command} list"`) as string]);
 });
 
 test.each([
-  ['topics list', 'there are no topics: make one with "barnabas topics create NAME"'],
-  ['topics describe', 'there are no topics'],
-  ['topics offsets', 'there are no topics'],
-  ['groups list', 'there are no groups'],
-  ['groups describe --all-groups', 'there are no groups'],
-  ['groups explain --all-groups', 'there are no groups'],
-  ['share-groups list', 'there are no share groups'],
-  ['transactions list', 'there are no transactional ids'],
-  ['schemas list', 'there are no schemas: make one with "barnabas schemas register"'],
-  ['tenants list', 'there are no tenants: see "barnabas tenants create --help"'],
-  ['mirrors list', 'no other cluster is mirrored: see "barnabas mirrors create --help"'],
-  ['mirrors describe', 'no other cluster is mirrored: see "barnabas mirrors create --help"'],
-  ['users list', 'there are no users with passwords: add one with "barnabas users set NAME"'],
-  ['acls list', 'there are no such rules: add one with "barnabas acls add"'],
-  ['reassign list', 'no reassignment is under way'],
+  ['topics list', 'no topics found; create one with "barnabas topics create NAME"'],
+  ['topics describe', 'no topics found'],
+  ['topics offsets', 'no topics found'],
+  ['groups list', 'no groups found'],
+  ['groups describe --all-groups', 'no groups found'],
+  ['groups explain --all-groups', 'no groups found'],
+  ['share-groups list', 'no share groups found'],
+  ['transactions list', 'no transactional ids found'],
+  ['schemas list', 'no schemas found; add one with "barnabas schemas register"'],
+  ['tenants list', 'no tenants found; see "barnabas tenants create --help"'],
+  ['mirrors list', 'no mirror links found; see "barnabas mirrors create --help"'],
+  ['mirrors describe', 'no mirror links found; see "barnabas mirrors create --help"'],
+  ['users list', 'no users with passwords found; add one with "barnabas users set NAME"'],
+  ['acls list', 'no ACLs found; add one with "barnabas acls add"'],
+  ['reassign list', 'no reassignment is in progress'],
 ])('%s, where there is nothing', async (line, text) => {
   expect(await run([...words(line), '-b', open])).toMatchObject({ code: 0, err: `${text}\n` });
 });

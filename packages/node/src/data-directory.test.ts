@@ -32,7 +32,7 @@ test('a new directory has no identity; once claimed it keeps it', () => {
 test("another cluster's or node's data is refused, with what to do", () => {
   const directory = openDataDirectory(root);
   directory.claim(identity);
-  expect(() => directory.claim({ ...identity, clusterId: 'c2' })).toThrow(/belongs to cluster c1, not c2: choose/);
+  expect(() => directory.claim({ ...identity, clusterId: 'c2' })).toThrow(/belongs to cluster c1, not c2\. Choose/);
   expect(() => directory.claim({ ...identity, nodeId: 4 })).toThrow(/belongs to node 3, not 4: .*--node-id 3/);
   expect(directory.identity).toEqual(identity);
   directory.release();
@@ -55,7 +55,7 @@ test('a node that was not told its cluster keeps its directory when it is told',
 test('a directory that a process has open is refused, and free again once released', () => {
   const directory = openDataDirectory(root);
   expect(() => openDataDirectory(root)).toThrow(
-    `data directory ${root} is in use by process ${process.pid}: stop it, or choose another directory with --data-dir`,
+    `Data directory ${root} is in use by process ${process.pid}. Stop that process, or choose another directory with --data-dir.`,
   );
   directory.release();
   openDataDirectory(root).release();
@@ -123,5 +123,5 @@ test.each([
 test('a place that cannot be a directory is an error that says what to do', () => {
   const file = path.join(root, 'file');
   writeFileSync(file, '');
-  expect(() => openDataDirectory(file)).toThrow(/cannot make .*choose another directory with --data-dir/);
+  expect(() => openDataDirectory(file)).toThrow(/Cannot create .*Choose another directory with --data-dir/);
 });

@@ -41,7 +41,7 @@ async function start(keys?: string): Promise<{ readonly renewed: Promise<void> }
   const renewed = deferred<void>();
   const logger: Logger = {
     ...silentLogger,
-    info: (message) => message.startsWith('Every database of this node is encrypted') && renewed.resolve(),
+    info: (message) => message.startsWith('Encrypted all databases') && renewed.resolve(),
     child: () => logger,
   };
   node = await startTestNode({

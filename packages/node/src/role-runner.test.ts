@@ -91,7 +91,7 @@ test('a start that waits is broken off, and what has begun is stopped', async ()
   const starting = node.start(abort.signal);
   await until(() => journal.length > 0);
   abort.abort();
-  await expect(starting).rejects.toThrow('told to stop');
+  await expect(starting).rejects.toThrow('stop request');
   expect(journal).toEqual(['controller started', 'gateway stopped', 'controller stopped']);
 });
 
@@ -146,7 +146,7 @@ test('a taken port is named, with how to choose another', async () => {
   const { port } = blocker.address() as AddressInfo;
   const node = runner([{ ...setup([], 'gateway'), listen: [{ host: '127.0.0.1', port }] }]);
   await expect(node.start()).rejects.toThrow(
-    `the gateway cannot listen on 127.0.0.1:${port}: the port is taken; choose another with --gateway-port`,
+    `The gateway cannot listen on 127.0.0.1:${port}: the port is in use. Choose another with --gateway-port`,
   );
   await new Promise((resolve) => blocker.close(resolve));
 });

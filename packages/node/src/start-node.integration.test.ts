@@ -120,10 +120,10 @@ test('a taken port stops everything that had begun, and the directory is free ag
   const { port } = blocker.address() as AddressInfo;
   const taken = { 'gateway.listeners': `CLIENT://127.0.0.1:${port}` };
   await expect(start({ config: taken })).rejects.toThrow(
-    `the gateway cannot listen on 127.0.0.1:${port}: the port is taken; choose another with --port`,
+    `The gateway cannot listen on 127.0.0.1:${port}: the port is in use. Choose another with --port`,
   );
   await expect(start({ config: { 'http.port': port } })).rejects.toThrow(
-    /cannot serve HTTP on .*: .*EADDRINUSE.*http\.port/,
+    /Cannot serve HTTP on .*: .*EADDRINUSE.*http\.port/i,
   );
   await new Promise((resolve) => blocker.close(resolve));
   await start({ config: taken });

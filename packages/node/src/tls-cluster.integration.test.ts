@@ -136,10 +136,10 @@ test('a node whose every listener asks for a password, over TLS', async () => {
 
 test.each([
   [{ listeners: 'SSL://127.0.0.1:0' }, 'the listener SSL cannot serve TLS: it has no certificate'],
-  [{ 'gateway.listeners': 'SASL_OTHER://127.0.0.1:0' }, 'listener.security.protocol.map does not say which'],
+  [{ 'gateway.listeners': 'SASL_OTHER://127.0.0.1:0' }, 'listener.security.protocol.map has no entry for it'],
   [
     { listeners: 'SSL://127.0.0.1:0', 'listener.security.protocol.map': 'SSL:PLAINTEXT' },
-    'the listener SSL cannot serve PLAINTEXT: its name says otherwise',
+    'Listener SSL cannot serve PLAINTEXT: its name implies another protocol',
   ],
 ])('no plaintext where a name says otherwise: %j', async (config, message) => {
   const ports = { 'gateway.listeners': 'CLIENT://127.0.0.1:0', 'controller.listeners': 'CONTROLLER://127.0.0.1:0' };

@@ -218,7 +218,7 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
   );
   await proof.apply('topics', 'Topic', 'orders', { partitions: 1 });
   await proof.becomes('fewer partitions are refused in the condition', async () =>
-    /partitions cannot be taken away/.test((await proof.condition(topic('orders')))?.message ?? ''),
+    /Partitions cannot be removed/.test((await proof.condition(topic('orders')))?.message ?? ''),
   );
   await proof.apply('topics', 'Topic', 'orders', { partitions: 3 });
   await proof.becomes('and more are made', () => proof.isReady(topic('orders')));

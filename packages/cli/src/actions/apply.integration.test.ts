@@ -89,7 +89,7 @@ test('a cluster becomes what documents declare, once, and goes back to it', asyn
   expect(changed.out.split('\n')).toEqual([
     'Topic orders changed: retention.ms 1 → 3600000, flush.ms 7 → default',
     'Schema orders-value unchanged',
-    'User shop changed: another password for SCRAM-SHA-512; no longer: may ALL TOPIC *',
+    'User shop changed: new password for SCRAM-SHA-512; revoked: may ALL TOPIC *',
     '2 changed, 1 unchanged',
     '',
   ]);
@@ -117,16 +117,16 @@ test('what cannot be done is named with its line, and holds up nothing else', as
   const { code, out, err } = await barnabas(['apply', '-f', files]);
   const where = path.join(files, 'topics.yaml');
   expect(code).toBe(1);
-  expect(out).toMatch(/^Topic good created: .*\n1 created, 3 failed, 2 not understood\n$/);
+  expect(out).toMatch(/^Topic good created: .*\n1 created, 3 failed, 2 invalid\n$/);
   expect(err.split('\n')).toEqual([
-    `${where}:23: Topic mistyped: there is no field spec.partition: did you mean partitions?`,
+    `${where}:23: Topic mistyped: unknown field spec.partition; did you mean partitions?`,
     `${where}:25: Topic mistyped: unknown configuration key "retention.m": the nearest known key is retention.ms`,
-    expect.stringContaining(`${where}:2: Topic wide: spec.partitions is 2, and the topic has 3`),
+    expect.stringContaining(`${where}:2: Topic wide: spec.partitions is 2, but the topic has 3`),
     expect.stringContaining(`${where}:30: Topic unkept: `),
-    `${where}:53: User nobody: the environment has no variable NOT_SET`,
+    `${where}:53: User nobody: environment variable NOT_SET is not set`,
     '',
   ]);
-  expect((await barnabas(['configs', 'describe', '--topic', 'wide'])).err).toContain('nothing but defaults');
+  expect((await barnabas(['configs', 'describe', '--topic', 'wide'])).err).toContain('no overrides');
 });
 
 test('--prune deletes what an apply has made, and records only with a consent of their own', async () => {
@@ -144,14 +144,14 @@ test('--prune deletes what an apply has made, and records only with a consent of
   await barnabas(['produce', 'gone'], { stdin: [Buffer.from('one\n')] });
 
   documents('prune', { 'topics.yaml': `${kept}---\nkind: [` });
-  expect((await owned('--prune')).err).toContain('nothing is pruned while documents cannot be read');
+  expect((await owned('--prune')).err).toContain('pruning was skipped');
   documents('prune', { 'topics.yaml': kept ?? '' });
   expect((await owned()).out).toMatch(/nothing changed: 1 unchanged/);
   expect((await barnabas(['diff', '-f', all, '--owner', 'test', '--prune'])).out).toBe('- User ann\n');
   const pruned = await owned('--prune');
   expect(pruned.out).toMatch(/^User ann deleted\n/m);
   expect(pruned.err).toBe(
-    'Topic gone: the topic has records, which would go with it: add --delete-records if they may\n',
+    'Topic gone: the topic contains records; add --delete-records to delete it with its records\n',
   );
   expect(pruned.code).toBe(1);
   expect((await owned('--prune', '--delete-records')).out).toMatch(/^Topic gone deleted\n/m);
@@ -260,6 +260,6 @@ test('a pipeline of SQL is made, changed and pruned', async () => {
 test('no documents are no reason to prune', async () => {
   const empty = documents('empty', {});
   const { code, err } = await barnabas(['apply', '-f', empty, '--prune']);
-  expect(err).toContain('no documents; what is declared has "apiVersion: barnabas.internal/v1"');
+  expect(err).toContain('no documents found. Barnabas documents have "apiVersion: barnabas.internal/v1"');
   expect(code).toBe(1);
 });

@@ -52,12 +52,12 @@ test('decommission ends when the broker is empty; unregister when it is stopped 
     stderrIsTerminal: true,
   });
   expect([code, out]).toEqual([0, 'broker 3 is empty\n']);
-  expect(err).toContain('stop it, then: barnabas brokers unregister 3');
+  expect(err).toContain('barnabas brokers unregister 3');
   expect(asked).toBe(3);
   const running = await cli.run(['brokers', 'unregister', '3']);
   expect([running.code, running.err]).toEqual([1, 'barnabas: broker 3 runs: stop it first [INVALID_REQUEST]\n']);
   cli.cluster.stopBroker(3);
-  expect(await cli.run(['brokers', 'unregister', '3'])).toMatchObject({ code: 0, out: 'broker 3 is forgotten\n' });
+  expect(await cli.run(['brokers', 'unregister', '3'])).toMatchObject({ code: 0, out: 'unregistered broker 3\n' });
   expect((await cli.run(['brokers', 'unregister', '3'])).err).toContain('[BROKER_ID_NOT_REGISTERED]');
 });
 
@@ -65,7 +65,7 @@ test('partitions of a topic that cannot leave for one reason are one line', asyn
   cli.cluster.replicas.stuck.push({ topic: 't', partition: 1 }, { topic: 't', partition: 0 });
   const { out } = await cli.run(['brokers', 'decommission', '1']);
   expect(out).toBe(
-    't: partitions 0-1 cannot leave: no other broker may take it [INVALID_REPLICATION_FACTOR]\n' +
+    't: partitions 0-1 cannot be moved: no other broker may take it [INVALID_REPLICATION_FACTOR]\n' +
       'broker 1 still holds 2 partitions\n',
   );
 });
@@ -91,16 +91,16 @@ test('decommission is taken back, begun without waiting, and interrupted', async
   const interrupted = AbortSignal.abort();
   const { code, err } = await cli.run(['brokers', 'decommission', '2'], { interrupted });
   expect(code).toBe(130);
-  expect(err).toContain('goes on being emptied');
+  expect(err).toContain('still being decommissioned');
 });
 
 test('partitions that cannot leave are named, and a failure', async () => {
   cli.cluster.replicas.stuck.push({ topic: 't', partition: 0 });
   const { code, out, err } = await cli.run(['brokers', 'decommission', '2']);
   expect(out).toBe(
-    't-0 cannot leave: no other broker may take it [INVALID_REPLICATION_FACTOR]\nbroker 2 still holds 1 partition\n',
+    't-0 cannot be moved: no other broker may take it [INVALID_REPLICATION_FACTOR]\nbroker 2 still holds 1 partition\n',
   );
-  expect([code, err]).toEqual([1, 'barnabas: 1 partition cannot leave broker 2: add a broker, or --cancel\n']);
+  expect([code, err]).toEqual([1, 'barnabas: Cannot move 1 partition off broker 2. Add a broker, or use --cancel.\n']);
   const json = await cli.run(['brokers', 'decommission', '2', '--json']);
   expect([json.code, JSON.parse(json.out)]).toEqual([
     1,
@@ -148,7 +148,7 @@ describe('leader-election', () => {
     expect((await elect('{"partitions":[{"topic":"t","partition":1}]}')).out).toMatch(/LEADER\nt +1 +1\n$/);
     expect(await elect('{"partitions":[{"topic":"t"}]}')).toMatchObject({
       code: 2,
-      err: expect.stringContaining('the form is {"partitions":') as string,
+      err: expect.stringContaining('format is {"partitions":') as string,
     });
   });
 
@@ -173,9 +173,9 @@ describe('leader-election', () => {
   });
 
   test.each([
-    [[], 'elect leaders of what?'],
-    [['--all', '-t', 't'], 'elect leaders of what?'],
-    [['--all', '--partition', '1'], '--partition goes with --topic NAME'],
+    [[], 'No partitions specified'],
+    [['--all', '-t', 't'], 'No partitions specified'],
+    [['--all', '--partition', '1'], '--partition requires --topic NAME'],
   ])('%j is refused', async (flags, message) => {
     const { code, err } = await cli.run(['leader-election', '--type', 'preferred', ...flags]);
     expect(code).toBe(2);

@@ -21,8 +21,8 @@ test('what is wrong is named, the worst first, with what to do', async () => {
   const { code, out } = await cli.run(['cluster', 'health']);
   const lines = out.split('\n');
   expect(lines[0]).toMatch(/^unhealthy: /);
-  expect(lines[1]).toBe('critical: 1 partition (t-1) without a leader: nothing can be written or read');
-  expect(lines[3]).toBe('warning: 1 partition (t-0) with replicas that are not in sync');
+  expect(lines[1]).toBe('critical: 1 partition (t-1) without a leader: reads and writes fail');
+  expect(lines[3]).toBe('warning: 1 partition (t-0) with out-of-sync replicas');
   expect(code).toBe(1);
   const json = (await cli.json(['cluster', 'health'])) as { readonly findings: readonly object[] };
   expect(json).toMatchObject({ verdict: 'unhealthy', brokers: 3, partitions: 2 });

@@ -56,7 +56,7 @@ test('the topics that match a pattern', async () => {
   const read = (...argv: string[]) => consume([...argv, '--from-beginning', '--format', '%t %v\\n']);
   expect((await read('t.*', '--exit-at-end')).out.trim().split('\n').sort()).toEqual(['t b', 'three a']);
   expect((await read('th.+', 't:0', '--exit-at-end')).out.trim().split('\n').sort()).toEqual(['t b', 'three a']);
-  expect((await read('x.*', '--exit-at-end')).err).toContain('no topic matches x.*');
+  expect((await read('x.*', '--exit-at-end')).err).toContain('No topic matches x.*');
   expect((await read('thr.*', '--group', 'g', '-n', '1')).out).toBe('three a\n');
 });
 
@@ -106,14 +106,14 @@ describe('where to begin', () => {
     cluster.moveLeader('three', 0, -1);
     expect(await read('three', '--from-beginning')).toEqual([
       ...[1, 'b0 b1'],
-      'three-0 has no leader and is not read now: see "barnabas topics describe --unavailable"\n',
+      'three-0 has no leader and is currently unreadable; see "barnabas topics describe --unavailable"\n',
     ]);
   });
 
   test.each([
     [['--since', 'yesterdayish'], 'Must be a time'],
     [['--offset', '1.5'], 'Must be an offset'],
-    [['--offset', '1'], '--offset needs --partition: topic three has 3 partitions'],
+    [['--offset', '1'], '--offset requires --partition: topic three has 3 partitions'],
     [['--group', 'g', '--last', '1'], 'cannot be used with'],
   ])('%j is a mistake in the arguments', async (argv, message) => {
     const { code, err } = await consume(['three', ...argv]);
@@ -180,12 +180,9 @@ test('a reader that goes away is no error', async () => {
 test.each([
   [
     ['nope'],
-    'topic nope does not exist: see "barnabas topics list", or create it with "barnabas topics create NAME" [UNKNOWN_TOPIC_OR_PARTITION]',
+    'topic nope does not exist. See "barnabas topics list", or create it with "barnabas topics create NAME". [UNKNOWN_TOPIC_OR_PARTITION]',
   ],
-  [
-    ['three', '--partition', '3'],
-    'topic three has no partition 3: choose one from 0 to 2 [UNKNOWN_TOPIC_OR_PARTITION]',
-  ],
+  [['three', '--partition', '3'], 'Topic three has no partition 3. Choose from 0 to 2. [UNKNOWN_TOPIC_OR_PARTITION]'],
 ])('%j is an error that says what to do', async (argv, message) => {
   const { code, out, err } = await consume(argv);
   expect([code, out, err]).toEqual([1, '', `barnabas: ${message}\n`]);
@@ -198,7 +195,7 @@ test('an offset outside of the log is an error', async () => {
   expect(code).toBe(1);
   expect(await consume(['three', '--offset', '0'])).toMatchObject({
     code: 2,
-    err: 'barnabas: --offset needs --partition: topic three has 3 partitions, each with offsets of its own\n',
+    err: 'barnabas: --offset requires --partition: topic three has 3 partitions, each with its own offsets\n',
   });
 });
 

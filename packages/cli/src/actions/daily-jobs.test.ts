@@ -27,7 +27,7 @@ test('the last records of a topic, and no more', async () => {
 test('a mistyped topic is answered with the one that was meant', async () => {
   expect(await cli.run(['consume', 'clcks'])).toMatchObject({
     code: 1,
-    err: 'barnabas: topic clcks does not exist: did you mean clicks? "barnabas topics list" shows all [UNKNOWN_TOPIC_OR_PARTITION]\n',
+    err: 'barnabas: Topic clcks does not exist. Did you mean clicks? See "barnabas topics list". [UNKNOWN_TOPIC_OR_PARTITION]\n',
   });
 });
 
@@ -87,7 +87,7 @@ describe('topics copy', () => {
   test('adds to no topic that is there', async () => {
     expect(await copy('clicks', 'empty')).toMatchObject({
       code: 1,
-      err: expect.stringContaining('topic empty exists already: choose another name') as string,
+      err: expect.stringContaining('Topic empty already exists') as string,
     });
     expect(cli.cluster.records('empty')).toEqual([]);
     expect((await copy('gone', 'new')).err).toContain('[UNKNOWN_TOPIC_OR_PARTITION]');

@@ -42,7 +42,7 @@ test('a field that appears after the header was printed is reported', async () =
 test('a bad row is reported and fails the command, but not the other rows', async () => {
   const { code, err } = await produce('a,b\n1,2\n3\n4,5\n', '-f', 'csv');
   expect([code, await stored()]).toEqual([1, ' {"a":1,"b":2}\n {"a":4,"b":5}\n']);
-  expect(err).toMatch(/line 3 has 1 field instead of 2.*2 records acknowledged.*skipped 1 bad row/s);
+  expect(err).toMatch(/line 3 has 1 field instead of 2.*2 records acknowledged.*Skipped 1 bad row/s);
 });
 
 test('a conditional append writes nothing if a row is bad', async () => {

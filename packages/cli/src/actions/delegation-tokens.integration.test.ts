@@ -96,7 +96,7 @@ test('the command prints a profile that logs in, and says what it does not do', 
   expect((await run(['users', 'list'], { environment })).out).not.toContain(id);
   expect(await run(['delegation-tokens', 'expire', id], { environment })).toMatchObject({
     code: 0,
-    out: `${id} has ended\n`,
+    out: `${id} has expired\n`,
   });
   expect(await run(['delegation-tokens', 'create', '--owner', 'ann'], { environment })).toMatchObject({
     code: 1,

@@ -111,7 +111,7 @@ describe('anything else', () => {
 
   test('a part of what has keys names it, in each format', async () => {
     expect(await found('SyslogSour')).toEqual(['SyslogSourceConnector SyslogSourceConnector']);
-    expect((await explain('SyslogSour')).out).toMatch(/^SyslogSourceConnector +Keys of Connect +/m);
+    expect((await explain('SyslogSour')).out).toMatch(/^SyslogSourceConnector +Connect configuration keys +/m);
     expect((await explain('SyslogSour', '--format', 'markdown')).out).toMatch(/\n## SyslogSourceConnector\n\nKeys /);
   });
 
@@ -120,12 +120,12 @@ describe('anything else', () => {
     ['NOT_LEADER_OR_FOLOWER', 'did you mean NOT_LEADER_OR_FOLLOWER'],
     ['broker.id', 'it is node.id here'],
     ['zookeeper.connect', 'there is no ZooKeeper here'],
-    ['qqqqqqqq', '"barnabas explain" lists what can be looked up'],
-    ['', '"barnabas explain" lists what can be looked up'],
+    ['qqqqqqqq', 'run "barnabas explain"'],
+    ['', 'run "barnabas explain"'],
   ])('%j is not found, and the error says what is', async (name, advice) => {
     const { code, out, err } = await explain(name);
     expect([code, out]).toEqual([1, '']);
-    expect(err).toContain(`nothing is called ${JSON.stringify(name)}: ${advice}`);
+    expect(err).toContain(`No entry found for ${JSON.stringify(name)}: ${advice}`);
   });
 
   test('one of several names that is missing does not hide the others', async () => {

@@ -62,7 +62,7 @@ function join(groupId = 'g'): void {
 
 describe('list', () => {
   test('groups by id, and of some states', async () => {
-    expect(await groups('list')).toMatchObject({ code: 0, out: '', err: 'there are no groups\n' });
+    expect(await groups('list')).toMatchObject({ code: 0, out: '', err: 'no groups found\n' });
     expect((await groups('list', '--state', 'Stable,Empty')).err).toBe('no group is Stable or Empty\n');
     await commit({ 'clicks/0': 1 });
     await commit({ 'clicks/0': 1 }, 'a');
@@ -125,7 +125,7 @@ describe('describe', () => {
     expect(out).toMatch(/\ng +member-1 +- +10\.0\.0\.7 +app +- +\d+ +2 +clicks\(0,1\)\n$/);
     expect(await groups('describe', 'empty', '--members')).toMatchObject({
       out: '',
-      err: 'group empty has no members now\n',
+      err: 'group empty has no active members\n',
     });
   });
 
@@ -135,7 +135,7 @@ describe('describe', () => {
     const { out, err } = await groups('describe', '--all-groups', '--state');
     expect(out).toMatch(/^GROUP +COORDINATOR +ASSIGNMENT-STRATEGY +STATE +GROUP-EPOCH +TARGET-EPOCH +#MEMBERS\n/);
     expect(out).toMatch(/\na +[12] +uniform +Empty .* 0\ng +[12] +uniform +Stable .* 1\n$/);
-    expect(err).toBe('group a has no members now\n');
+    expect(err).toBe('group a has no active members\n');
   });
 
   test('a group that is not there, and flags that make no sense', async () => {
@@ -143,7 +143,7 @@ describe('describe', () => {
     const { code, err } = await groups('describe', 'none');
     expect([code, err]).toEqual([
       1,
-      'barnabas: there is no group none: see "barnabas groups list" [GROUP_ID_NOT_FOUND]\n',
+      'barnabas: there is no group none. See "barnabas groups list". [GROUP_ID_NOT_FOUND]\n',
     ]);
     expect((await groups('describe', 'g', 'none')).err).toContain('there is no group none');
     expect((await groups('describe')).code).toBe(2);
@@ -158,7 +158,7 @@ describe('delete', () => {
     join('busy');
     const { code, out, err } = await groups('delete', 'g', 'busy');
     expect([code, out]).toEqual([1, 'deleted g\n']);
-    expect(err).toContain('busy stays');
+    expect(err).toContain('cannot delete busy');
     expect(err).toContain('[NON_EMPTY_GROUP]');
     const alone = await groups('delete', 'busy');
     expect([alone.code, alone.out]).toEqual([1, '']);
@@ -173,11 +173,11 @@ describe('delete', () => {
       out: 'deleted 2 offsets of group g\n',
     });
     expect([committed('clicks', 0), committed('clicks', 1), committed('orders', 0)]).toEqual([1, undefined, undefined]);
-    expect((await groups('delete-offsets', 'g', '-t', 'orders')).err).toContain('has committed nothing of these');
+    expect((await groups('delete-offsets', 'g', '-t', 'orders')).err).toContain('has no committed offsets');
     join();
     expect((await groups('delete-offsets', 'g', '-t', 'clicks')).err).toContain('[GROUP_SUBSCRIBED_TO_TOPIC]');
     expect((await groups('delete-offsets', 'none', '-t', 'clicks')).err).toContain('[GROUP_ID_NOT_FOUND]');
-    expect((await groups('delete-offsets', 'g', '-t', 'clicks:7')).err).toContain('choose from 0 to 1');
+    expect((await groups('delete-offsets', 'g', '-t', 'clicks:7')).err).toContain('from 0 to 1');
     for (const topic of ['clicks:x', ':1', 'a:1:2', 'clicks:']) {
       expect((await groups('delete-offsets', 'g', '-t', topic)).code).toBe(2);
     }
@@ -194,7 +194,7 @@ describe('reset-offsets', () => {
     expect(dry.out).toMatch(
       /^GROUP +TOPIC +PARTITION +CURRENT-OFFSET +NEW-OFFSET\ng +clicks +0 +3 +0\ng +clicks +1 +2 +0\n$/,
     );
-    expect(dry.err).toBe('nothing was changed: this is what --execute would do\n');
+    expect(dry.err).toBe('dry run: nothing was changed; add --execute to apply\n');
     expect([committed('clicks', 0), committed('clicks', 1)]).toEqual([3, 2]);
     const done = await reset('--all-topics', '--to-earliest', '--execute');
     expect([done.code, done.out, done.err]).toEqual([0, dry.out, 'reset 1 group\n']);
@@ -205,13 +205,13 @@ describe('reset-offsets', () => {
     [['-t', 'clicks', '--to-latest'], [4, 2], ''],
     [['-t', 'clicks:0', '--to-latest'], [4, 1], ''],
     [['-t', 'clicks', '--to-offset', '1'], [1, 1], ''],
-    [['-t', 'clicks', '--to-offset', '3'], [3, 2], 'warning: 3 is above the end of clicks-1: it goes to 2\n'],
+    [['-t', 'clicks', '--to-offset', '3'], [3, 2], 'warning: offset 3 is beyond the end of clicks-1; using 2\n'],
     [['-t', 'clicks', '--shift-by', '-1'], [1, 0], ''],
-    [['-t', 'clicks', '--shift-by', '-2'], [0, 0], 'warning: -1 is below the start of clicks-1: it goes to 0\n'],
+    [['-t', 'clicks', '--shift-by', '-2'], [0, 0], 'warning: offset -1 is before the start of clicks-1; using 0\n'],
     [
       ['-t', 'clicks', '--by-duration', 'PT30M'],
       [0, 2],
-      'warning: no record of clicks-1 is that young: it goes to the end, 2\n',
+      'warning: clicks-1 has no record at or after that time; using the end offset 2\n',
     ],
     [['-t', 'clicks', '--by-duration', 'P1D'], [0, 0], ''],
     [['-t', 'clicks', '--to-datetime', '2020-01-01T00:00:00.000'], [0, 0], ''],
@@ -242,7 +242,7 @@ describe('reset-offsets', () => {
     const read = await cli.run(['groups', ...both, '--from-file', '-', '--execute'], input);
     expect([read.code, read.err]).toEqual([
       0,
-      'warning: 9 is above the end of clicks-1: it goes to 2\nreset 2 groups\n',
+      'warning: offset 9 is beyond the end of clicks-1; using 2\nreset 2 groups\n',
     ]);
     expect(committed('clicks', 1, 'other')).toBe(2);
     const strange = await cli.run(['groups', 'reset-offsets', 'g', '--from-file', '-'], {
@@ -250,9 +250,9 @@ describe('reset-offsets', () => {
     });
     expect([strange.code, strange.err]).toEqual([
       1,
-      expect.stringContaining('offsets of group other, which is not named'),
+      expect.stringContaining('offsets of group other, which was not specified'),
     ]);
-    expect((await groups(...both, '--from-file', file)).err).toContain('a line names no group');
+    expect((await groups(...both, '--from-file', file)).err).toContain('a line has no group');
     expect((await reset('--from-file', path.join(directory, 'none'))).err).toContain('(ENOENT)');
   });
 
@@ -303,9 +303,9 @@ describe('reset-offsets', () => {
   test.each([
     ['none,0,1', 'topic none does not exist'],
     ['clicks,0,1\nnone,0,1', 'topic none does not exist'],
-    ['clicks,7,1', 'topic clicks has no partition 7: choose from 0 to 1'],
-    ['clicks,0,-1', 'standard input has no offsets that can be read: line 1 is "clicks,0,-1"'],
-    ['', 'standard input has no offsets that can be read: it is empty'],
+    ['clicks,7,1', 'Topic clicks has no partition 7. Choose from 0 to 1'],
+    ['clicks,0,-1', 'standard input is not a valid offsets file: line 1 is "clicks,0,-1"'],
+    ['', 'standard input is not a valid offsets file: it is empty'],
   ])('a file with %j is refused before anything is asked of leaders', async (line, message) => {
     cli.cluster.intercept(({ method }) => {
       if (method === 'ListOffsets') throw new Error('asked');
@@ -320,9 +320,9 @@ describe('reset-offsets', () => {
     expect((await reset('-t', 'clicks', '--to-earliest', '--execute')).code).toBe(0);
     expect([committed('clicks', 0), committed('clicks', 1)]).toEqual([0, 0]);
     const shift = await reset('-t', 'orders', '--shift-by', '1', '--execute');
-    expect([shift.code, shift.err]).toEqual([1, expect.stringContaining('nothing is committed for orders-0')]);
+    expect([shift.code, shift.err]).toEqual([1, expect.stringContaining('orders-0: it has no committed offset')]);
     const nothing = await groups('reset-offsets', 'fresh', '--all-topics', '--to-latest');
-    expect([nothing.code, nothing.err]).toEqual([1, expect.stringContaining('name its topics with --topic')]);
+    expect([nothing.code, nothing.err]).toEqual([1, expect.stringContaining('Specify its topics with --topic')]);
   });
 
   test('is refused while the group has members, also if they come at the last moment', async () => {
@@ -340,19 +340,19 @@ describe('reset-offsets', () => {
     for (const flags of [['--execute'], []]) {
       const { code, out, err } = await reset('-t', 'clicks', '--to-earliest', ...flags);
       expect([code, out]).toEqual([1, '']);
-      expect(err).toContain('group g has 1 member: stop them all');
+      expect(err).toContain('group g has 1 member. Stop them');
       expect(err).toContain('[NON_EMPTY_GROUP]');
     }
     expect(committed('clicks', 0)).toBe(3);
   });
 
   test.each([
-    [['-t', 'clicks'], 'reset to where?'],
-    [['-t', 'clicks', '--to-earliest', '--to-latest'], 'reset to where?'],
-    [['--to-earliest'], 'reset which partitions?'],
-    [['--to-earliest', '-t', 'clicks', '--all-topics'], 'reset which partitions?'],
-    [['--from-file', 'f', '--all-topics'], 'reset which partitions?'],
-    [['--to-earliest', '-t', 'clicks', '--dry-run', '--execute'], '--dry-run or --execute'],
+    [['-t', 'clicks'], 'No reset target'],
+    [['-t', 'clicks', '--to-earliest', '--to-latest'], 'No reset target'],
+    [['--to-earliest'], 'the partitions to reset'],
+    [['--to-earliest', '-t', 'clicks', '--all-topics'], 'the partitions to reset'],
+    [['--from-file', 'f', '--all-topics'], 'the partitions to reset'],
+    [['--to-earliest', '-t', 'clicks', '--dry-run', '--execute'], '--dry-run and --execute'],
     [['-t', 'clicks', '--to-offset', '-1'], 'at least 0'],
     [['-t', 'clicks', '--by-duration', 'an hour'], 'Must be a duration'],
     [['-t', 'clicks', '--to-datetime', 'noon'], 'Must be a time'],
@@ -422,7 +422,7 @@ describe('watch', () => {
     const argv = ['watch', '--looks', '3', '--interval-ms', '1'];
     const { code, out, err } = await groups(...argv, '--all-groups');
     expect([code, out.trim().split('\n').length]).toEqual([0, 2]);
-    expect(err).toContain('cannot look now');
+    expect(err).toContain('refresh failed');
     looks = 0;
     expect((await groups(...argv, 'g')).code).toBe(1);
   });
@@ -442,7 +442,7 @@ describe('watch', () => {
     while (looks < 2) await settle();
     const begun = time.monotonic();
     const { code, err } = await runUntil(environment, running);
-    expect([code, err]).toEqual([0, expect.stringContaining('cannot look now')]);
+    expect([code, err]).toEqual([0, expect.stringContaining('refresh failed')]);
     expect(time.monotonic() - begun).toBeLessThan(20_000);
     away.close();
   });

@@ -78,7 +78,7 @@ test('a plan puts logs into directories', async () => {
   expect((await places())[1]).toBe(before[1]);
 
   writeFileSync(plan, JSON.stringify({ partitions: [{ ...partition(0, target), log_dirs: ['any', 'any'] }] }));
-  expect((await barnabas('reassign', 'execute', '--plan', plan)).err).toContain('has 1 replicas, and log_dirs for 2');
+  expect((await barnabas('reassign', 'execute', '--plan', plan)).err).toContain('has 1 replicas but 2 log_dirs');
 });
 
 test('a directory, a broker and a partition that are not there are named', async () => {

@@ -80,7 +80,7 @@ test('acls: options that are repeated, as kafka-acls takes them, all count', asy
   expect(await done('acls', 'remove', ...both, '--all')).toBe('12 rules are removed\n');
   expect(await barnabas('acls', 'add', ...both, '--operation', 'read')).toMatchObject({
     code: 2,
-    err: expect.stringContaining('say what the rule is about') as string,
+    err: expect.stringContaining('requires a resource') as string,
   });
 });
 
@@ -93,7 +93,7 @@ test('topics: patterns, and what is set for topics themselves', async () => {
   expect(await names('describe', '--with-overrides')).toEqual(['bills']);
   const [bills] = await told('topics', 'describe', 'bills');
   expect(await names('describe', '--topic-id', String(bills?.['topicId']))).toEqual(['bills']);
-  expect((await barnabas('topics', 'describe', '--topic-id', 'none')).err).toContain('no topic has the id none');
+  expect((await barnabas('topics', 'describe', '--topic-id', 'none')).err).toContain('No topic has the id none');
   expect((await barnabas('topics', 'describe', 'bills', '--topic-id', 'none')).code).toBe(2);
   expect(await done('topics', 'describe', 'bills')).toMatch(/^bills: 1 partition, topic id \S+\n/);
   expect(await done('topics', 'describe', 'bills', '--with-overrides')).toMatch(
@@ -102,12 +102,12 @@ test('topics: patterns, and what is set for topics themselves', async () => {
   expect(await barnabas('topics', 'list', 'none.*')).toMatchObject({
     code: 1,
     out: '',
-    err: expect.stringContaining('no topic matches none.*') as string,
+    err: expect.stringContaining('No topic matches none.*') as string,
   });
   expect(await barnabas('topics', 'describe', '(x')).toMatchObject({
     code: 2,
     out: '',
-    err: expect.stringContaining('(x is neither a name of a topic nor a regular expression') as string,
+    err: expect.stringContaining('(x is neither a topic name nor a valid regular expression') as string,
   });
 });
 
@@ -124,7 +124,7 @@ test('configs: lists that are given in several options add up', async () => {
   expect((await barnabas('configs', 'alter', '--entity-type', 'topics', '--set', 'retention.ms=1')).code).toBe(2);
   const deleted = ['--delete-config', 'retention.ms', '--delete-config', 'segment.ms,max.message.bytes'];
   await done('configs', 'alter', '--topic', 'lists', ...deleted);
-  expect((await barnabas('configs', 'describe', '--topic', 'lists')).err).toContain('nothing but defaults');
+  expect((await barnabas('configs', 'describe', '--topic', 'lists')).err).toContain('no overrides');
 });
 
 test('transactions: the producers of a partition', async () => {
@@ -148,7 +148,11 @@ test('transactions: the producers of a partition', async () => {
 test.each([
   [['acls', 'add', '--topic', 't', '--principal', 'ann', '--operation', 'read'], 2, "'--principal <principal>'"],
   [['log-dirs', 'describe', 'no-such'], 1, 'no-such does not exist'],
-  [['configs', 'alter', '--broker', '1', '--set', 'log.dirs=/d'], 1, 'log.dirs cannot change while a broker runs'],
+  [
+    ['configs', 'alter', '--broker', '1', '--set', 'log.dirs=/d'],
+    1,
+    'log.dirs cannot be changed while the broker is running',
+  ],
   [['configs', 'alter', '--broker', '1', '--set', 'log.dir.s=/d'], 1, 'unknown configuration key "log.dir.s"'],
 ])('%j is refused, and the argument named', async (argv, code, message) => {
   const answer = await barnabas(...argv);
@@ -161,9 +165,9 @@ test('configs: the level of a broker’s log, as that of its root logger', async
   expect(await done('configs', 'describe', ...broker)).toMatch(/\nroot +WARN\n$/);
   expect(await done('configs', 'describe', '--broker', '1')).toMatch(/log\.level +warn /);
   await done('configs', 'alter', ...broker, '--delete-config', 'root');
-  expect((await barnabas('configs', 'describe', ...broker)).err).toContain('nothing is set');
+  expect((await barnabas('configs', 'describe', ...broker)).err).toContain('no log level override');
   const wrong = await barnabas('configs', 'alter', ...broker, '--add-config', 'kafka.server=DEBUG');
-  expect([wrong.code, wrong.err]).toEqual([2, expect.stringContaining('there is no logger kafka.server')]);
+  expect([wrong.code, wrong.err]).toEqual([2, expect.stringContaining('Unknown logger kafka.server')]);
   const level = await barnabas('configs', 'alter', ...broker, '--add-config', 'root=LOUD');
   expect([level.code, level.err]).toEqual([1, expect.stringContaining('log.level')]);
 });

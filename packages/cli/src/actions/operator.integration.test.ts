@@ -110,7 +110,7 @@ test('a connector is ready while its tasks run, and is kept in the state that is
   tasks[0] = { id: 0, state: 'PAUSED', worker_id: 'w:1' };
   kubernetes.patch(`${API}/connectors/files`, { spec: { state: 'paused' } });
   await becomes('connectors/files', 'AsDeclared');
-  expect(conditionOf('connectors/files')?.message).toBe('the cluster is as declared; the connector is paused');
+  expect(conditionOf('connectors/files')?.message).toBe('the cluster matches the spec; the connector is paused');
   expect(told).toEqual(['/connectors/files/pause']);
 });
 

@@ -75,7 +75,7 @@ test('a line longer than a request may be is an error that says what to raise', 
     ['t', '--max-request-size', '1000'],
     [Buffer.from('ok\n'), Buffer.alloc(1001, 'x')],
   );
-  expect(err).toContain("line 2 is longer than 1000 bytes: raise --max-request-size and the topic's max.message.bytes");
+  expect(err).toContain("line 2 is longer than 1000 bytes. Raise --max-request-size and the topic's max.message.bytes");
   expect(err).toMatch(/\[MESSAGE_TOO_LARGE\]\n$/);
   expect(code).toBe(1);
   expect(values('t')).toEqual(['ok']);
@@ -119,7 +119,7 @@ test('an interruption ends reading; what was read is sent, and the code says tha
 
 test('a topic that does not exist is an error, not a wait without end', async () => {
   const { code, err } = await produce(['nope'], [Buffer.from('a\n')]);
-  expect(err).toMatch(/nope.*create it with "barnabas topics create NAME" \[UNKNOWN_TOPIC_OR_PARTITION\]/);
+  expect(err).toMatch(/nope.*create it with "barnabas topics create NAME"\. \[UNKNOWN_TOPIC_OR_PARTITION\]/);
   expect(code).toBe(1);
 });
 
@@ -159,7 +159,9 @@ describe('what people bring', () => {
   test('a partition that is not there stops before its record; --repartition chooses another', async () => {
     const input = () => [Buffer.from('{"partition":7,"value":"a"}\n')];
     const { code, err } = await produce(['t', '--format', 'json'], input());
-    expect(err).toContain('line 1 is for partition 7, and topic t has 1 partition: add partitions, or --repartition');
+    expect(err).toContain(
+      'Line 1 specifies partition 7, but topic t has 1 partition. Add partitions, or use --repartition',
+    );
     expect(code).toBe(1);
     expect((await produce(['t', '--format', 'json', '--repartition'], input())).code).toBe(0);
     expect(values('t')).toEqual(['a']);
@@ -178,12 +180,12 @@ describe('what people bring', () => {
   test('the counter is not drawn into what is being typed', async () => {
     const options = { stdin: [Buffer.from('a\n')], stdinIsTerminal: true, stderrIsTerminal: true };
     const { err } = await run(['produce', 't', '--linger-ms', '0'], withCluster(options));
-    expect(err).toMatch(/^each line becomes a record; Ctrl-D ends\n1 record acknowledged.*\n$/);
+    expect(err).toMatch(/^each line becomes a record; press Ctrl-D to finish\n1 record acknowledged.*\n$/);
   });
 
   test.each([
-    [['--format', '%v%k'], '--format: nothing stands between %v and %k'],
-    [['--encoding', 'klingon'], '--encoding klingon is not known'],
+    [['--format', '%v%k'], '--format: %v and %k need a separator'],
+    [['--encoding', 'klingon'], 'Unknown --encoding klingon'],
   ])('%j is a mistake in the arguments', async (argv, message) => {
     const { code, err } = await produce(['t', ...argv], []);
     expect(err).toContain(message);
@@ -228,7 +230,7 @@ describe('a topic that does not exist', () => {
     expect(await produce(['ordres'], [Buffer.from('a\n')])).toMatchObject({
       code: 0,
       err: expect.stringMatching(
-        /^created topic ordres, which did not exist, with 1 partition\. If you meant orders: "barnabas topics delete ordres"\n1 record ack/,
+        /^created topic ordres, which did not exist, with 1 partition\. If you meant orders, remove the new topic with "barnabas topics delete ordres"\n1 record ack/,
       ) as string,
     });
     expect((await produce(['ordres'], [Buffer.from('a\n')])).err).toMatch(/^1 record ack/);
@@ -237,7 +239,7 @@ describe('a topic that does not exist', () => {
   test('gets the partitions that records of another topic name', async () => {
     const lines = [0, 2, 1, 2].map((partition) => JSON.stringify({ value: `v${partition}`, partition }));
     const { code, err } = await produce(['copy', '--format', 'json'], [Buffer.from(lines.join('\n'))]);
-    expect([code, err]).toEqual([0, expect.stringContaining('topic copy has 3 partitions now') as string]);
+    expect([code, err]).toEqual([0, expect.stringContaining('topic copy to 3 partitions') as string]);
     expect([0, 1, 2].map((partition) => values('copy', partition))).toEqual([['v0'], ['v1'], ['v2', 'v2']]);
   });
 
@@ -256,5 +258,5 @@ test('a field of JSON lines is the key', async () => {
     ['7', lines[2]],
     [null, lines[3]],
   ]);
-  expect([code, err]).toEqual([1, expect.stringContaining('line 5 has no field "user.id"') as string]);
+  expect([code, err]).toEqual([1, expect.stringContaining('line 5 is missing the key field "user.id"') as string]);
 });

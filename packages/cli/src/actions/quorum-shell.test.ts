@@ -18,24 +18,28 @@ test('one command from the arguments, as words or as a line', async () => {
   expect(await shell('cat', '/local/clusterId')).toMatchObject({ code: 0, out: 'CCCCCCCCQAAAgAAAAAAAAA\n', err: '' });
   expect((await shell('find /local -name node*')).out).toBe('/local/nodeId\n');
   expect((await shell('--json', 'cat', '/image/provenance')).out).toBe('{"offset":0,"term":0}\n');
-  expect(await shell('cat', '/nix')).toMatchObject({ code: 2, out: '', err: 'barnabas: there is no /nix: see "ls"\n' });
+  expect(await shell('cat', '/nix')).toMatchObject({
+    code: 2,
+    out: '',
+    err: 'barnabas: Path /nix not found. Use "ls" to list paths.\n',
+  });
 });
 
 test('a script goes on behind a mistake, and its exit code tells of it', async () => {
   const script = (text: string) => run(['quorum', 'shell', '-d', root], { stdin: [Buffer.from(text)] });
   expect(await script('cd local\npwd\nexit\npwd\n')).toMatchObject({ code: 0, out: '/local\n', err: '' });
   const { code, out, err } = await script('cd nowhere\npwd\n');
-  expect([code, out, err]).toEqual([1, '/\n', 'there is no nowhere in /: see "ls"\n']);
+  expect([code, out, err]).toEqual([1, '/\n', 'Path nowhere not found in /. Use "ls" to list paths.\n']);
 });
 
 test('a directory that a node has open, and one without metadata, are refused', async () => {
   const lock = lockDirectory(root);
   try {
     const { code, err } = await shell('ls');
-    expect([code, err]).toEqual([1, expect.stringContaining(`is in use by process ${process.pid}: stop that node`)]);
+    expect([code, err]).toEqual([1, expect.stringContaining(`is in use by process ${process.pid}. Stop that node`)]);
   } finally {
     lock.release();
   }
   const { code, err } = await run(['quorum', 'shell', '-d', path.join(root, 'meta'), 'ls']);
-  expect([code, err]).toEqual([1, expect.stringContaining('holds no metadata log: name the data directory of')]);
+  expect([code, err]).toEqual([1, expect.stringContaining('does not contain a metadata log')]);
 });

@@ -15,7 +15,7 @@ const quorum = (...argv: string[]) => cli.run(['quorum', ...argv]);
 test('describe: status and replication, both or one', async () => {
   const both = (await quorum('describe')).out;
   expect(both).toMatch(/^cluster +fake-cluster\nleader +1\nterm +1\nhigh watermark +10\nsnapshot +0\n/);
-  expect(both).toMatch(/^greatest lag of a voter +3$/m);
+  expect(both).toMatch(/^max voter lag +3$/m);
   expect(both).toMatch(/^voters +1@controller-1.fake:7800:directory-1, 2@controller-2.fake:7800:directory-2$/m);
   expect(both).toMatch(/CONTROLLER +DIRECTORY ID +ADDRESS +ROLE +LOG END +LAG +LAST CONTACT\n/);
   expect(both).toMatch(/1 +directory-1 +controller-1.fake:7800 +leader +10 +0 +0 ms ago\n/);
@@ -33,11 +33,11 @@ test('describe: status and replication, both or one', async () => {
 });
 
 test('a voter is added, the lead handed over, the old leader removed', async () => {
-  expect(await quorum('add-voter', '3')).toMatchObject({ code: 0, out: 'controller 3 votes\n' });
+  expect(await quorum('add-voter', '3')).toMatchObject({ code: 0, out: 'controller 3 is now a voter\n' });
   expect(await quorum('transfer-leader', '3')).toMatchObject({ code: 0, out: 'controller 3 leads\n' });
   expect(await quorum('remove-voter', '1', '--directory-id', 'directory-1')).toMatchObject({
     code: 0,
-    out: 'controller 1 votes no more\n',
+    out: 'controller 1 is no longer a voter\n',
   });
   expect(cli.cluster.quorum.voters.map(({ id }) => id)).toEqual([2, 3]);
   expect(await cli.json(['quorum', 'transfer-leader'])).toEqual({ leaderId: 2 });
@@ -80,17 +80,19 @@ describe('features', () => {
   });
 
   test('upgrade to what is named, or everything to the highest', async () => {
-    expect((await features('upgrade', '--feature', 'metadata.version=2')).out).toBe('metadata.version has level 2\n');
+    expect((await features('upgrade', '--feature', 'metadata.version=2')).out).toBe(
+      'set metadata.version to level 2\n',
+    );
     expect((await features('upgrade', '--dry-run')).out).toBe('metadata.version could be set to level 3\n');
     expect(cli.cluster.quorum.features.get('metadata.version')?.level).toBe(2);
     expect((await features('upgrade')).out).toBe('metadata.version has level 3\n');
-    expect((await features('upgrade')).err).toBe('every feature has its highest level\n');
+    expect((await features('upgrade')).err).toBe('all features are already at their highest level\n');
   });
 
   test('a downgrade has its own command', async () => {
     expect((await features('upgrade', '--feature', 'other=1')).err).toContain('[FEATURE_UPDATE_FAILED]');
-    expect((await features('downgrade', '--feature', 'other=0')).out).toBe('other has level 0\n');
+    expect((await features('downgrade', '--feature', 'other=0')).out).toBe('set other to level 0\n');
     expect((await features('downgrade')).code).toBe(2);
-    expect((await features('downgrade', '--feature', 'other=x')).err).toContain('a level is a whole number');
+    expect((await features('downgrade', '--feature', 'other=x')).err).toContain('the level must be an integer');
   });
 });

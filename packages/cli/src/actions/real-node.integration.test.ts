@@ -61,7 +61,7 @@ test('a topic’s life: create, list, describe, alter, delete', async () => {
   expect(await place('5', '1,1,1,1,1')).toMatchObject({ code: 0 });
   expect((await place('7', '1')).code).toBe(1);
   expect((await barnabas(['topics', 'alter', 'life', '--replica-assignment', '1'])).code).toBe(2);
-  expect((await barnabas(['configs', 'describe', '--topic', 'life'])).err).toContain('nothing but defaults');
+  expect((await barnabas(['configs', 'describe', '--topic', 'life'])).err).toContain('no overrides');
   expect(await barnabas(['topics', 'delete', 'life'])).toMatchObject({ code: 0, out: 'deleted life\n' });
   expect((await barnabas(['topics', 'list', '--json'])).out).not.toContain('life');
 });
@@ -80,7 +80,7 @@ test('doctor finds nothing wrong with a node that runs here', async () => {
 test('the usual mistakes about topics', async () => {
   await barnabas(['topics', 'create', 'there']);
   const errors: readonly (readonly [readonly string[], string])[] = [
-    [['topics', 'create', 'there'], 'choose another name, or add --if-not-exists [TOPIC_ALREADY_EXISTS]'],
+    [['topics', 'create', 'there'], 'Choose another name, or add --if-not-exists. [TOPIC_ALREADY_EXISTS]'],
     [['topics', 'create', 'no/slash'], '[INVALID_TOPIC_EXCEPTION]'],
     [['topics', 'create', 'new', '-c', 'retention.m=1'], 'the nearest known key is retention.ms [INVALID_CONFIG]'],
     [['topics', 'create', 'new', '-r', '3'], '[INVALID_REPLICATION_FACTOR]'],
@@ -199,12 +199,12 @@ test('offsets are set for a group that does not exist, and its first member begi
   await barnabas(['produce', 'planned'], { stdin: [Buffer.from('a\nb\nc\n')] });
   const reset = ['groups', 'reset-offsets', 'planned-readers', '-t', 'planned', '--to-offset', '2'];
   expect((await barnabas(reset)).err).toBe(
-    'there is no group planned-readers: --execute would make it\nnothing was changed: this is what --execute would do\n',
+    'group planned-readers does not exist; --execute would create it\ndry run: nothing was changed; add --execute to apply\n',
   );
   expect((await barnabas(['groups', 'list'])).out).not.toContain('planned-readers');
   expect(await barnabas([...reset, '--execute'])).toMatchObject({
     code: 0,
-    err: 'made group planned-readers: its first members begin at these offsets\nreset 1 group\n',
+    err: 'created group planned-readers; its first members will start at these offsets\nreset 1 group\n',
   });
   const read = await barnabas(['consume', 'planned', '--group', 'planned-readers', '-n', '1']);
   expect(read.out).toBe('c\n');
@@ -236,7 +236,7 @@ test('bench sends the values of a file, and reads as a member of a group', async
     ['--payload-delimiter', ';'],
     ['--transaction-duration-ms', '5'],
   ])
-    expect((await barnabas([...produce, ...alone])).err).toContain(`${alone[0]} needs --`);
+    expect((await barnabas([...produce, ...alone])).err).toContain(`${alone[0]} requires --`);
 });
 
 test('bench measures and prints one JSON object', async () => {
@@ -263,7 +263,7 @@ describe('log dump', () => {
     expect(text.out).toMatch(/\(dumped-0, topic id \S+\)/);
     expect(text.out).toMatch(/^0-1 {2}records 2 .* crc ok$/m);
     expect(text.out).toMatch(/^ {2}1 {2}time \d+ {2}key "k" {2}value "two"$/m);
-    expect(text.out).toMatch(/1 batches, 2 records, .*: every CRC holds\n$/);
+    expect(text.out).toMatch(/1 batches, 2 records, .*: all CRCs are valid\n$/);
     expect([text.code, text.err]).toEqual([0, '']);
     const json = await run(['log', 'dump', partition('dumped'), '--records', '--json']);
     const kinds = json.out
@@ -279,7 +279,7 @@ describe('log dump', () => {
     const { out } = await run(['log', 'dump', partition('long'), '--offset', '3', '--max-batches', '2', '--records']);
     expect(out.match(/^\d+-\d+/gm)).toEqual(['2-3', '4-5']);
     expect(out.match(/value "\w+"/g)).toEqual(['value "b1"', 'value "b2"', 'value "c1"', 'value "c2"']);
-    expect(out).toMatch(/\n4 batches, 8 records, .*: every CRC holds\n$/);
+    expect(out).toMatch(/\n4 batches, 8 records, .*: all CRCs are valid\n$/);
     const metadata = await run(['log', 'dump', path.join(root, 'controller'), '--offset', '3']);
     expect([metadata.code, metadata.err]).toEqual([2, expect.stringContaining('--offset')]);
   });
@@ -329,7 +329,7 @@ describe('log dump', () => {
 
   test('a directory without a log says what would be one', async () => {
     const { code, err } = await run(['log', 'dump', root]);
-    expect(err).toContain('holds no partition log: name a directory such as DATA-DIR/broker/TOPIC-0.');
+    expect(err).toContain('does not contain a partition log. Specify a directory such as DATA-DIR/broker/TOPIC-0.');
     expect(code).toBe(1);
     expect(existsSync(path.join(root, 'CURRENT'))).toBe(false);
   });
@@ -442,18 +442,18 @@ test('a queue’s share group: depth, dead letters sent back, a reset, and its e
   expect((await barnabas(['share-groups', 'delete', 'jobs'])).err).toMatch(/1 consumers?: stop them first/);
   await worker.close();
   const reset = ['share-groups', 'reset-offsets', 'jobs', '--to-earliest'];
-  expect((await barnabas(reset)).err).toBe('nothing was changed: this is what --execute would do\n');
+  expect((await barnabas(reset)).err).toBe('dry run: nothing was changed; add --execute to apply\n');
   expect((await barnabas([...reset, '--execute'])).out).toMatch(/^jobs +0 +4 +0$/m);
   expect(await depth()).toBe(4);
   expect((await barnabas(['share-groups', 'list'])).out).toMatch(/^jobs +0$/m);
   expect((await barnabas(['share-groups', 'list', '--state', 'stable'])).err).toBe('no share group is Stable\n');
   expect((await barnabas(['share-groups', 'describe', '--all-groups', '--state'])).out).toMatch(/^jobs +1 +Empty +0$/m);
   const forget = ['share-groups', 'delete-offsets', 'jobs', '--topic', 'jobs'];
-  expect((await barnabas(forget)).err).toBe('group jobs has forgotten 1 partition\n');
-  expect((await barnabas(forget)).err).toContain('group jobs has consumed nothing of jobs');
+  expect((await barnabas(forget)).err).toBe('deleted the offsets of group jobs for 1 partition\n');
+  expect((await barnabas(forget)).err).toContain('Group jobs has no offsets for jobs');
   expect((await barnabas([...reset, '--topic', 'jobs', '--execute'])).out).toMatch(/^jobs +0 +- +0$/m);
   expect((await barnabas(['share-groups', 'delete', 'jobs', 'jobs.redrive'])).err).toBe('deleted 2 groups\n');
-  expect((await barnabas(['share-groups', 'list'])).err).toBe('there are no share groups\n');
+  expect((await barnabas(['share-groups', 'list'])).err).toBe('no share groups found\n');
   expect((await barnabas(['share-groups', 'describe', 'jobs'])).code).toBe(1);
 });
 
@@ -504,13 +504,13 @@ test('records by schemas: registered, written from JSON, printed as JSON, and re
   const produced = await barnabas(['produce', 'typed', '--value-schema', 'typed-value'], { stdin: lines });
   expect(produced.code).toBe(1);
   expect(produced.err).toContain(
-    'line 2 does not fit version 1 of schema typed-value: field id must be a whole number',
+    'line 2 does not match version 1 of schema typed-value: field id must be a whole number',
   );
   // Beside a record that has no schema, and one whose schema is not there.
   for (const value of ['plain', '\0\0\0\x01\0x']) await barnabas(['produce', 'typed'], { stdin: [Buffer.from(value)] });
   const consumed = await barnabas(['consume', 'typed', '--from-beginning', '--exit-at-end', '--decode']);
   expect(consumed).toMatchObject({ code: 0, out: '{"id":9007199254740993,"ratio":0.5}\nplain\n\0\0\0\x01\0x\n' });
-  expect(consumed.err).toContain('there is no schema with id 256');
+  expect(consumed.err).toContain('schema id 256 not found');
   expect((await barnabas(['schemas', 'list'])).out).toMatch(/^typed-value +1 +1$/m);
   expect((await barnabas(['schemas', 'get', '1'])).out).toContain('"name": "ratio"');
   expect((await barnabas(['schemas', 'config', 'typed-value', '-c', 'full'])).out).toContain('compatibility FULL');

@@ -69,9 +69,9 @@ describe('generate', () => {
   });
 
   test.each([
-    [['--brokers', '9'], 2, 'there is no broker 9: see "barnabas brokers list"'],
-    [['--brokers', '1,1'], 2, 'Must be different broker ids'],
-    [['--brokers', '1'], 2, '2 replicas need as many brokers, and there are 1 to choose from'],
+    [['--brokers', '9'], 2, 'Broker 9 does not exist. See "barnabas brokers list"'],
+    [['--brokers', '1,1'], 2, 'distinct broker ids'],
+    [['--brokers', '1'], 2, '2 replicas: the number of eligible brokers is 1'],
     [['-t', 'none'], 1, '[UNKNOWN_TOPIC_OR_PARTITION]'],
   ])('%j is refused', async (flags, exit, message) => {
     const { code, out, err } = await reassign('generate', ...flags);
@@ -84,8 +84,8 @@ test('a plan’s life: execute, list, verify until it is complete', async () => 
   const file = fileOf(plan(['a', 0, [3, 2]], ['b', 0, [1, 2]]));
   expect(await reassign('execute', '--plan', file)).toMatchObject({
     code: 0,
-    out: 'reassignment of 2 partitions has begun\n',
-    err: `see how far it is with: barnabas reassign verify --plan ${file}\n`,
+    out: 'started reassignment of 2 partitions\n',
+    err: `check its progress with: barnabas reassign verify --plan ${file}\n`,
   });
   expect((await reassign('list')).out).toMatch(/^TOPIC .*\na +0 +3,2,1 +3 +1\n/);
   const early = await reassign('verify', '--plan', file);
@@ -94,9 +94,9 @@ test('a plan’s life: execute, list, verify until it is complete', async () => 
   cli.cluster.replicas.completeReassignments();
   expect(await reassign('verify', '--plan', file)).toMatchObject({
     code: 0,
-    out: '2 of 2 partitions are as planned\n',
+    out: '2 of 2 partitions match the plan\n',
   });
-  expect((await reassign('list')).err).toBe('no reassignment is under way\n');
+  expect((await reassign('list')).err).toBe('no reassignment is in progress\n');
   expect(replicasOf('a', 0)).toEqual([3, 2]);
 });
 
@@ -189,7 +189,7 @@ test('--wait ends when nothing moves any more; a person sees a bar meanwhile', a
   });
   const argv = ['reassign', 'execute', '--plan', file, '--wait', '--interval-ms', '1'];
   const { code, out, err } = await cli.run(argv, { stderrIsTerminal: true });
-  expect([code, out]).toEqual([0, '2 of 2 partitions are as planned\n']);
+  expect([code, out]).toEqual([0, '2 of 2 partitions match the plan\n']);
   expect(err).toContain('0%');
   expect(looks).toBeGreaterThanOrEqual(3);
 });
@@ -205,7 +205,7 @@ test('Ctrl-C ends the waiting and not the reassignment', async () => {
     interrupted: interruption.signal,
   });
   expect(code).toBe(130);
-  expect(err).toContain('the reassignment goes on: see "barnabas reassign list"');
+  expect(err).toContain('The reassignment continues. See "barnabas reassign list"');
   expect((await reassign('list')).out).toContain('a');
 });
 
@@ -237,12 +237,12 @@ test.each([
   ['{"version":2,"partitions":[]}', 'at version'],
   ['{"version":1,"partitions":[]}', 'at partitions'],
   ['{"version":1,"partitions":[{"topic":"a","partition":0,"replicas":[]}]}', 'at partitions.0.replicas'],
-  [plan(['a', 0, [1, 1]]), 'a-0 has a broker twice: 1,1'],
-  [plan(['a', 0, [1]], ['a', 0, [2]]), 'a-0 stands in it twice'],
+  [plan(['a', 0, [1, 1]]), 'a-0 lists a broker twice: 1,1'],
+  [plan(['a', 0, [1]], ['a', 0, [2]]), 'a-0 appears twice'],
 ])('%s is no plan', async (text, message) => {
   const { code, err } = await reassign('execute', '--plan', fileOf(text));
   expect(err).toContain(message);
-  expect(err).toContain('as "barnabas reassign generate" prints it');
+  expect(err).toContain('as printed by "barnabas reassign generate"');
   expect(code).toBe(1);
 });
 
@@ -250,8 +250,10 @@ test('a plan about a partition that does not exist begins nothing; a plan that i
   const { code, err } = await reassign('execute', '--plan', fileOf(plan(['a', 0, [3, 2]], ['a', 7, [1]])));
   expect([code, err]).toEqual([
     1,
-    'barnabas: the plan names a-7, which does not exist: see "barnabas topics describe a"\n',
+    'barnabas: The plan includes a-7, which does not exist. See "barnabas topics describe a".\n',
   ]);
   expect((await reassign('list')).out).toBe('');
-  expect((await reassign('verify', '--plan', path.join(directory, 'none'))).err).toContain('(ENOENT): make one with');
+  expect((await reassign('verify', '--plan', path.join(directory, 'none'))).err).toContain(
+    '(ENOENT). Create a plan with',
+  );
 });

@@ -23,13 +23,13 @@ test('moves replicas and leaderships, in portions, until brokers are even', asyn
   expect(out).toMatch(/^BROKER +DISK +WRITTEN +AS LEADER +REPLICAS +LEADERS\n/);
   expect(out).toMatch(/\n +3 .* 0 → 4 +0 → 2\n/);
   expect(out).toMatch(/partitions changed\n$/);
-  expect([code, err]).toEqual([0, expect.stringContaining('partitions change, 4 replicas move: 0 B to copy')]);
+  expect([code, err]).toEqual([0, expect.stringContaining('partitions and moves 4 replicas: 0 B to copy')]);
   const counts = [1, 2, 3].map((id) => all().filter((replicas) => replicas.includes(id)).length);
   expect(counts).toEqual([4, 4, 4]);
   expect(new Set(all().map(([leader]) => leader))).toEqual(new Set([1, 2, 3]));
   const throttles = (await cli.run(['configs', 'describe', '--topic', 'a'])).out;
   expect(throttles).not.toContain('throttled');
-  expect((await rebalance()).err).toContain('the brokers are even within 10 %');
+  expect((await rebalance()).err).toContain('the brokers are balanced within 10 %');
 });
 
 test('a dry run and a plan change nothing', async () => {
@@ -58,5 +58,5 @@ test('waits its turn behind other moves', async () => {
     .admin()
     .alterPartitionReassignments([{ topic: 'a', partition: 0, replicas: [3, 2] }]);
   const { code, err } = await rebalance();
-  expect([code, err]).toEqual([1, expect.stringContaining('1 partition moving already')]);
+  expect([code, err]).toEqual([1, expect.stringContaining('1 partition being reassigned')]);
 });

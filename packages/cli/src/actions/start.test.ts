@@ -90,7 +90,7 @@ test('a directory in use is one line that says what to do', async () => {
   const { ended } = await start(['--json'], { interrupted: interruption.signal });
   const second = await run(['start', '--data-dir', root, '--log-level', 'silent']);
   expect(second.err).toBe(
-    `barnabas: data directory ${root} is in use by process ${process.pid}: stop it, or choose another directory with --data-dir\n`,
+    `barnabas: Data directory ${root} is in use by process ${process.pid}. Stop that process, or choose another directory with --data-dir.\n`,
   );
   expect(second.code).toBe(1);
   interruption.abort();

@@ -73,19 +73,19 @@ test('what is no user is refused before anything is written', async () => {
     iterations: 8192,
   });
   const refused: readonly (readonly [string, string])[] = [
-    ['PLAIN=[name=ann]', "--add-scram takes 'SCRAM-SHA-512=[name=admin]'"],
+    ['PLAIN=[name=ann]', "--add-scram must have the form 'SCRAM-SHA-512=[name=admin]'"],
     ['SCRAM-SHA-512=ann', 'takes'],
-    ['SCRAM-SHA-512=[password=x]', 'needs the name of a user'],
+    ['SCRAM-SHA-512=[password=x]', 'requires a user name'],
     ['SCRAM-SHA-512=[name=ann,salt=x]', 'not salt'],
     ['SCRAM-SHA-512=[name=ann,name=bob]', 'not "name=bob"'],
     ['SCRAM-SHA-512=[name=ann,iterations=1]', '4096 to 16384 times'],
-    ['SCRAM-SHA-512=[name=ann]', 'the password of ann is a line of standard input'],
+    ['SCRAM-SHA-512=[name=ann]', 'No password given for ann'],
   ];
   for (const [user, problem] of refused) {
     const { code, err } = await format(['--standalone', '--add-scram', user]);
     expect([user, code, err]).toEqual([user, 2, expect.stringContaining(problem) as string]);
   }
   const joins = ['--no-initial-controllers', '--add-scram', 'SCRAM-SHA-512=[name=ann,password=x]'];
-  expect((await format(joins)).err).toContain('for the first controllers of a cluster');
+  expect((await format(joins)).err).toContain('the initial controllers of a cluster');
   expect((await run(['storage', 'info', '-d', dataDir])).err).toContain('is not formatted');
 });

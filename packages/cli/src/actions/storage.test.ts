@@ -40,7 +40,7 @@ test('a controller alone: formatted once, and described', async () => {
   const again = await format('one', '--standalone');
   expect([again.code, again.err]).toEqual([
     1,
-    expect.stringContaining('is formatted already: nothing was changed') as string,
+    expect.stringContaining('is already formatted, so nothing was changed') as string,
   ]);
   expect((await format('one', '--standalone', '--ignore-formatted')).code).toBe(0);
   expect((await infoOf('one'))['directoryId']).toBe(directoryId);
@@ -57,7 +57,7 @@ test('the first controllers have the directory ids of the list', async () => {
   const { code, err } = await format('4', '--node-id', '4', '--initial-controllers', list);
   expect([code, err]).toEqual([
     2,
-    expect.stringContaining('controller 4 is not among the first controllers') as string,
+    expect.stringContaining('Controller 4 is not one of the initial controllers') as string,
   ]);
   expect(existsSync(path.join(at('4'), 'meta', 'meta.properties'))).toBe(false);
 });
@@ -72,7 +72,7 @@ test('one that joins gets an id of its own; its configuration may come from a fi
 test('a broker’s directory learns its cluster only', async () => {
   expect((await format('broker', '--role', 'broker', '--node-id', '3')).out).not.toContain('directory id');
   expect(await infoOf('broker')).toMatchObject({ nodeId: 3, directoryId: null });
-  expect((await format('broker', '--role', 'broker', '--node-id', '3')).err).toContain('is formatted already');
+  expect((await format('broker', '--role', 'broker', '--node-id', '3')).err).toContain('is already formatted');
 });
 
 test('a directory of another cluster or node is refused, and stays as it was', async () => {
@@ -90,7 +90,7 @@ test('a directory of another cluster or node is refused, and stays as it was', a
   expect([other.code, other.err]).toEqual([
     1,
     expect.stringMatching(
-      /belongs to cluster CCCCCCCCQAAAgAAAAAAAAA, not DDDDDDDDQAAAgAAAAAAAAA: .*\[INCONSISTENT_CLUSTER_ID\]\n$/,
+      /belongs to cluster CCCCCCCCQAAAgAAAAAAAAA, not DDDDDDDDQAAAgAAAAAAAAA\. .*\[INCONSISTENT_CLUSTER_ID\]\n$/,
     ) as string,
   ]);
   const node = await format('one', '--standalone', '--ignore-formatted', '--node-id', '2');
@@ -99,19 +99,16 @@ test('a directory of another cluster or node is refused, and stays as it was', a
 });
 
 test.each([
-  [[], 'who votes first? Give --standalone, --initial-controllers'],
-  [
-    ['--no-initial-controllers'],
-    'a controller that joins must find the others: set controller.quorum.bootstrap.servers',
-  ],
-  [['--standalone', '--no-initial-controllers'], 'exclude each other'],
+  [[], 'No initial voters specified. Use --standalone, --initial-controllers'],
+  [['--no-initial-controllers'], 'Set controller.quorum.bootstrap.servers'],
+  [['--standalone', '--no-initial-controllers'], 'mutually exclusive'],
   [
     ['--standalone', '--host', '0.0.0.0', '--set', 'controller.quorum.bootstrap.servers=a:1'],
-    'where is this controller reached?',
+    'the address of this controller',
   ],
-  [['--initial-controllers', '1@host:7800'], 'Must be different id@host:port:directoryId'],
-  [['--initial-controllers', `1@a:1:${CLUSTER_ID},1@b:1:${OTHER_CLUSTER_ID}`], 'Must be different'],
-  [['--role', 'king'], '--role king is no role'],
+  [['--initial-controllers', '1@host:7800'], 'distinct id@host:port:directoryId'],
+  [['--initial-controllers', `1@a:1:${CLUSTER_ID},1@b:1:${OTHER_CLUSTER_ID}`], 'distinct'],
+  [['--role', 'king'], 'Unknown --role king'],
 ])('format %j is refused', async (argv, message) => {
   const { code, out, err } = await format('refused', ...argv);
   expect(err).toContain(message);

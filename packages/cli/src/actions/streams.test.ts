@@ -35,7 +35,7 @@ test('describe shows the topics of an application and their lag', async () => {
 
 test('reset shows what it would do, and does it with --execute', async () => {
   const dry = await cli.run(['streams', 'reset', 'app']);
-  expect(dry).toMatchObject({ code: 0, err: 'nothing was changed: this is what --execute would do\n' });
+  expect(dry).toMatchObject({ code: 0, err: 'dry run: nothing was changed; add --execute to apply\n' });
   expect(dry.out).toMatch(/lines +0 +2 +0\ndelete app-counts-changelog\ndelete app-counts-repartition\n$/);
   expect(await topics()).toHaveLength(5);
   expect((await cli.run(['streams', 'reset', 'app', '--execute', '--to-offset', '1'])).code).toBe(0);
@@ -57,10 +57,10 @@ test('reset takes offsets from a file, and resets and deletes only the topics th
     cli.run(['streams', 'reset', 'app', '--from-file', '-', ...argv], { stdin: [Buffer.from(stdin)] });
   expect((await from('lines,0,1\n', '--execute')).code).toBe(0);
   expect([offset('lines', 0), offset('words', 0)]).toEqual([1, 0]);
-  expect((await from('lines,0,1\n', '--input-topics', 'words')).err).toContain('--input-topics does not name');
+  expect((await from('lines,0,1\n', '--input-topics', 'words')).err).toContain('not listed in --input-topics');
   expect((await from('other,lines,0,1\n')).err).toContain('offsets of group other');
   expect((await reset('--input-topics', 'app-counts-repartition')).err).toContain('internal topic of app');
-  expect((await reset('--internal-topics', 'words')).err).toContain('words is no internal topic of app');
+  expect((await reset('--internal-topics', 'words')).err).toContain('words is not an internal topic of app');
   expect((await reset('--input-topics', 'a,,b')).code).toBe(2);
 });
 

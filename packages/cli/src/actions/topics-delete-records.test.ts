@@ -36,12 +36,16 @@ test('with the file of Kafka’s tool, from standard input', async () => {
 });
 
 test.each([
-  [['t', '--before-offset', '1'], 2, '--before-offset is for one partition'],
-  [['t'], 2, 'which records?'],
-  [[], 2, 'of which topics?'],
-  [['t:0', '--before-offset', '9'], 1, 't-0 ends at offset 4, before 9: nothing was deleted [OFFSET_OUT_OF_RANGE]'],
-  [['t:7', '--all'], 1, 'topic t has no partition 7'],
-  [['--from-file', '/nowhere'], 1, 'cannot read the file /nowhere (ENOENT)'],
+  [['t', '--before-offset', '1'], 2, '--before-offset requires a single partition'],
+  [['t'], 2, 'the records to delete'],
+  [[], 2, 'No topics specified'],
+  [
+    ['t:0', '--before-offset', '9'],
+    1,
+    'Offset 9 is beyond the end of t-0 (offset 4), so nothing was deleted [OFFSET_OUT_OF_RANGE]',
+  ],
+  [['t:7', '--all'], 1, 'Topic t has no partition 7'],
+  [['--from-file', '/nowhere'], 1, 'Cannot read the file /nowhere (ENOENT)'],
 ])('%j is refused', async (argv, wanted, message) => {
   const { code, err } = await cli.run(['topics', 'delete-records', ...argv]);
   expect(err).toContain(message);

@@ -88,7 +88,7 @@ test('--unavailable tells of partitions that refuse only writes with acks=all', 
   cli.place('good', 0, [1, 2, 3], [1, 2]);
   await cli.run(['configs', 'alter', '--topic', 'good', '--set', 'min.insync.replicas=3']);
   const { err } = await cli.run(['topics', 'describe', 'good', '--unavailable']);
-  expect(err).toMatch(/^\d+ partitions? with fewer replicas in sync than min.insync.replicas: .* --under-min-isr"\n/);
+  expect(err).toMatch(/^\d+ partitions? with fewer in-sync replicas than min.insync.replicas: .* --under-min-isr"\n/);
   expect(err).toContain('no partition is offline');
 });
 
@@ -132,8 +132,8 @@ describe('create', () => {
   });
 
   test.each([
-    [['--replica-assignment', '1:1'], 'Must be brokers for each partition, as in 1:2,2:3; see'],
-    [['--replica-assignment', '1:x'], 'Must be brokers for each partition'],
+    [['--replica-assignment', '1:1'], 'Must list the brokers of each partition, as in 1:2,2:3; see'],
+    [['--replica-assignment', '1:x'], 'Must list the brokers of each partition'],
     [['--replica-assignment', '1:2', '-p', '3'], 'cannot be used with option'],
   ])('%j is refused', async (flags, message) => {
     const { code, err } = await cli.run(['topics', 'create', 't', ...flags]);

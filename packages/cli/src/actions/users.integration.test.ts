@@ -49,7 +49,7 @@ test('a user logs in with the password that it has now, by every mechanism, unti
     run(['users', 'set', 'olga', ...more, '--bootstrap', node.bootstrap ?? ''], {
       stdin: [Buffer.from(`${password}\n`)],
     });
-  expect(await set('pickle')).toMatchObject({ code: 0, out: 'olga has a password for SCRAM-SHA-512\n' });
+  expect(await set('pickle')).toMatchObject({ code: 0, out: 'set the SCRAM-SHA-512 password of olga\n' });
   expect(await clusterSeenBy('SCRAM-SHA-512', 'pickle')).toBe(node.clusterId);
   expect(await clusterSeenBy('PLAIN', 'pickle')).toBe(node.clusterId);
   const refused = { errorName: 'SASL_AUTHENTICATION_FAILED' };
@@ -60,7 +60,10 @@ test('a user logs in with the password that it has now, by every mechanism, unti
 
   expect(await users('remove', 'olga')).toMatchObject({ code: 0, out: 'olga is removed\n' });
   await expect(clusterSeenBy('SCRAM-SHA-512', 'pickle')).rejects.toMatchObject(refused);
-  expect(await users('remove', 'olga')).toMatchObject({ code: 1, err: expect.stringContaining('olga does not exist') });
+  expect(await users('remove', 'olga')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('"olga" does not exist'),
+  });
   expect(await set('')).toMatchObject({ code: 2 });
   expect(await users('set', 'a:b')).toMatchObject({ code: 2 });
 });
@@ -75,7 +78,7 @@ test('a password is the one that its file shows, in whatever encoding that is', 
   }
   expect(await set(Buffer.from('höhle7\n', 'latin1'))).toMatchObject({
     code: 1,
-    err: expect.stringContaining('cannot read standard input: line 1 is not UTF-8: save the file as UTF-8'),
+    err: expect.stringContaining('Cannot read standard input: line 1 is not UTF-8: save the file as UTF-8'),
   });
   await users('remove', 'olga');
 });

@@ -17,9 +17,9 @@ test('a worker’s file of Kafka Connect is taken, and told what does nothing', 
   const known = ['bootstrap.servers', 'key.converter.schemas.enable', 'producer.acks', 'config.providers.a.class'];
   const needless = ['offset.storage.file.filename', 'session.timeout.ms', 'plugin.discovery'];
   expect(unknownWorkerKeys([...known, ...needless, 'offset.flush.interval', 'access.control.allow.origin'])).toEqual([
-    'these keys are not needed here: offset.storage.file.filename, session.timeout.ms, plugin.discovery',
+    'these keys are not needed in Barnabas: offset.storage.file.filename, session.timeout.ms, plugin.discovery',
     'unknown configuration key "offset.flush.interval": the nearest known key is offset.flush.interval.ms',
-    'access.control.allow.origin does nothing: there is no such setting here',
+    'access.control.allow.origin is not supported and has no effect',
   ]);
   expect(unknownWorkerKeys(known)).toEqual([]);
 });

@@ -85,11 +85,11 @@ test.each([
   ['clicks,0,-1', 'line 1 is'],
   ['g,clicks,0,1,2', 'line 1 is'],
   [',0,1', 'line 1 is'],
-  ['"clicks,0,1', 'line 1 has a quote that is not closed'],
-  ['clicks,0,1.23E+05', 'where a spreadsheet has cut the digits of 1.23E+05: export the file again'],
+  ['"clicks,0,1', 'line 1 has an unterminated quote'],
+  ['clicks,0,1.23E+05', 'a spreadsheet has rounded 1.23E+05 (export the file again'],
   ['clicks,0,12.0', 'line 1 is "clicks,0,12.0"'],
-  ['clicks,0,1\nclicks,0,2', 'clicks-0 stands in it twice'],
+  ['clicks,0,1\nclicks,0,2', 'clicks-0 appears twice'],
 ])('%j is refused', (text, message) => {
   expect(() => parseOffsets(text, 'offsets.csv')).toThrow(message);
-  expect(() => parseOffsets(text, 'offsets.csv')).toThrow('offsets.csv has no offsets that can be read');
+  expect(() => parseOffsets(text, 'offsets.csv')).toThrow('offsets.csv is not a valid offsets file');
 });

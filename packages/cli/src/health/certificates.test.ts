@@ -22,8 +22,8 @@ test('certificates that end soon, have ended, or are of another name', async () 
   };
   expect(await texts(['127.0.0.1'], 90)).toEqual([]);
   expect(await texts(['127.0.0.1'], 5)).toEqual([
-    expect.stringMatching(/^warning: the certificate of broker 1 ends in [45] days$/),
+    expect.stringMatching(/^warning: the certificate of broker 1 expires in [45] days$/),
   ]);
   expect(await texts(['127.0.0.1'], 5, 9 * DAY_MS)).toEqual(['critical: the certificate of broker 1 has expired']);
-  expect(await texts(['other'], 90)).toEqual(['critical: the certificate of broker 1 does not hold']);
+  expect(await texts(['other'], 90)).toEqual(['critical: the certificate of broker 1 is not valid']);
 });

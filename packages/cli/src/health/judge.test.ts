@@ -76,7 +76,7 @@ test('a controller that is silent is named, and that no other may go', () => {
   if (quorum === undefined) throw new Error('there is one');
   const silent = judge(facts({ quorum: { ...quorum, voters: [voter(1, 0), voter(2, 11_000), voter(3, 100)] } }));
   expect(silent.map(({ text }) => text)).toEqual([
-    '1 controller (2) not heard from for 10 s, and without one more nothing can change',
+    '1 controller (2) unresponsive for 10 s; one more failure would lose the quorum',
   ]);
 });
 

@@ -21,14 +21,12 @@ test('a node answers with its clock; another kind of server and a closed port ar
   expect(found).toMatchObject({ problem: undefined, clockMs: [expect.any(Number), expect.any(Number)] });
   expect(judgeReach([found])).toEqual([]);
   await expect(mustAnswer([wrong, address])).resolves.toBeUndefined();
-  await expect(mustAnswer([wrong])).rejects.toThrow(
-    `what listens at ${wrong} does not answer as a node of Barnabas does`,
-  );
+  await expect(mustAnswer([wrong])).rejects.toThrow(`${wrong} does not respond like a Barnabas node`);
   node.close();
   other.close();
   await once(node, 'close');
   expect(judgeReach([await reach({ name: 'broker 1', address })])).toMatchObject([
-    { check: 'addresses', text: `broker 1 does not answer at ${address} (ECONNREFUSED)` },
+    { check: 'addresses', text: `broker 1 does not respond at ${address} (ECONNREFUSED)` },
   ]);
 });
 

@@ -50,14 +50,14 @@ test('what is below a directory: as a tree, as paths, as JSON', () => {
 });
 
 test.each([
-  ['dir', 'there is no command dir: try "help"'],
-  ['ls nothing', 'there is no nothing in /: see "ls"'],
-  ['ls /local/nodeId/more', 'there is no /local/nodeId/more: see "ls"'],
-  ['cd local/nodeId', '/local/nodeId is no directory: "cat" shows it'],
+  ['dir', 'Unknown command dir. Type "help"'],
+  ['ls nothing', 'Path nothing not found in /. Use "ls"'],
+  ['ls /local/nodeId/more', 'Path /local/nodeId/more not found. Use "ls"'],
+  ['cd local/nodeId', '/local/nodeId is not a directory. Use "cat"'],
   ['cd *', 'cd takes one directory'],
-  ['cat', 'cat takes a path: see "ls"'],
-  ['cat "local', 'a quote is not closed'],
-  ['find -name', 'a pattern such as orders* follows -name, at the end'],
+  ['cat', 'cat requires a path. Use "ls"'],
+  ['cat "local', 'Unterminated quote'],
+  ['find -name', '-name must come last'],
 ])('%s is refused', (line, why) => {
   expect(() => run(line)).toThrow(why);
   expect(shell.isOver).toBe(false);

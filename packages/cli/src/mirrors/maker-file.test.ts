@@ -24,7 +24,7 @@ test('a flow is a link of its target, with MirrorMaker’s defaults', () => {
       },
     },
   ]);
-  expect(notes).toEqual(['replication.factor: mirrors get default.replication.factor of the brokers']);
+  expect(notes).toEqual(["replication.factor: mirror topics use the brokers' default.replication.factor"]);
 });
 
 test('keys of the flow come before those of the file, and the shortest interval serves for all', () => {
@@ -52,7 +52,7 @@ test('keys of the flow come before those of the file, and the shortest interval 
   });
   expect(notes).toEqual(
     expect.arrayContaining([
-      'west.consumer.fetch.min.bytes: a link has fetch.window.bytes and throttled.rate',
+      'west.consumer.fetch.min.bytes: use fetch.window.bytes and throttled.rate',
       'west->east.topic.exclude: unknown; did you mean topics.exclude?',
     ]),
   );
@@ -73,10 +73,10 @@ test('a login needs a file with its password, and stores must be PEM', () => {
 
 test.each([
   [{ ...FILE, 'east->west.enabled': 'true' }, undefined, '--into'],
-  [FILE, 'west', 'nothing is mirrored to west'],
+  [FILE, 'west', 'Nothing is mirrored to west'],
   [FILE, 'north', 'no cluster north'],
   [{ clusters: 'a, b' }, undefined, 'enabled=true'],
-  [{ 'connector.class': 'x' }, undefined, 'no file of MirrorMaker'],
+  [{ 'connector.class': 'x' }, undefined, 'Not a MirrorMaker configuration file'],
   [{ ...FILE, 'west.bootstrap.servers': undefined }, undefined, 'no west.bootstrap.servers'],
   [{ ...FILE, 'replication.policy.class': 'com.example.Own' }, undefined, 'topic.prefix'],
 ])('what cannot be taken is refused with the reason: %#', (file, into, reason) => {

@@ -32,11 +32,11 @@ test('directories by the XDG rules', () => {
 });
 
 test('made, listed and shown, and kept from others', async () => {
-  expect((await profiles()).err).toContain('there are no profiles');
+  expect((await profiles()).err).toContain('no profiles found');
   const { code, out } = await profiles('set', 'prod', 'bootstrap.servers=a:1,b:2', 'client.id=ann');
   expect([code, out]).toEqual([0, `wrote ${path.join(home, '.config/barnabas/profiles/prod.yaml')}\n`]);
   expect(statSync(path.join(home, '.config/barnabas/profiles/prod.yaml')).mode & 0o777).toBe(0o600);
-  expect((await profiles('set', 'prod', 'client.id=bob')).err).toContain('is there already');
+  expect((await profiles('set', 'prod', 'client.id=bob')).err).toContain('already exists');
   expect((await profiles()).out).toMatch(/^prod +a:1,b:2 /m);
   expect((await profiles('show', 'prod')).out).toContain('bootstrap.servers=a:1,b:2\nclient.id=ann\n');
   expect(target({ profile: 'prod' })).toEqual({ bootstrap: ['a:1', 'b:2'], clientId: 'ann', security: undefined });
@@ -56,7 +56,7 @@ test('secrets are never shown, and settings that would not be kept to are refuse
   await profiles('set', 'p', 'bootstrap.servers=p:1', 'ssl.truststore.location=/ca.pem', 'security.protocol=ssl');
   expect(target({ profile: 'p' }).security).toMatchObject({ 'ssl.truststore.location': '/ca.pem' });
   writeFileSync(path.join(shared, 'other.yaml'), 'acks: all\n');
-  expect(() => target({ profile: 'other' })).toThrow('profile other has acks, which the command does not know');
+  expect(() => target({ profile: 'other' })).toThrow('Profile other has the unknown key acks');
   writeFileSync(path.join(home, 'client.properties'), 'bootstrap.servers=f:1\nssl.truststore.location=ca.pem\n');
   expect(target({ profile: path.join(home, 'client.properties') })).toMatchObject({
     bootstrap: ['f:1'],

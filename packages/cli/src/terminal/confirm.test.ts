@@ -21,7 +21,7 @@ const typed = (text: string) => ({
 test.each(['n\n', '\n', '', 'yesterday\n'])('%j is no yes', async (answer) => {
   const { code, out, err } = await cli.run(['topics', 'delete', 't'], typed(answer));
   expect(err).toBe(
-    'delete t (2 partitions, 1 record)? It cannot be taken back. [y/N] barnabas: nothing was changed: answer y, or give --yes\n',
+    'delete t (2 partitions, 1 record)? This cannot be undone. [y/N] barnabas: Nothing was changed. Answer y to confirm, or use --yes.\n',
   );
   expect([code, out, await topics()]).toEqual([1, '', ['t']]);
 });

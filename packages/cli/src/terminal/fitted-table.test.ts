@@ -49,7 +49,7 @@ describe('on a terminal', () => {
     const environment = { NO_COLOR: '1' };
     const { out, err } = await cli.run(list, { stdoutIsTerminal: true, environment });
     expect(out).toMatch(/^TOPIC +PARTITIONS +REPLICAS\norders/);
-    expect(err).toBe('no room for TOPIC ID: widen the terminal, or use --json\n');
+    expect(err).toBe('omitted columns TOPIC ID; widen the terminal, or use --json\n');
     expect((await cli.run(list)).out).toMatch(/^TOPIC +PARTITIONS +REPLICAS +TOPIC ID\n/);
   });
 

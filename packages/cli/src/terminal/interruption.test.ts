@@ -25,7 +25,7 @@ async function interruptedAt(method: string, argv: readonly string[]): Promise<r
   return [code, err];
 }
 
-const UNDONE = 'barnabas: interrupted before it was done\n';
+const UNDONE = 'barnabas: Interrupted before completion\n';
 
 test.each([
   ['GetMetadata', ['topics', 'list'], UNDONE],

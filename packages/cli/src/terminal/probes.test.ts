@@ -17,6 +17,8 @@ test('a command is ready once it does its work, and shows its metrics all the ti
 });
 
 test('a place that is no address is refused, and none serves nothing', async () => {
-  await expect(startProbes('nonsense', metrics, () => undefined)).rejects.toThrow('--http is host:port, not nonsense');
+  await expect(startProbes('nonsense', metrics, () => undefined)).rejects.toThrow(
+    '--http must be host:port, not nonsense',
+  );
   expect(await startProbes(undefined, metrics, () => undefined)).toBeUndefined();
 });

@@ -59,9 +59,7 @@ test('binary is cut at newlines and changed nowhere; nothing but an InputError i
 test('a carriage return at the end belongs to the value where the first line has none, and is told', () => {
   const lines = new InputLines('auto', 1000);
   expect([...lines.push(Buffer.from('a\nb\r\nc\r\n'))].map(String)).toEqual(['a', 'b\r', 'c\r']);
-  expect(lines.remarks().join()).toContain(
-    'carriage returns at the end of 2 lines (first: line 2) belongs to the value',
-  );
+  expect(lines.remarks().join()).toContain('the values include carriage returns at the end of 2 lines (first: line 2)');
   expect(linesOf(Buffer.from('a\nb\r\n'), 'utf-8')).toEqual(['a', 'b']);
 });
 
@@ -70,7 +68,7 @@ test('text in another encoding is sent as it is, and told', () => {
   const input = Buffer.from('one\nZ\xfcrich\nB\xe2le\n', 'latin1');
   expect(Buffer.concat([...lines.push(input)]).equals(Buffer.from('oneZ\xfcrichB\xe2le', 'latin1'))).toBe(true);
   expect(lines.remarks()).toEqual([
-    'line 2 is not UTF-8, and was sent as the bytes that it is; if it is text, name its encoding, as with --encoding windows-1252',
+    'line 2 is not valid UTF-8 and was sent as raw bytes; if it is text, specify its encoding, such as --encoding windows-1252',
   ]);
   const bytes = new InputLines('auto', 1000);
   expect([...bytes.push(Buffer.from([0, 1, 0xff, 0x0a]))]).toHaveLength(1);
@@ -82,8 +80,8 @@ test('what is no text keeps all its bytes', () => {
 });
 
 test.each([
-  [Buffer.from('key:1\n', 'utf16le'), 'auto', 'looks like UTF-16 without a byte order mark: add --encoding utf-16le'],
-  [utf16be('key:1\n'), 'auto', 'add --encoding utf-16be'],
+  [Buffer.from('key:1\n', 'utf16le'), 'auto', 'looks like UTF-16 without a byte order mark. Add --encoding utf-16le'],
+  [utf16be('key:1\n'), 'auto', 'Add --encoding utf-16be'],
   [Buffer.from('a\nZ\xfcrich\n', 'latin1'), 'utf-8', 'line 2 is not UTF-8'],
   [Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 'auto', 'it is UTF-32, which is not read'],
 ])('%j as %s is refused', (input, encoding, message) => {

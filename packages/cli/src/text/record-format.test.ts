@@ -63,11 +63,11 @@ test('a per cent doubled and a backslash doubled print any string', () => {
 });
 
 test.each([
-  ['%x', '%x is no field of a record: use %t %p'],
-  ['%', '% is no field'],
-  ['\\q', '\\q is no escape'],
-  ['\\x4', '\\x is no escape'],
-  ['%constructor', '%c is no field'],
+  ['%x', '%x is not a record field. Use %t %p'],
+  ['%', '% is not a record field'],
+  ['\\q', '\\q is not a valid escape'],
+  ['\\x4', '\\x is not a valid escape'],
+  ['%constructor', '%c is not a record field'],
 ])('refuses %j', (format, message) => {
   expect(() => compileFormat(format)).toThrow(message);
 });

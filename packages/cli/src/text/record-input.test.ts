@@ -107,7 +107,7 @@ test.each<[InputFormat, string, string]>([
   [{ format: 'json' }, '[{"value":"a"}]', 'writes the elements of a list as lines'],
   [{ format: 'json' }, '{', 'each record is one line'],
   [{ format: '%k\\t%v' }, 'a b', 'is not "%k\\\\t%v": "\\t" is missing behind %k'],
-  [{ format: '%p %v' }, 'x y', 'has "x" for a partition'],
+  [{ format: '%p %v' }, 'x y', 'invalid partition "x"'],
   [{ keySeparator: '\\t' }, 'a b', 'has no key separator "\\\\t"'],
 ])('%j refuses %s', (format, line, message) => {
   expect(() => read(format, line)).toThrow(message);

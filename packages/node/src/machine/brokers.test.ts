@@ -89,7 +89,7 @@ test('a broker that cannot start ends the start with its words', async () => {
   const { start, last, brokers } = await setUp({ serving: false });
   last(1).serve();
   last(1001).end('the port is taken');
-  await expect(start).rejects.toThrow('broker 1001 cannot start: the port is taken');
+  await expect(start).rejects.toThrow('Broker 1001 cannot start: the port is taken');
   await brokers.stop(0);
 });
 
@@ -142,7 +142,7 @@ test('the node fails when no broker serves and one cannot be started', async () 
   await settle();
   last(1).end('the disk is dead');
   await expect(brokers.failed).rejects.toThrow(
-    'no broker of this machine runs, and broker 1 cannot start: the disk is dead',
+    'No broker is running on this machine, and broker 1 cannot start: the disk is dead',
   );
   await brokers.stop(0);
 });

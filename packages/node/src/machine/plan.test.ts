@@ -67,7 +67,7 @@ test('no two brokers share an id or a port, nor those of two machines an id', ()
       try {
         brokers = [...plan({ listeners }, count), ...plan({ listeners, 'node.id': '3' }, count)];
       } catch (error) {
-        expect(String(error)).toContain('have no room between the ports of listeners');
+        expect(String(error)).toContain('Cannot assign ports');
         return;
       }
       expect(new Set(brokers.map(({ id }) => id)).size).toBe(2 * count);

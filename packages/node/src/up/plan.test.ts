@@ -43,8 +43,8 @@ test('without gateways clients begin at the brokers', () => {
 });
 
 test.each([
-  [{ brokers: 1, controllers: 1, gateways: 21 }, 7600, 'more than 20 gateways need --base-port 0'],
-  [{ brokers: 101, controllers: 1, gateways: 1 }, 7600, 'more than 100 brokers need --base-port 0'],
+  [{ brokers: 1, controllers: 1, gateways: 21 }, 7600, 'More than 20 gateways require --base-port 0'],
+  [{ brokers: 101, controllers: 1, gateways: 1 }, 7600, 'More than 100 brokers require --base-port 0'],
   [{ brokers: 1, controllers: 2, gateways: 1 }, 65_400, '--base-port must be at most 65334'],
 ])('refuses what has no room: %j', (shape, basePort, message) => {
   expect(() => planCluster(shape, '/data', { basePort })).toThrow(message);

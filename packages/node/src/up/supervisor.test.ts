@@ -145,5 +145,5 @@ test('a stop while nodes start stops those that have', async () => {
 test('when the last node has died the command fails', async () => {
   const { run, nodes } = await running();
   for (const node of nodes) node.end.resolve({ code: null, signal: 'SIGKILL' });
-  await expect(run).rejects.toThrow('no node is running any more');
+  await expect(run).rejects.toThrow('All nodes have exited');
 });

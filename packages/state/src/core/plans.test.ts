@@ -40,7 +40,7 @@ describe('a topic', () => {
 
   test('loses no partitions', () => {
     const { refusals } = planTopic('t', { partitions: 2 }, state);
-    expect(refusals).toEqual([expect.stringContaining('partitions cannot be taken away, so declare 3 or more')]);
+    expect(refusals).toEqual([expect.stringContaining('Partitions cannot be removed, so declare 3 or more')]);
   });
 
   test('gets and gives up replicas, before partitions are added that have as many', () => {
@@ -57,7 +57,7 @@ describe('a topic', () => {
       ],
     ]);
     expect(planTopic('t', { replicationFactor: 3 }, { ...state, brokers }).refusals).toEqual([
-      'spec.replicationFactor is 3: that needs as many brokers, and there are 2',
+      'spec.replicationFactor is 3, which requires that many brokers, but there are 2',
     ]);
     expect(planTopic('t', { replicationFactor: 1 }, state).steps).toEqual([]);
   });
@@ -103,7 +103,7 @@ describe('a user', () => {
     const planned = planUser('ann', { quotas: { producer_byte_rate: 7 }, acls }, state);
     expect(changesOf(planned)).toEqual([
       'producer_byte_rate default → 7, consumer_byte_rate 5 → default',
-      'may not WRITE TOPIC c…, may not DESCRIBE_CONFIGS TOPIC c…, no longer: may READ TOPIC b',
+      'may not WRITE TOPIC c…, may not DESCRIBE_CONFIGS TOPIC c…, revoked: may READ TOPIC b',
     ]);
     // A rule that allowed and now denies is one change, not two rules.
     const denied = planUser(
@@ -166,7 +166,7 @@ describe('a statement of SQL', () => {
     const planned = planSqlStatement('totals', { statement: totals.replace('count(*)', 'sum(ms)') }, state);
     expect(changesOf(planned)).toEqual(['count(*) → sum(ms)']);
     expect(sqlOf(planned)).toEqual([expect.stringMatching(/^CREATE OR REPLACE TABLE totals AS/)]);
-    expect(planned.notes).toEqual([expect.stringContaining('computed anew')]);
+    expect(planned.notes).toEqual([expect.stringContaining('recomputed')]);
   });
 
   test('may be a query that adds to a stream', () => {
@@ -181,10 +181,10 @@ describe('a statement of SQL', () => {
   });
 
   test.each([
-    ['CREATE STREAM other (a BIGINT)', 'makes other, and the object is called totals'],
+    ['CREATE STREAM other (a BIGINT)', 'creates other, but the object is named totals'],
     ['CREATE TABLE totals (a BIGINT KEY); DROP STREAM x', 'several statements'],
     ['INSERT INTO totals (a) VALUES (1)', 'INSERT INTO … SELECT'],
-    ['DROP TABLE totals', 'is CREATE STREAM'],
+    ['DROP TABLE totals', 'must be CREATE STREAM'],
   ])('is refused: %s', (statement, why) => {
     expect(planSqlStatement('totals', { statement }, undefined).refusals).toEqual([expect.stringContaining(why)]);
   });

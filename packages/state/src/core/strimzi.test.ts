@@ -51,13 +51,17 @@ test('a connector', () => {
 });
 
 test.each([
-  ['Topic', ['  replicas: 1', '  replicationFactor: 2'], 'spec has replicationFactor already: say it once'],
+  ['Topic', ['  replicas: 1', '  replicationFactor: 2'], 'spec already sets replicationFactor'],
   ['Topic', ['  replicas: none'], 'spec.replicas must be a whole number'],
-  ['User', ['  authentication: { type: tls }', '  password: { none: true }'], 'is for users without a certificate'],
-  ['User', ['  authentication: { type: tls }', '  name: "a,b"'], 'a,b cannot stand in a certificate'],
+  [
+    'User',
+    ['  authentication: { type: tls }', '  password: { none: true }'],
+    'cannot be set for a user with a certificate',
+  ],
+  ['User', ['  authentication: { type: tls }', '  name: "a,b"'], 'a,b is not a valid certificate name'],
   ['User', ['  authorization: { type: opa }'], 'spec.authorization.type must be simple'],
   ['Connector', ['  tasksMax: 2', '  config: {}'], 'spec.config.connector.class is missing'],
-  ['Connector', ['  class: a', '  config: { connector.class: b }'], 'spec.config has connector.class already'],
+  ['Connector', ['  class: a', '  config: { connector.class: b }'], 'spec.config already sets connector.class'],
 ])('%s with %j is refused', (kind, lines, problem) => {
   expect(read(kind, ...lines)[0]).toContain(problem);
 });

@@ -10,7 +10,7 @@ test('a connector works while all of its tasks run', () => {
   });
   const failed = { id: 1, state: 'FAILED', trace: 'no JSON\n  at x', restart_at: 'soon' };
   const { problem } = connectorWorks({ connector, tasks: [...runs('RUNNING'), failed] }, undefined);
-  expect(problem).toEqual({ reason: 'TaskFailed', message: 'task 1 of 2 failed: no JSON; it starts again at soon' });
+  expect(problem).toEqual({ reason: 'TaskFailed', message: 'task 1 of 2 failed: no JSON; it restarts at soon' });
   expect(connectorWorks({ connector, tasks: runs('RESTARTING') }, undefined).problem?.reason).toBe('Starting');
   expect(connectorWorks({ connector: { state: 'UNASSIGNED' }, tasks: [] }, undefined).problem?.reason).toBe('Starting');
   const broken = { state: 'FAILED', trace: 'no such folder' };

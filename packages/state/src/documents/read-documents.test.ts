@@ -20,15 +20,15 @@ test('documents, lists, JSON and resources as kubectl prints them', () => {
 
 test.each([
   [['kind: Topic'], 'f:1', 'apiVersion and kind are missing'],
-  [['- a'], 'f:1', 'a document has apiVersion, kind, metadata and spec'],
+  [['- a'], 'f:1', 'a document must have apiVersion, kind, metadata and spec'],
   [
     ['apiVersion: barnabas.internal/v2', 'kind: Topic'],
     'f:1',
-    'there is barnabas.internal/v1, and no barnabas.internal/v2',
+    'unsupported apiVersion barnabas.internal/v2; use barnabas.internal/v1',
   ],
-  [[HEAD, 'kind: topic'], 'f:2', 'there is no kind topic: there are Topic, '],
+  [[HEAD, 'kind: topic'], 'f:2', 'unknown kind topic; valid kinds are Topic, '],
   [[HEAD, 'kind: Topic', 'metadata: {}'], 'f:3', 'metadata.name is missing'],
-  [[HEAD, 'kind: Topic', 'metadata: { name: t }', 'partitions: 3'], 'f:4', 'there is no field partitions'],
+  [[HEAD, 'kind: Topic', 'metadata: { name: t }', 'partitions: 3'], 'f:4', 'unknown field partitions'],
   [[HEAD, 'kind: Topic', 'metadata: { name: t }', 'spec:', '  partitions: "3"'], 'f:5', 'a whole number from 1 to'],
   [[HEAD, 'kind: Topic', 'metadata: { name: t }', 'spec:', '  config: { flush.ms: }'], 'f:5', 'flush.ms has no value'],
   [
@@ -36,7 +36,7 @@ test.each([
     'f:6',
     'at least one of topic',
   ],
-  [[HEAD, 'kind: [', ''], 'f:3', 'this is not YAML'],
+  [[HEAD, 'kind: [', ''], 'f:3', 'invalid YAML'],
 ])('%j is refused with its line', (lines, where, text) => {
   const { declared, problems } = read(...lines);
   expect(declared).toEqual([]);
@@ -46,7 +46,7 @@ test.each([
 test('an object is declared once', () => {
   const topic = [HEAD, 'kind: Topic', 'metadata: { name: t }'];
   expect(read(...topic, '---', ...topic).problems).toEqual([
-    { where: 'f:5', object: 'Topic t', text: 'it is declared in f:1 as well' },
+    { where: 'f:5', object: 'Topic t', text: 'it is also declared in f:1' },
   ]);
 });
 
