@@ -75,7 +75,7 @@ test('failures have exit codes, one line each, and say what to do', async () => 
   expect([down.code, down.out.length]).toEqual([1, 0]);
   expect(down.err).toMatch(
     new RegExp(
-      `^barnabas: nothing answers at 127.0.0.1:${port} .*"barnabas start".*--bootstrap.*\\[NETWORK_EXCEPTION\\]\n$`,
+      `^barnabas: Cannot connect to 127.0.0.1:${port} .*"barnabas start".*--bootstrap.*\\[NETWORK_EXCEPTION\\]\n$`,
     ),
   );
   const unknown = await barnabas(['consume', 'no-such-topic', '--from-beginning']);

@@ -287,7 +287,7 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
     const { status, body: answer } = await proof.apply(plural, kind, name, spec);
     proof.is(
       `a ${kind} cannot be renamed`,
-      status === 422 && /cannot change/.test(answer.message ?? ''),
+      status === 422 && /cannot be changed/.test(answer.message ?? ''),
       answer.message,
     );
   }

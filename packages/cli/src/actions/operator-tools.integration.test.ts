@@ -50,9 +50,9 @@ test('acls: the rules that hold for a topic, those of a principal, and an end to
   expect(await names('--principal', 'User:ann', '--group', 'orders')).toEqual(['GROUP orders']);
 
   expect(await done('acls', 'remove', '--principal', 'User:ann', '--topic', 'orders', '--all')).toBe(
-    '1 rule is removed\n',
+    '1 ACL was removed\n',
   );
-  expect(await done('acls', 'remove', '--principal', 'User:ann', '--all')).toBe('2 rules are removed\n');
+  expect(await done('acls', 'remove', '--principal', 'User:ann', '--all')).toBe('2 ACLs were removed\n');
   expect(await names()).toEqual(['TOPIC *', 'TOPIC *']);
   await done('acls', 'remove', '--principal', 'User:bob', '--all');
 
@@ -67,17 +67,17 @@ test('acls: options that are repeated, as kafka-acls takes them, all count', asy
   const both = ['--principal', 'User:ann', '--principal', 'User:bob'];
   const topics = ['--topic', 'a', '--topic', 'b'];
   const denied = [...both, ...topics, '--operation', 'read', '--operation', 'write,delete', '--host', '10.0.0.1'];
-  expect(await done('acls', 'add', '--deny', ...denied)).toBe('12 rules are in force\n');
+  expect(await done('acls', 'add', '--deny', ...denied)).toBe('12 ACLs are in effect\n');
   const rules = await told('acls', 'list', '--topic', 'a', '--topic', 'b', '--principal', 'User:bob');
   expect(rules.map((rule) => `${rule['resourceName']} ${rule['operation']}`).sort()).toEqual([
     ...['a DELETE', 'a READ', 'a WRITE', 'b DELETE', 'b READ', 'b WRITE'],
   ]);
   expect(rules[0]).toMatchObject({ host: '10.0.0.1', allow: false });
-  expect(await done('acls', 'remove', ...denied)).toBe('12 rules are removed\n');
+  expect(await done('acls', 'remove', ...denied)).toBe('12 ACLs were removed\n');
 
   const member = [...both, ...topics, '--group', 'g', '--group', 'h', '--consumer'];
-  expect(await done('acls', 'add', ...member)).toBe('12 rules are in force\n');
-  expect(await done('acls', 'remove', ...both, '--all')).toBe('12 rules are removed\n');
+  expect(await done('acls', 'add', ...member)).toBe('12 ACLs are in effect\n');
+  expect(await done('acls', 'remove', ...both, '--all')).toBe('12 ACLs were removed\n');
   expect(await barnabas('acls', 'add', ...both, '--operation', 'read')).toMatchObject({
     code: 2,
     err: expect.stringContaining('requires a resource') as string,

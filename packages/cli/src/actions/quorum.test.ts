@@ -34,7 +34,7 @@ test('describe: status and replication, both or one', async () => {
 
 test('a voter is added, the lead handed over, the old leader removed', async () => {
   expect(await quorum('add-voter', '3')).toMatchObject({ code: 0, out: 'controller 3 is now a voter\n' });
-  expect(await quorum('transfer-leader', '3')).toMatchObject({ code: 0, out: 'controller 3 leads\n' });
+  expect(await quorum('transfer-leader', '3')).toMatchObject({ code: 0, out: 'controller 3 is now the leader\n' });
   expect(await quorum('remove-voter', '1', '--directory-id', 'directory-1')).toMatchObject({
     code: 0,
     out: 'controller 1 is no longer a voter\n',

@@ -96,7 +96,7 @@ test('the usual mistakes about topics', async () => {
   }
   expect(await barnabas(['topics', 'create', 'there', '--if-not-exists'])).toMatchObject({
     code: 0,
-    out: 'there exists already\n',
+    out: 'there already exists\n',
   });
   expect(await barnabas(['topics', 'delete', 'gone', '--if-exists'])).toMatchObject({
     code: 0,
@@ -135,7 +135,7 @@ test('acls: what a producer and a consumer need', async () => {
     (JSON.parse((await barnabas(['acls', 'list', '--json'])).out) as { resourceType: string; operation: string }[])
       .map(({ resourceType, operation }) => `${operation} ${resourceType}`)
       .sort();
-  expect((await change('add', '--producer', '--transactional-id', 'x')).out).toBe('5 rules are in force\n');
+  expect((await change('add', '--producer', '--transactional-id', 'x')).out).toBe('5 ACLs are in effect\n');
   expect(await names()).toEqual([
     ...['CREATE TOPIC', 'DESCRIBE TOPIC', 'DESCRIBE TRANSACTIONAL_ID', 'WRITE TOPIC', 'WRITE TRANSACTIONAL_ID'],
   ]);
@@ -431,7 +431,7 @@ test('a queue’s share group: depth, dead letters sent back, a reset, and its e
   expect((await barnabas(['share-groups', 'describe', 'jobs', '--members'])).out).toMatch(/^jobs +\S+ +- +jobs +0$/m);
   expect(await barnabas(['share-groups', 'redrive', 'jobs'])).toMatchObject({
     code: 0,
-    err: 'sent 2 dead letters back\n',
+    err: 'redrove 2 dead letters\n',
   });
   await until(() => done.length >= 2);
   expect([...done].sort()).toEqual(['a', 'b']);

@@ -48,7 +48,7 @@ describe('generate', () => {
     expect(version).toBe(1);
     // Three brokers for six replicas: two each, so that two move.
     expect(partitions.flatMap(({ replicas }) => replicas).filter((id) => id === 3)).toHaveLength(2);
-    expect(err).toContain(`${partitions.length} of 3 partitions change, 2 replicas move`);
+    expect(err).toContain(`changes ${partitions.length} of 3 partitions and moves 2 replicas`);
     expect(readFileSync(backup, 'utf8')).toBe(`${plan(['a', 0, [1, 2]], ['a', 1, [2, 1]], ['b', 0, [1, 2]])}\n`);
   });
 

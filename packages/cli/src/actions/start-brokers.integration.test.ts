@@ -104,5 +104,5 @@ test('an id that leaves no room for others is refused, and the directory stays f
 test('a broker that cannot start ends the node with its words', async () => {
   const { code, err } = await run(argv('--set', 'log.dirs=/proc/nowhere'));
   expect(code).not.toBe(0);
-  expect(err).toMatch(/broker \d+ cannot start: .*\/proc\/nowhere/);
+  expect(err).toMatch(/Broker \d+ cannot start: .*\/proc\/nowhere/);
 }, 60_000);

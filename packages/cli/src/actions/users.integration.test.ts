@@ -58,7 +58,7 @@ test('a user logs in with the password that it has now, by every mechanism, unti
   expect(await clusterSeenBy('SCRAM-SHA-256', 'sister')).toBe(node.clusterId);
   expect((await users('list')).out).toMatch(/^olga +SCRAM-SHA-256, SCRAM-SHA-512$/m);
 
-  expect(await users('remove', 'olga')).toMatchObject({ code: 0, out: 'olga is removed\n' });
+  expect(await users('remove', 'olga')).toMatchObject({ code: 0, out: 'removed user olga\n' });
   await expect(clusterSeenBy('SCRAM-SHA-512', 'pickle')).rejects.toMatchObject(refused);
   expect(await users('remove', 'olga')).toMatchObject({
     code: 1,

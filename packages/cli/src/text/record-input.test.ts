@@ -106,7 +106,7 @@ test.each<[InputFormat, string, string]>([
   [{ format: 'json' }, '{"timestamp":1.5}', 'has 1.5 for timestamp'],
   [{ format: 'json' }, '[{"value":"a"}]', 'writes the elements of a list as lines'],
   [{ format: 'json' }, '{', 'each record is one line'],
-  [{ format: '%k\\t%v' }, 'a b', 'is not "%k\\\\t%v": "\\t" is missing behind %k'],
+  [{ format: '%k\\t%v' }, 'a b', 'does not match "%k\\\\t%v": "\\t" is missing after %k'],
   [{ format: '%p %v' }, 'x y', 'invalid partition "x"'],
   [{ keySeparator: '\\t' }, 'a b', 'has no key separator "\\\\t"'],
 ])('%j refuses %s', (format, line, message) => {

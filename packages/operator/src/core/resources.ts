@@ -83,7 +83,7 @@ function sameRule({ fields, among }: ObjectField, isTopic: boolean): object {
       return `(${places.join('')}${one}.metadata.name)`;
     };
     const message =
-      'spec.name is immutable, because the existing object would be orphaned. Delete this resource and create another.';
+      'spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create another.';
     return { rule: `${nameOf('self')} == ${nameOf('oldSelf')}`, message };
   }
   const names = among?.names ?? [];
