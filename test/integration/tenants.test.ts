@@ -50,7 +50,7 @@ test('a team has its names, its limits and its usage, and no part of another', a
     'created tenant shop: prefix shop. is reserved for ann, bob\n',
   );
   expect(await tenants('create', 'bank', '--user', 'carl', '--prefix', 'money-')).toMatch(/^created tenant bank/);
-  expect(await tenants('create', 'shop')).toContain('tenant shop exists');
+  expect(await tenants('create', 'shop')).toContain('Tenant shop already exists');
   expect(await tenants('alter', 'bank', '--add-user', 'bob')).toContain('user bob belongs to tenant shop');
 
   await ann.admin().createTopics([{ name: 'shop.orders', partitions: 2 }]);

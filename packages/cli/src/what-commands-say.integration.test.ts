@@ -101,7 +101,7 @@ test.each([
 ])('%s: a topic that does not exist', async (line) => {
   const { code, out, err } = await run([...words(line), '-b', open]);
   expect(err).toMatch(
-    /^barnabas: topic "?gone"? does not exist. See "barnabas topics list", or create it with "barnabas topics create NAME"\. \[UNKNOWN_TOPIC_OR_PARTITION\]\n$/,
+    /^barnabas: [Tt]opic "?gone"? does not exist\. See "barnabas topics list", or create it with "barnabas topics create NAME"\. \[UNKNOWN_TOPIC_OR_PARTITION\]\n$/,
   );
   expect([code, out]).toEqual([1, '']);
 });

@@ -135,7 +135,7 @@ test('a node whose every listener asks for a password, over TLS', async () => {
 });
 
 test.each([
-  [{ listeners: 'SSL://127.0.0.1:0' }, 'the listener SSL cannot serve TLS: it has no certificate'],
+  [{ listeners: 'SSL://127.0.0.1:0' }, 'Listener SSL cannot serve TLS: it has no certificate'],
   [{ 'gateway.listeners': 'SASL_OTHER://127.0.0.1:0' }, 'listener.security.protocol.map has no entry for it'],
   [
     { listeners: 'SSL://127.0.0.1:0', 'listener.security.protocol.map': 'SSL:PLAINTEXT' },

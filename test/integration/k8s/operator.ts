@@ -293,7 +293,7 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
   }
   await proof.apply('topics', 'Topic', 'rival', { name: 'orders', partitions: 9, deletionPolicy: 'Delete' });
   await proof.becomes('of two resources for one topic the older has it', async () =>
-    /Topic orders declares orders already/.test((await proof.condition(topic('rival')))?.message ?? ''),
+    /Topic orders already declares orders/.test((await proof.condition(topic('rival')))?.message ?? ''),
   );
   await server.request('DELETE', topic('rival'));
   await proof.becomes('the other goes', async () => (await proof.get(topic('rival'))) === undefined);
