@@ -22,7 +22,7 @@ export interface ClientsAuthorityOptions {
 }
 
 export interface Authority extends CertifiedKey {
-  /** What stands between the authority and the one that is trusted; empty if that is itself. */
+  /** The certificates between this CA and the trusted root; empty if this CA is the root. */
   readonly chain: string;
   /** `ca.crt`. */
   readonly trusted: string;
@@ -47,7 +47,7 @@ export class ClientsAuthority {
       try {
         await api.send('POST', folder, { body });
       } catch (error) {
-        // Another operator was faster.
+        // Another operator created the Secret first.
         if (isStatus(error, 409)) return this.current();
         throw error;
       }

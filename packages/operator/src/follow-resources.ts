@@ -11,13 +11,13 @@ import { pause } from './pause.js';
 
 export interface FollowOptions {
   readonly api: KubernetesApi;
-  /** Of the kind, in its namespace, with a selector if there is one. */
+  /** The API path of the kind in its namespace, including any selector. */
   readonly path: string;
   readonly logger: Logger;
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly onChange: (resource: Resource) => void;
   readonly onGone: (name: string) => void;
-  /** The first list is here. */
+  /** Called when the initial list has arrived. */
   readonly onListed: () => void;
 }
 
@@ -26,7 +26,7 @@ interface List {
   readonly items: readonly Resource[];
 }
 
-/** As in client-go's reflector: each pause is up to twice as long by chance, and they restart after two quiet minutes. */
+/** Backoff as in client-go's reflector: jitter up to doubles each pause, and it resets after two quiet minutes. */
 const PAUSE = { minMs: 800, maxMs: 30_000 };
 const RESET_MS = 120_000;
 /** A watch that ends sooner without an event has failed. */
@@ -84,7 +84,7 @@ async function list(
   return metadata.resourceVersion;
 }
 
-/** Returns the version from which the next watch goes on. */
+/** Returns the resource version from which the next watch resumes. */
 async function watch(
   { api, path, onChange, onGone }: FollowOptions,
   known: Set<string>,

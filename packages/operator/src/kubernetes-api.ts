@@ -15,7 +15,7 @@ export { KubernetesError } from './request-retries.js';
 export interface KubernetesServer {
   /** https://host:port */
   readonly url: string;
-  /** Files: Kubernetes renews both while a pod runs. */
+  /** Paths rather than contents, because Kubernetes rotates both files while a pod runs. */
   readonly tokenFile: string;
   readonly authorityFile: string;
 }
@@ -45,7 +45,7 @@ export class KubernetesApi {
     return api;
   }
 
-  /** Rejects with a KubernetesError, or with what the system says of the connection. */
+  /** Rejects with a KubernetesError or a connection error. */
   async send<T>(
     method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE',
     path: string,
@@ -55,7 +55,7 @@ export class KubernetesApi {
     return JSON.parse(await text(response)) as T;
   }
 
-  /** What happens behind a resource version. Ends when the server ends it; then the next watch goes on. */
+  /** Yields the events after a resource version until the server closes the watch. */
   async *watch(
     path: string,
     resourceVersion: string,
@@ -110,7 +110,7 @@ function errorOf({ statusCode = 0, headers }: IncomingMessage, answer: string): 
   try {
     message = (JSON.parse(answer) as { readonly message?: string }).message ?? answer;
   } catch {
-    // A proxy between may answer in its own way.
+    // A proxy may respond in another format.
   }
   const retryAfter = headers['retry-after'];
   return new KubernetesError(

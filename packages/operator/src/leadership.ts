@@ -11,7 +11,7 @@ export interface LeadershipOptions {
   readonly api: KubernetesApi;
   readonly namespace: string;
   readonly name: string;
-  /** Of this process. */
+  /** The identity of this process. */
   readonly identity: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -31,7 +31,9 @@ const RENEW_DEADLINE_MS = 10_000;
 /** Leaves time for a second attempt before the deadline. */
 const ATTEMPT_MS = RENEW_DEADLINE_MS / 2;
 
-/** Runs `work` whenever this process has the lease, and aborts its signal when that is lost; until `signal` is aborted. */
+/**
+ * Until `signal` is aborted, runs `work` whenever this process holds the lease, and aborts it when the lease is lost.
+ */
 export async function whileLeading(
   options: LeadershipOptions,
   work: (signal: AbortSignal) => Promise<void>,
@@ -48,7 +50,7 @@ export async function whileLeading(
     logger.info('Acquired the lease. This operator works as the leader.', { identity });
     const lost = new AbortController();
     const session = AbortSignal.any([signal, lost.signal]);
-    // Everything that runs listens to it.
+    // Every running task listens to this signal.
     setMaxListeners(0, session);
     const working = work(session).finally(() => lost.abort());
     // Its failure is thrown below.
@@ -100,7 +102,7 @@ class LeaseHolder {
     return holderIdentity !== '' && holderIdentity !== this.options.identity;
   }
 
-  /** Takes or renews the lease; false where another has it, or the server does not answer. */
+  /** Acquires or renews the lease. Returns false if another process holds it or the server does not respond. */
   async take(signal: AbortSignal): Promise<boolean> {
     const { identity, clock, logger } = this.options;
     try {
@@ -114,7 +116,7 @@ class LeaseHolder {
         return true;
       });
     } catch (error) {
-      // Another was faster.
+      // A conflict means that another candidate updated the lease first.
       if (!isStatus(error, 409) && !signal.aborted) {
         const action = 'check the API server and the permissions of the service account';
         logger.warn('Failed to acquire the lease', { action, error: String(error) });
@@ -123,7 +125,7 @@ class LeaseHolder {
     }
   }
 
-  /** So that another need not wait until it is over. */
+  /** Releases the lease, so that other candidates need not wait for it to expire. */
   async release(): Promise<void> {
     try {
       await withinAttempt(undefined, async (attempt) => {
@@ -145,7 +147,7 @@ class LeaseHolder {
     }
   }
 
-  /** With the version that was read: a lease that changed since then stays as it is. */
+  /** Writes with the resource version that was read, so that a concurrent change is not overwritten. */
   async #write(lease: Lease | undefined, spec: LeaseSpec, signal: AbortSignal): Promise<void> {
     const { api, name } = this.options;
     const body = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: lease?.metadata ?? { name }, spec };

@@ -1,7 +1,7 @@
 /** The operator's Prometheus metrics. */
 import type { Metrics, Sample } from '@barnabas/common';
 
-/** `read` gives the resources by kind and readiness; nothing while another operator works. */
+/** `read` returns the resources by kind and readiness, and nothing while another operator is the leader. */
 export function sampleResources(metrics: Metrics, read: () => Iterable<Sample>): void {
   metrics.sampledEach?.(
     {

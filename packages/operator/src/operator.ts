@@ -22,26 +22,26 @@ export interface OperatorOptions {
   readonly api: KubernetesApi;
   readonly target: Target;
   readonly namespace: string;
-  /** Labels that the resources have; empty: all of the namespace. */
+  /** Label selector of the resources to manage. If empty, all resources of the namespace are managed. */
   readonly selector: string;
   /** Name of the Lease. */
   readonly lease: string;
-  /** Of this process, among those that want the lease. */
+  /** Identifies this process among the candidates for the lease. */
   readonly identity: string;
-  /** Between two looks at an object that does not change. */
+  /** Interval between reconciliations of an unchanged resource. */
   readonly intervalMs: number;
-  /** How the clients of users reach the cluster. */
+  /** The settings with which users' clients connect to the cluster. */
   readonly settings: () => ClientSettings;
-  /** The Secret of the authority that signs users' certificates; undefined: none are issued. */
+  /** The Secret of the CA that signs user certificates. If undefined, none are issued. */
   readonly clientsCa?: string | undefined;
-  /** For which a certificate of a user holds. */
+  /** Validity of a user certificate, in days. */
   readonly certificateDays: number;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
 }
 
-/** Resources that are looked after at a time: one whose answer is late must not hold up all others. */
+/** Number of concurrent reconciliations, so that one slow resource does not block the others. */
 const WORKERS = 8;
 
 /** Resolves when the signal is aborted. */
@@ -56,7 +56,7 @@ export function runOperator(options: OperatorOptions, signal: AbortSignal): Prom
   return whileLeading({ api, namespace, name, identity, clock, logger }, work, signal);
 }
 
-/** Makes sure that the authority of users' certificates is there: nodes wait for its Secret before they start. */
+/** Ensures that the CA for user certificates exists. Nodes wait for its Secret before they start. */
 export async function prepareAuthority(options: Parameters<typeof authorityOf>[0]): Promise<void> {
   await authorityOf(options)?.current();
 }
@@ -70,12 +70,12 @@ function authorityOf({
   return secret === undefined ? undefined : new ClientsAuthority({ api, namespace, secret, now: () => clock.now() });
 }
 
-/** While this process works. */
+/** The operator's state while this process holds the lease. */
 class Session {
   readonly #resources = new Map<string, { readonly kind: Kind; readonly resource: Resource }>();
   readonly #queue: WorkQueue;
   readonly #passwords = new Map<string, string>();
-  /** By resource, as far as they were looked at. */
+  /** The readiness of each resource that has been reconciled. */
   readonly #ready = new Map<string, boolean>();
   readonly #unlisted = new Set(KINDS.map(({ name }) => name));
   readonly #authority: ClientsAuthority | undefined;
@@ -129,7 +129,7 @@ class Session {
   async #work(signal: AbortSignal): Promise<void> {
     const { clock } = this.options;
     while (!signal.aborted) {
-      // Which of two resources has a thing is only known once all are.
+      // Ownership of an object can be decided only after all resources have been listed.
       const key = this.#unlisted.size > 0 ? undefined : this.#queue.take(clock.monotonic());
       if (key === undefined) {
         const waitMs = this.#unlisted.size > 0 ? 50 : this.#queue.waitMs(clock.monotonic());
@@ -140,7 +140,7 @@ class Session {
 
   async #reconcile(key: string, signal: AbortSignal): Promise<void> {
     const known = this.#resources.get(key);
-    // It went, and its work with it.
+    // The resource was deleted, so there is nothing to do.
     if (known === undefined) return;
     const { clock, logger } = this.options;
     const { kind, resource } = known;
@@ -170,7 +170,7 @@ class Session {
     }
   }
 
-  /** Other resources that declare the same thing of the cluster, and are to stay. */
+  /** Returns the other resources that declare the same cluster object and are not being deleted. */
   #rivalsOf(kind: Kind, resource: Resource): readonly Resource[] {
     const nameOf = (one: Resource) => standsFor(kind.name, one);
     const name = nameOf(resource);

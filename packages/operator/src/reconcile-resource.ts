@@ -21,23 +21,23 @@ export interface ReconcileOptions extends CertificateOptions {
   readonly target: Target;
   /** Aborted when this operator has lost the lease: it must not change the cluster any more. */
   readonly signal: AbortSignal;
-  /** Other resources that declare the same thing of the cluster, and are to stay. */
+  /** Returns the other resources that declare the same cluster object and are not being deleted. */
   readonly rivalsOf: (kind: Kind, resource: Resource) => readonly Resource[];
-  /** Passwords that this process has set, by user: where they cannot be tried, others are new. */
+  /** The passwords that this process has set, by user. Detects changes when the listener cannot verify a password. */
   readonly passwords: Map<string, string>;
 }
 
 export interface Reconciled {
   readonly verdict: Verdict | undefined;
   readonly changes: readonly string[];
-  /** The resource has changed meanwhile: look again soon. */
+  /** The resource changed during reconciliation and must be reconciled again soon. */
   readonly isStale?: true;
 }
 
 const FINALIZER = `${API_GROUP}/delete`;
 const NOTHING: Reconciled = { verdict: undefined, changes: [] };
 
-/** Rejects where Kubernetes does not answer; what the cluster refuses is in the verdict. */
+/** Rejects if Kubernetes does not respond. Errors from the cluster are reported in the verdict. */
 export async function reconcileResource(
   kind: Kind,
   resource: Resource,
@@ -66,7 +66,7 @@ export async function reconcileResource(
   try {
     if (deletionTimestamp !== undefined) {
       if (!isHeld) return NOTHING;
-      // What was made goes, whatever the spec has become since.
+      // Delete the object that was created, regardless of later changes to the spec.
       const isKnown = made !== undefined || problems.length === 0;
       const isWanted = policy === 'Delete' && rivals.length === 0 && isKnown;
       const removed = isWanted ? await remove({ ...declaration, name: made ?? declaration.name }, options) : NOTHING;
@@ -83,11 +83,11 @@ export async function reconcileResource(
     if (isOther) {
       const isSameUser = kind.name === 'User' && commonNameOf(made) === commonNameOf(declaration.name);
       if (!isSameUser) return await say(renamed(kind, made, declaration.name));
-      // It has a certificate in place of a password, or the other way round: the old way in is closed first.
+      // The user switched between a certificate and a password: revoke the old credentials first.
       const removed = await remove({ ...declaration, name: made }, options);
       if (removed.verdict !== undefined) return await say(removed);
     }
-    // Before anything is made, so that it is known what to delete.
+    // Record the name before creating anything, so that it is known what to delete.
     if (made === undefined || isOther)
       await api.send('PATCH', `${path}/status`, { body: { status: { name: declaration.name } } });
     return await say(await bring(declaration, resource, options));
@@ -126,7 +126,7 @@ async function bring(declaration: Declaration, resource: Resource, options: Reco
 async function remove(declaration: Declaration, options: ReconcileOptions): Promise<Reconciled> {
   const { target, passwords } = options;
   try {
-    // The policy Delete is the consent to lose the records.
+    // The Delete policy is the consent to delete the records.
     const { steps, refusals } = await planRemoval(target, declaration, { mayDeleteRecords: true });
     if (refusals.length > 0) return refused('Refused', refusals.join('; '));
     await carryOutWhileLeading(steps, options);

@@ -12,14 +12,14 @@ import { keepSecret, makePassword, propertiesOf } from './user-secret.js';
 import type { OwnSecretOptions } from './user-secret.js';
 
 export interface CertificateOptions extends OwnSecretOptions {
-  /** Undefined: the operator issues none. */
+  /** If undefined, the operator issues no certificates. */
   readonly authority: ClientsAuthority | undefined;
   readonly certificateDays: number;
   /** Epoch milliseconds. */
   readonly now: () => number;
 }
 
-/** Clocks differ. */
+/** Allowance for clock skew. */
 const HOUR_MS = 3_600_000;
 
 /** `user`: `CN=NAME`. */
@@ -47,7 +47,7 @@ export async function ownCertificate(user: string, resource: Resource, options: 
       'user.key': made.key,
       'user.p12': isKept ? has('user.p12') : await makeKeystore(made, commonName, password),
       'user.password': password,
-      // Whom clients trust: Strimzi keeps it in a Secret of the cluster.
+      // The CA that clients trust. Strimzi stores it in a separate Secret of the cluster.
       ...(nodes === undefined ? {} : { 'cluster-ca.crt': nodes }),
       'client.properties': propertiesOf({
         ...settings,
@@ -65,7 +65,7 @@ const withChain = ({ certificate, key }: CertifiedKey, chain: string): Certified
   key,
 });
 
-/** Whether the certificate is good for the user for a while. */
+/** Whether the certificate is valid for the user and not yet due for renewal. */
 function holds(
   { certificate, key }: CertifiedKey,
   { issuer, commonName, now }: { readonly issuer: CertifiedKey; readonly commonName: string; readonly now: number },

@@ -15,34 +15,36 @@ import { resolveSources } from './sources.js';
 import type { Sources } from './sources.js';
 
 export interface ApplyOptions {
-  /** Finds out what would change, and changes nothing. */
+  /** Computes the changes without applying them. */
   readonly dryRun: boolean;
-  /** Deletes what earlier runs of the same owner have made and is not declared any more. */
+  /** Deletes objects that earlier runs of the same owner created and that are no longer declared. */
   readonly prune: boolean;
-  /** Pruned topics may go with their records. */
+  /** Allows pruning of topics that contain records. */
   readonly mayDeleteRecords: boolean;
   /** Sets passwords that cannot be compared. */
   readonly resetPasswords: boolean;
   readonly owner: string;
   readonly sourcesOf: (declared: DeclaredHere) => Sources;
-  /** Called with the steps of each object once they are carried out, or in a dry run validated. */
+  /** Called with each object's steps once they have been applied, or validated in a dry run. */
   readonly onSteps?: ((of: Pick<Outcome, 'kind' | 'name'>, steps: Plan['steps']) => void) | undefined;
 }
 
 export interface Outcome {
   readonly kind: KindName;
   readonly name: string;
-  /** FILE:LINE; undefined for what is not declared any more. */
+  /** FILE:LINE, or undefined for an object that is no longer declared. */
   readonly where: string | undefined;
-  /** With a dry run: what would become of it. */
+  /** In a dry run, the result that applying would have. */
   readonly result: 'created' | 'changed' | 'unchanged' | 'deleted' | 'failed';
   readonly changes: readonly string[];
   readonly notes: readonly string[];
-  /** Why it failed. */
+  /** The reasons for a failure. */
   readonly errors: readonly string[];
 }
 
-/** Yields each outcome as soon as it is known. Rejects where the cluster cannot be asked which objects were made. */
+/**
+ * Yields each outcome as soon as it is known. Rejects if the list of created objects cannot be read from the cluster.
+ */
 export async function* applyDeclared(
   target: Target,
   declared: readonly DeclaredHere[],
@@ -61,7 +63,10 @@ export async function* applyDeclared(
   }
 }
 
-/** What a statement reads is in its text, which may be in a file. One that cannot be read fails when it is applied. */
+/**
+ * Loads a statement's text, which names its dependencies. An unreadable file fails later, when the statement is
+ * applied.
+ */
 async function withStatement(declared: DeclaredHere, { sourcesOf }: ApplyOptions): Promise<DeclaredHere> {
   if (declared.kind !== 'SqlStatement') return declared;
   return resolveSources(declared, sourcesOf(declared)).catch(() => declared);
@@ -80,7 +85,7 @@ async function applyOne(
     const isMade = !planned.exists && planned.steps.length > 0;
     const result = planned.steps.length === 0 ? 'unchanged' : planned.exists ? 'changed' : 'created';
     const remember = async () => {
-      // It may have been made by documents that did not say so yet.
+      // An earlier version of the document, without this policy, may have recorded the object.
       if (spec['deletionPolicy'] === 'Retain') await made.remove({ kind, name });
       else if (isMade) await made.add({ kind, name });
     };
@@ -95,7 +100,7 @@ async function* prune(
   options: ApplyOptions,
 ): AsyncGenerator<Outcome, void, undefined> {
   const isDeclared = (one: MadeObject) => declared.some(({ kind, name }) => kind === one.kind && name === one.name);
-  // The newest first: it may use those before it.
+  // Delete the newest object first, because it may depend on older ones.
   const gone = (await made.list()).filter((one) => !isDeclared(one)).reverse();
   for (const { name } of [...KINDS].reverse()) {
     const ofKind = gone.filter(({ kind }) => kind === name);
@@ -110,7 +115,7 @@ async function* prune(
 
 const AT_A_TIME = 8;
 
-/** Outcomes come in the order of the objects. Those that may use each other are made one by one. */
+/** Yields outcomes in the order of the objects. Objects that may depend on each other are applied sequentially. */
 async function* severalAtATime<T>(
   kind: KindName,
   objects: readonly T[],

@@ -11,7 +11,7 @@ export interface Sources {
   file(name: string): Promise<string>;
   variable(name: string): Promise<string>;
   secret(name: string, key: string): Promise<string>;
-  /** The password of a user that declares none; undefined: it is left alone. */
+  /** The password of a user that declares none, or undefined to leave the password unchanged. */
   ownPassword(user: string): Promise<string | undefined>;
 }
 
@@ -27,7 +27,7 @@ export async function resolveSources<D extends Declaration>(declaration: D, sour
   const { kind, name, spec } = declaration;
   if (kind === 'User') {
     const { password, ...rest } = spec as { readonly password?: PasswordPlace };
-    // Who has a certificate has no password.
+    // A user with a certificate has no password.
     const value = isCertified(spec) ? undefined : await passwordFrom(name, password, sources);
     const { mechanism = 'SCRAM-SHA-512' } = password ?? {};
     const found: UserSpec = { ...rest, ...(value === undefined ? {} : { password: { mechanism, value } }) };
@@ -64,7 +64,7 @@ async function passwordFrom(
 
 function firstLine(text: string, where: string): string {
   const [line = ''] = linesOf(text);
-  // Left by a decoder where there was no UTF-8.
+  // Decoders substitute U+FFFD for invalid UTF-8.
   if (line.includes('\uFFFD')) throw new Error(`the password in ${where} is not valid UTF-8; save it as UTF-8`);
   if (line === '') throw new Error(`the password is empty: it is read from the first line of ${where}`);
   return line;

@@ -4,7 +4,7 @@
  */
 
 export interface LeaseSpec {
-  /** Empty: it was given back. */
+  /** Empty if the lease was released. */
   readonly holderIdentity?: string;
   readonly leaseDurationSeconds?: number;
   readonly acquireTime?: string;
@@ -14,11 +14,11 @@ export interface LeaseSpec {
 
 export interface SeenLease {
   readonly spec: LeaseSpec;
-  /** When this process first saw it so, in milliseconds of a clock that only goes forward. */
+  /** When this process first observed this state, in milliseconds on a monotonic clock. */
   readonly since: number;
 }
 
-/** What is known after another look. */
+/** Updates the observed state after the lease has been read again. */
 export function seeLease(before: SeenLease | undefined, spec: LeaseSpec, now: number): SeenLease {
   const isSame = before?.spec.holderIdentity === spec.holderIdentity && before?.spec.renewTime === spec.renewTime;
   return before !== undefined && isSame ? before : { spec, since: now };

@@ -22,7 +22,7 @@ export interface Resource {
 
 export interface ResourceStatus {
   readonly observedGeneration?: number;
-  /** What the resource stands for in the cluster. It never changes: what is renamed would stay behind. */
+  /** The cluster object that the resource manages. It never changes, because a rename would orphan the object. */
   readonly name?: string;
   readonly secret?: string;
   readonly conditions?: readonly Condition[];
@@ -38,17 +38,17 @@ interface Condition {
   readonly lastTransitionTime: string;
 }
 
-/** Whether the cluster is as the resource declares. */
+/** Whether the cluster matches the resource. */
 export interface Verdict {
   readonly isReady: boolean;
   readonly reason: string;
   readonly message: string;
   readonly secret?: string;
-  /** Further fields of the status. Undefined: nothing was found out, and they stay. */
+  /** Additional status fields. If undefined, the existing ones are kept. */
   readonly shown?: Readonly<Record<string, unknown>>;
 }
 
-/** The change of the status, as a merge patch; undefined: the resource has it already. `now` is RFC 3339. */
+/** Returns the status change as a merge patch, or undefined if the status is current. `now` is RFC 3339. */
 export function nextStatus({ metadata, status }: Resource, verdict: Verdict, now: string): ResourceStatus | undefined {
   const { generation = 0 } = metadata;
   const before = status?.conditions?.find(({ type }) => type === 'Ready');
@@ -72,7 +72,7 @@ export function nextStatus({ metadata, status }: Resource, verdict: Verdict, now
     reason,
     message,
     observedGeneration: generation,
-    // When it last became what it is, not when that was last looked at.
+    // The time of the last transition, not of the last check.
     lastTransitionTime: before?.status === value ? before.lastTransitionTime : now,
   };
   const gone = Object.keys(shownBefore).filter((key) => shownNow[key] === undefined);
@@ -84,7 +84,7 @@ export function nextStatus({ metadata, status }: Resource, verdict: Verdict, now
   };
 }
 
-/** Of values as JSON has them. The API server gives fields in an order of its own. */
+/** Compares JSON values regardless of key order, which the API server does not preserve. */
 function isEqual(one: unknown, other: unknown): boolean {
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return one === other;
   const [fields, others] = [one as Readonly<Record<string, unknown>>, other as Readonly<Record<string, unknown>>];
@@ -92,7 +92,7 @@ function isEqual(one: unknown, other: unknown): boolean {
   return keys.length === Object.keys(others).length && keys.every((key) => isEqual(fields[key], others[key]));
 }
 
-/** Whether the operator has anything new to do: its own writes of the status are none. */
+/** Whether a change requires reconciliation. The operator's own status updates do not. */
 export function isNews(before: Resource | undefined, { metadata }: Resource): boolean {
   return (
     before === undefined ||
@@ -102,13 +102,15 @@ export function isNews(before: Resource | undefined, { metadata }: Resource): bo
   );
 }
 
-/** Of several resources that declare one thing, the oldest has it. */
+/** If several resources declare the same object, the oldest one owns it. */
 export function oldestOf(resources: readonly [Resource, ...Resource[]]): Resource {
   const ageOf = ({ metadata }: Resource) => `${metadata.creationTimestamp ?? ''} ${metadata.name}`;
   return resources.reduce((oldest, one) => (ageOf(one) < ageOf(oldest) ? one : oldest));
 }
 
-/** What a resource stands for: as it was when the operator first made it, whatever its spec says by now. */
+/**
+ * Returns the object that a resource manages: the one first created for it, regardless of later changes to the spec.
+ */
 export function standsFor(kind: KindName, { metadata, spec, status }: Resource): string | undefined {
   return status?.name ?? clusterNameOf(kind, metadata.name, spec);
 }

@@ -13,7 +13,7 @@ export function customResources(): readonly object[] {
     kind: 'CustomResourceDefinition',
     metadata: {
       name: `${kind.plural}.${API_GROUP}`,
-      // With the definition all resources would go, and what they stand for.
+      // Deleting the definition would delete all resources, and the objects that they manage.
       annotations: { 'helm.sh/resource-policy': 'keep' },
     },
     spec: {
@@ -54,7 +54,7 @@ function versionOf({ name: kind, doc, spec, columns }: Kind): Schema {
         type: 'object',
         description: doc,
         properties: { spec: specSchema(kind, spec), status: STATUS },
-        // Without a spec there would be nothing that its rules are checked on.
+        // Without a spec, its validation rules would not be evaluated.
         ...(spec.among === undefined ? {} : { required: ['spec'] }),
         'x-kubernetes-validations': [sameRule(spec, kind === 'Topic')],
       },
@@ -62,11 +62,11 @@ function versionOf({ name: kind, doc, spec, columns }: Kind): Schema {
   };
 }
 
-/** In this project's fields, or in Strimzi's. */
+/** Accepts both the native fields and Strimzi's. */
 function specSchema(kind: KindName, spec: ObjectField): Schema {
   const schema = schemaOf({ ...spec, fields: { ...spec.fields, ...furtherFields(kind) } });
   if (kind !== 'Connector') return schema;
-  // Its class stands beside the configuration, or in it.
+  // The connector class may be given either as a field or in the configuration.
   const { required: _, ...open } = schema;
   const properties = open['properties'] as Readonly<Record<string, Schema>>;
   const { required, ...config } = properties['config'] ?? {};
@@ -74,7 +74,10 @@ function specSchema(kind: KindName, spec: ObjectField): Schema {
   return { ...open, properties: { ...properties, config }, anyOf };
 }
 
-/** What was made would stay behind, a user with its password for example. Whose quotas they are is a ClientQuota's name. */
+/**
+ * Forbids renaming, which would orphan the object (a user with its password, say). A ClientQuota is named by its
+ * entity.
+ */
 function sameRule({ fields, among }: ObjectField, isTopic: boolean): object {
   if (fields['name'] !== undefined) {
     const given = ['name', ...(isTopic ? ['topicName'] : [])];
@@ -204,13 +207,13 @@ function rulesOf({ names, min, max }: Among, served: ReadonlySet<string>): reado
   return [{ rule: range, message: `must have ${wanted} of ${here.join(', ')}` }];
 }
 
-/** Case does not matter, nor does `-` or nothing for `_`. */
+/** Matching ignores case, and accepts `-` or nothing in place of `_`. */
 function patternOf(words: readonly string[]): string {
   const one = `(${words.map((word) => word.replaceAll('_', '[-_]?')).join('|')})`;
   return `^(?i)\\s*${one}\\s*(,\\s*${one}\\s*)*$`;
 }
 
-/** Numbers and switches are also taken as texts, as files of Kafka's tools have them. */
+/** Numbers and booleans are also accepted as strings, as in the files of Kafka's tools. */
 function valueSchema(schema: Schema): Schema {
   const { type, description, enum: choices } = schema;
   if (type === 'integer') return { description, 'x-kubernetes-int-or-string': true };

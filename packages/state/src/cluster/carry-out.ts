@@ -50,7 +50,7 @@ async function doStep({ client, connectors }: Target, step: Step): Promise<void>
   }
 }
 
-/** Rejects with what the cluster would refuse. Changes nothing. */
+/** Rejects with the error that the cluster would return, without changing anything. */
 export async function validate({ client, connectors }: Target, steps: readonly Step[]): Promise<void> {
   const admin = client.admin();
   const validateOnly = { validateOnly: true };
@@ -64,7 +64,7 @@ export async function validate({ client, connectors }: Target, steps: readonly S
       await admin.incrementalAlterConfigs([{ resource: step.resource, ops: step.ops }], validateOnly);
     }
     if (step.do === 'putConnector') await connectors.validate(step.connector, step.config);
-    // What it refers to may be declared as well, and not be there yet.
+    // A referenced schema may be declared in the same run and not exist yet.
     if (step.do === 'registerSchema' && !changesCompatibility && (step.schema.references ?? []).length === 0) {
       const problems = await admin.schemas().check(step.subject, step.schema);
       if (problems.length > 0) throw new BarnabasError('INCOMPATIBLE_SCHEMA', problems.join('; '));

@@ -15,11 +15,11 @@ export interface MadeObject {
 }
 
 export class MadeObjects {
-  /** Undefined inside: nothing was ever made. */
+  /** Resolves to undefined if no object has ever been created. */
   #found: Promise<Table | undefined> | undefined;
   #table: Promise<Table> | undefined;
 
-  /** `owner`: whose documents these are, where several repositories declare parts of a cluster. */
+  /** `owner` identifies a set of documents when several repositories declare parts of one cluster. */
   constructor(
     private readonly client: BarnabasClient,
     private readonly owner: string,
@@ -45,7 +45,7 @@ export class MadeObjects {
   }
 
   async close(): Promise<void> {
-    // The caller that needed a table that could not be opened has had the error.
+    // If a table failed to open, the caller that needed it has already received the error.
     const tables = await Promise.allSettled([this.#found, this.#table]);
     for (const table of tables) if (table.status === 'fulfilled') await table.value?.close();
   }
@@ -58,7 +58,7 @@ export class MadeObjects {
     return (this.#found ??= this.#open());
   }
 
-  /** A table waits for its topic, so that is looked for before. */
+  /** Checks that the topic exists first, because opening a table waits for its topic. */
   async #open(): Promise<Table | undefined> {
     const topic = await topicState(this.client, MADE_OBJECTS_TOPIC);
     return topic === undefined ? undefined : this.client.table(MADE_OBJECTS_TOPIC);

@@ -44,14 +44,14 @@ import {
 } from './observe.js';
 import type { Connectors, Target } from './target.js';
 
-/** `spec` has passwords and schemas themselves in the place of where they are: see sources.ts. */
+/** `spec` must contain resolved passwords and schemas instead of references to them: see sources.ts. */
 export async function planFor(
   { client, connectors }: Target,
   declaration: Declaration,
   { resetPasswords }: { readonly resetPasswords: boolean },
 ): Promise<Plan> {
   const { kind, name } = declaration;
-  // It was checked, so it is what its kind says.
+  // The spec has been validated against its kind.
   const spec: unknown = declaration.spec;
   switch (kind) {
     case 'Topic': {
@@ -88,7 +88,7 @@ async function connectorState(connectors: Connectors, name: string): Promise<Con
 }
 
 export interface RemovalOptions {
-  /** Topics may go with their records. */
+  /** Allows deletion of topics that contain records. */
   readonly mayDeleteRecords: boolean;
 }
 

@@ -18,11 +18,11 @@ import { newSchemaOf, principalOf, quotaEntityOf, quoted } from '../core/index.j
 
 interface TopicQuestions {
   readonly withRecords?: boolean;
-  /** The one wanted: brokers are only asked for where it is another. */
+  /** The desired replication factor. Brokers are listed only if it differs from the current one. */
   readonly replicationFactor?: number | undefined;
 }
 
-/** Undefined: there is none. */
+/** Returns undefined if the topic does not exist. */
 export async function topicState(
   client: BarnabasClient,
   name: string,
@@ -79,7 +79,7 @@ export async function userState(
   };
 }
 
-/** Credentials cannot be read, so the password is tried; undefined where the listener takes no such logins. */
+/** Tests the password by authenticating, since credentials cannot be read. Returns undefined without SCRAM support. */
 async function logsIn(
   client: BarnabasClient,
   user: string,
@@ -102,7 +102,7 @@ async function logsIn(
   }
 }
 
-/** `spec` undefined: only whether the subject is there. */
+/** Without `spec`, checks only whether the subject exists. */
 export async function subjectState(client: BarnabasClient, subject: string, spec?: SchemaSpec): Promise<SubjectState> {
   const schemas = client.admin().schemas();
   const latest = await unlessMissing(schemas.version(subject), 'RESOURCE_NOT_FOUND');
@@ -114,7 +114,7 @@ export async function subjectState(client: BarnabasClient, subject: string, spec
   return { version: found?.version, latestVersion: latest?.version, compatibility };
 }
 
-/** `path` names whose quotas they are. */
+/** `path` identifies the quota entity. */
 export async function quotaState(client: BarnabasClient, path: string): Promise<Texts> {
   const { user, clientId, ip } = quotaEntityOf(path);
   const filter = {

@@ -7,17 +7,17 @@ export interface Target {
   readonly connectors: Connectors;
 }
 
-/** The Connect workers' REST interface. Everything rejects with a message for a person. */
+/** The REST API of the Connect workers. All methods reject with a human-readable message. */
 export interface Connectors {
-  /** Undefined: there is none. */
+  /** Returns undefined if the connector does not exist. */
   get(name: string): Promise<Texts | undefined>;
-  /** `initialState`: of one that is new. */
+  /** `initialState` applies only to a new connector. */
   put(name: string, config: Texts, initialState?: InitialState): Promise<void>;
   delete(name: string): Promise<void>;
-  /** How it runs; undefined: there is none. */
+  /** Returns the runtime status, or undefined if the connector does not exist. */
   status?(name: string): Promise<(ConnectorRun & { readonly type?: string }) | undefined>;
-  /** Resolves once its workers know. */
+  /** Resolves once the workers have received the new state. */
   setState?(name: string, state: InitialState): Promise<void>;
-  /** Rejects with what is wrong with the configuration. */
+  /** Rejects with the validation errors of the configuration. */
   validate(name: string, config: Texts): Promise<void>;
 }

@@ -24,7 +24,7 @@ export async function worksNow(
       const { links, topics } = await admin.describeMirrors({ links: [name] });
       const link = links.find((one) => one.name === name);
       const followed = topics.filter(({ state }) => state !== 'promoted').map(({ topic }) => ({ topic }));
-      // No topics at all would mean every one.
+      // An empty list would describe all topics.
       const replicas = followed.length === 0 ? [] : await admin.describeReplicas({ topics: followed });
       const lags = replicas.flatMap(({ mirror }) => (mirror === undefined ? [] : [mirror.lag]));
       return link === undefined ? WORKS : mirrorWorks(link, sumOf(lags));
@@ -38,7 +38,7 @@ export async function worksNow(
   }
 }
 
-/** Records that the group has not read; undefined where there is no such group, or not all is known. */
+/** Returns the group's lag in records, or undefined if the group does not exist or its lag is partly unknown. */
 async function groupLag({ client }: Target, group: string): Promise<number | undefined> {
   const [found] = (await unlessMissing(client.admin().groupLag([group]), 'GROUP_ID_NOT_FOUND')) ?? [];
   return found === undefined ? undefined : sumOf(found.partitions.map(({ lag }) => lag));

@@ -8,15 +8,15 @@ export interface RuleWords {
   readonly group?: string;
   readonly transactionalId?: string;
   readonly cluster?: boolean;
-  /** With commas between. */
+  /** Comma-separated operations. */
   readonly operation: string;
   readonly host?: string;
-  /** The name is the beginning of names. */
+  /** Whether the name is a prefix. */
   readonly prefixed?: boolean;
   readonly deny?: boolean;
 }
 
-/** One rule for each resource and operation. `refuse` makes the error of what is wrong. */
+/** Returns one ACL per resource and operation. `refuse` builds the error for invalid input. */
 export function rulesOf(
   principal: string,
   words: RuleWords,
@@ -62,7 +62,7 @@ export function operationsOf(text: string, refuse: (problem: string) => Error): 
   });
 }
 
-/** By the key under which the cluster keeps a rule. */
+/** Indexes ACLs by the key under which the cluster stores them. */
 export function byKey(rules: readonly AccessRule[]): ReadonlyMap<string, AccessRule> {
   return new Map(rules.map((rule) => [ruleKey(rule), rule]));
 }

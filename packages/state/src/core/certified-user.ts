@@ -5,10 +5,10 @@ import { isValues } from './check-fields.js';
 import type { FieldProblem, Values } from './check-fields.js';
 
 const COMMON_NAME = 'CN=';
-/** Of a common name (RFC 5280, ub-common-name). */
+/** Maximum length of a common name (RFC 5280, ub-common-name). */
 const MAX_LENGTH = 64;
 
-/** Whether a User declares so. */
+/** Whether a User's spec declares certificate authentication. */
 export function isCertified({ authentication }: Values): boolean {
   return isValues(authentication) && (authentication['type'] === 'tls' || authentication['type'] === 'tls-external');
 }
@@ -18,7 +18,7 @@ export const certifiedName = (commonName: string): string => `${COMMON_NAME}${co
 export const commonNameOf = (name: string): string =>
   name.startsWith(COMMON_NAME) ? name.slice(COMMON_NAME.length) : name;
 
-/** `name`: as `certifiedName` gives it. */
+/** `name` is the result of `certifiedName`. */
 export function checkCertified(name: string, { password }: Values): readonly FieldProblem[] {
   const commonName = commonNameOf(name);
   const isFit = /^[\w.@-]+$/.test(commonName) && commonName.length <= MAX_LENGTH;

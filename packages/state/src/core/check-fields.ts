@@ -7,14 +7,14 @@ import type { Among, Field, ObjectField, SettingsField, TextField, TextsField } 
 export type Path = readonly (string | number)[];
 
 export interface FieldProblem {
-  /** Where in the document. */
+  /** Location in the document. */
   readonly path: Path;
   readonly text: string;
 }
 
 export type Values = Readonly<Record<string, unknown>>;
 
-/** All problems; none: the value has the type that the field stands for. */
+/** Returns all problems. If there are none, the value has the type that the field describes. */
 export function checkField(field: Field, value: unknown, path: Path): readonly FieldProblem[] {
   const refuse = (allowed: string) => [{ path, text: `${nameOf(path)} must be ${allowed}, not ${shown(value)}` }];
   switch (field.type) {
@@ -55,7 +55,7 @@ function checkText(
   return value.length <= maxLength ? [] : refuse(`a string of at most ${maxLength} characters`);
 }
 
-/** `describeConfigs`, `describe-configs` and `DESCRIBE_CONFIGS` are one. */
+/** Normalizes a word: `describeConfigs`, `describe-configs` and `DESCRIBE_CONFIGS` are equivalent. */
 export function wordOf(text: string): string {
   return text
     .trim()
@@ -130,7 +130,7 @@ function checkSettings({ definitions }: SettingsField, values: Values, path: Pat
   });
 }
 
-/** Checked settings as the cluster keeps and shows them. */
+/** Converts validated settings to the strings that the cluster stores and returns. */
 export function settingsAsTexts(definition: unknown, values: Values = {}): Readonly<Record<string, string>> {
   const keys = definition as ConfigDefinition<ConfigKeys>;
   const read = keys.parsePartial(typedValues(values)) as Values;

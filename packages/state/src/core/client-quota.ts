@@ -11,14 +11,14 @@ export interface ClientQuotaSpec {
   readonly quotas: Values;
 }
 
-/** `otherwise` where the spec says nothing of whose they are; undefined for an address beside something else. */
+/** Returns `otherwise` if the spec names no entity, and undefined if it combines an address with another entity. */
 export function quotaNameOf({ user, clientId, ip }: Values, otherwise: string): string | undefined {
   const partOf = (given: unknown) => (given === QUOTA_DEFAULT ? null : given === undefined ? undefined : String(given));
   if (user === undefined && clientId === undefined && ip === undefined) return otherwise;
   return quotaPath({ user: partOf(user), clientId: partOf(clientId), ip: partOf(ip) });
 }
 
-/** Throws INVALID_REQUEST for what is no IP address. */
+/** Throws INVALID_REQUEST for an invalid IP address. */
 export const quotaEntityOf = (name: string): QuotaEntity => parseQuotaPath(name);
 
 export function planClientQuota(name: string, { quotas }: ClientQuotaSpec, actual: Texts): Plan {

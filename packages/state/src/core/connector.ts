@@ -5,19 +5,19 @@ import type { InitialState, Plan, Step, Texts } from './plan.js';
 
 export interface ConnectorSpec {
   readonly config: Values;
-  /** Of a new one: later it is started and stopped by others. */
+  /** Applies only at creation. Later state changes are left to others. */
   readonly initialState?: InitialState;
-  /** Of one that is there, too. */
+  /** Applies to an existing connector too. */
   readonly state?: 'running' | 'paused' | 'stopped';
 }
 
 export interface ConnectorState {
   readonly config: Texts;
-  /** As it was told; undefined where that is not known. */
+  /** The target state, or undefined if it is unknown. */
   readonly state?: InitialState | undefined;
 }
 
-/** What a connector was told, by the state that it is in. */
+/** Derives a connector's target state from its current state. */
 export function toldState(state: string | undefined): InitialState | undefined {
   if (state === undefined) return undefined;
   return state === 'PAUSED' || state === 'STOPPED' ? state : 'RUNNING';
@@ -45,7 +45,7 @@ export function planConnector(connector: string, spec: ConnectorSpec, actual: Co
   return plan(true, { steps: [...put, ...told] });
 }
 
-/** Its offsets stay. */
+/** Plans the deletion of a connector. Its offsets are kept. */
 export function planConnectorRemoval(connector: string, actual: Texts | undefined): Plan {
   if (actual === undefined) return plan(false);
   return plan(true, { steps: [{ do: 'deleteConnector', connector, change: 'deleted' }] });

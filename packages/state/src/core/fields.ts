@@ -7,14 +7,14 @@ import type { ConfigDefinition, ConfigKeys } from '@barnabas/common/config';
 interface Described {
   /** For `kubectl explain`. */
   readonly doc: string;
-  /** Names something beside the file or the process that reads it, which the operator cannot see. */
+  /** Refers to a local file or environment variable, which the operator cannot access. */
   readonly inFilesOnly?: true;
 }
 
 export interface TextField extends Described {
   readonly type: 'text';
   readonly choices?: readonly string[];
-  /** Several of these, with commas between. Case does not matter, nor does `-` for `_`. */
+  /** Allowed words of a comma-separated list. Matching ignores case, and treats `-` as `_`. */
   readonly words?: readonly string[];
   readonly maxLength?: number;
 }
@@ -37,7 +37,7 @@ export interface ListField extends Described {
   readonly maxItems: number;
 }
 
-/** How many of some fields an object has. */
+/** Limits how many of a set of fields an object may have. */
 export interface Among {
   readonly names: readonly string[];
   readonly min: 0 | 1;
@@ -54,11 +54,11 @@ export interface ObjectField extends Described {
 /** Configuration keys with their values. */
 export interface SettingsField extends Described {
   readonly type: 'settings';
-  /** Each key is in one of these. */
+  /** Each key must belong to one of these definitions. */
   readonly definitions: readonly ConfigDefinition<ConfigKeys>[];
 }
 
-/** Texts under names that are not known here. */
+/** A map of arbitrary names to strings. */
 export interface TextsField extends Described {
   readonly type: 'texts';
   readonly required?: readonly string[];
@@ -66,7 +66,7 @@ export interface TextsField extends Described {
 
 export type Field = TextField | WholeField | BooleanField | ListField | ObjectField | SettingsField | TextsField;
 
-/** Definitions whose keys are only known by name here. */
+/** Creates a settings field from definitions whose key types are not needed here. */
 export function settings(doc: string, ...definitions: readonly unknown[]): SettingsField {
   return { type: 'settings', definitions: definitions as readonly ConfigDefinition<ConfigKeys>[], doc };
 }

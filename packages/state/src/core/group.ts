@@ -10,14 +10,14 @@ import { plan, planSettings, settingsStep } from './plan.js';
 import type { Plan, Texts } from './plan.js';
 import { SHARE_GROUP_FIELDS } from './share-group-fields.js';
 
-/** In one spelling, so that an hour and 60 minutes are no difference. */
+/** Normalized, so that one hour and 60 minutes compare equal. */
 const beginning = custom<ShareReset>({
   allowed: 'earliest, latest, or a duration such as by_duration:PT1H',
   read: (text) => (isShareReset(text) ? shareResetOf(shareResetToProto(text)) : undefined),
   write: (reset) => reset,
 });
 
-/** Kafka's keys, and our own for what Kafka does not have. */
+/** Kafka's share group keys, plus keys for features that Kafka lacks. */
 export const shareGroupConfig = defineConfig({
   'share.delivery.count.limit': key(integer({ min: 1 }), {
     default: null,

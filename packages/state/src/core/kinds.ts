@@ -18,11 +18,11 @@ export type DeletionPolicy = 'Retain' | 'Delete';
 
 export interface Kind {
   readonly name: KindName;
-  /** In Kubernetes' paths. */
+  /** The plural name, as used in Kubernetes API paths. */
   readonly plural: string;
   readonly doc: string;
   readonly spec: ObjectField;
-  /** What the operator does with the object in the cluster when its resource is deleted, unless it says so itself. */
+  /** What the operator does with the cluster object when its resource is deleted, unless the resource overrides it. */
   readonly deletionPolicy: DeletionPolicy;
   /** Fields of `spec` that `kubectl get` shows. */
   readonly columns: readonly string[];
@@ -299,7 +299,7 @@ const DELETION: ObjectField['fields'] = {
 export const KINDS: readonly Kind[] = Object.entries(TABLE).map(([name, kind]) => ({
   ...kind,
   name: name as KindName,
-  // Quotas have no name but whose they are.
+  // A quota has no name of its own: its entity identifies it.
   spec: { ...kind.spec, fields: { ...kind.spec.fields, ...(name === 'ClientQuota' ? {} : NAME), ...DELETION } },
 }));
 
@@ -307,15 +307,15 @@ export function kindOf(name: string): Kind | undefined {
   return KINDS.find((kind) => kind.name === name);
 }
 
-/** Something that a document or a resource declares. Its `spec` is checked. */
+/** An object declared by a document or resource, with a validated `spec`. */
 export interface Declaration {
   readonly kind: KindName;
-  /** In the cluster. */
+  /** The name in the cluster. */
   readonly name: string;
   readonly spec: Readonly<Record<string, unknown>>;
 }
 
-/** From the `spec` of a document, which may be absent. */
+/** Builds a declaration from a document's `spec`, which may be absent. */
 export function declare(
   kind: Kind,
   metadataName: string,
@@ -335,7 +335,10 @@ export function declare(
   return { declaration: { kind: kind.name, name: metadataName, spec: rest }, problems: [...problems, alone] };
 }
 
-/** The name of what is declared, whether or not the rest is right; undefined where there can be no such thing. */
+/**
+ * Returns the object's name in the cluster even if the rest of the spec is invalid, or undefined if it has no valid
+ * name.
+ */
 export function clusterNameOf(kind: KindName, metadataName: string, spec: unknown): string | undefined {
   const values = isValues(spec) ? inOwnFields(kind, spec).spec : {};
   const name = typeof values['name'] === 'string' ? values['name'] : metadataName;

@@ -4,7 +4,7 @@ import type { Declaration, KindName } from './kinds.js';
 import type { SchemaSpec } from './schema.js';
 import { namesIn } from './sql-statement.js';
 
-/** The names that an object uses of its own kind. */
+/** For each kind, tests whether an object depends on another object of the same kind. */
 const USES: Partial<Record<KindName, (declared: Declaration) => (name: string) => boolean>> = {
   Schema: ({ spec }) => {
     const { references = [] } = spec as Partial<SchemaSpec>;
@@ -16,7 +16,7 @@ const USES: Partial<Record<KindName, (declared: Declaration) => (name: string) =
   },
 };
 
-/** Whether objects of this kind may use each other, so that they are made one by one. */
+/** Whether objects of this kind may depend on each other, and so must be applied sequentially. */
 export const areLinked = (kind: KindName): boolean => USES[kind] !== undefined;
 
 export function inOrder<D extends Declaration>(declared: readonly D[]): readonly D[] {
@@ -34,7 +34,7 @@ function behindThoseUsed<D extends Declaration>(
   const ordered = new Set<D>();
   const visited = new Set<D>();
   const visit = (one: D): void => {
-    // What uses each other has no order; the cluster says so.
+    // A dependency cycle has no valid order; the cluster reports the error.
     if (visited.has(one)) return;
     visited.add(one);
     const uses = usesOf(one);

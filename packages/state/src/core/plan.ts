@@ -5,11 +5,11 @@ import type { PartitionReplicas } from './replica-planner.js';
 export type InitialState = 'RUNNING' | 'PAUSED' | 'STOPPED';
 export type Mechanism = 'SCRAM-SHA-256' | 'SCRAM-SHA-512';
 
-/** One request to the cluster. `change` tells a person what it does, and shows no secret. */
+/** One request to the cluster. `change` is its human-readable description, and never contains secrets. */
 export type Step = { readonly change: string } & (
   | { readonly do: 'createTopic'; readonly topic: NewTopic }
   | { readonly do: 'addPartitions'; readonly topic: string; readonly totalCount: number }
-  /** Begins moves, which go on by themselves. */
+  /** Starts reassignments, which continue in the background. */
   | { readonly do: 'moveReplicas'; readonly partitions: readonly PartitionReplicas[] }
   | { readonly do: 'deleteTopic'; readonly topic: string }
   | { readonly do: 'alterConfigs'; readonly resource: ConfigResource; readonly ops: readonly AlterConfigOp[] }
@@ -21,7 +21,7 @@ export type Step = { readonly change: string } & (
     }
   | { readonly do: 'alterShareGroup'; readonly group: string; readonly config: ShareGroupConfig }
   | { readonly do: 'registerSchema'; readonly subject: string; readonly schema: NewSchema }
-  /** An empty text: as all subjects have it. */
+  /** An empty string restores the global compatibility level. */
   | { readonly do: 'alterCompatibility'; readonly subject: string; readonly compatibility: string }
   | { readonly do: 'deleteSubject'; readonly subject: string }
   | {
@@ -36,12 +36,12 @@ export type Step = { readonly change: string } & (
 );
 
 export interface Plan {
-  /** Whether the cluster has the object already. */
+  /** Whether the object already exists in the cluster. */
   readonly exists: boolean;
   readonly steps: readonly Step[];
-  /** Why what is declared cannot be reached. Nothing is done then. */
+  /** Reasons why the declared state cannot be reached. If there are any, no step is applied. */
   readonly refusals: readonly string[];
-  /** What a person should know beside it. */
+  /** Additional information for the user. */
   readonly notes: readonly string[];
 }
 
@@ -51,10 +51,7 @@ export function plan(exists: boolean, parts: Partial<Omit<Plan, 'exists'>> = {})
 
 export type Texts = Readonly<Record<string, string>>;
 
-/**
- * The change of a resource's own settings to exactly those wanted. `spared` keys are left alone unless they are
- * wanted.
- */
+/** Returns the step that makes a resource's overrides match `wanted`. `spared` keys are kept unless they are wanted. */
 export function settingsStep(
   resource: ConfigResource,
   {
@@ -77,7 +74,7 @@ export function settingsStep(
   return [{ do: 'alterConfigs', resource, ops, change }];
 }
 
-/** Of what is nothing but its settings: it is there while it has any. */
+/** Plans an object that consists only of settings. It exists as long as it has any. */
 export function planSettings(resource: ConfigResource, wanted: Texts, actual: Texts): Plan {
   return plan(Object.keys(actual).length > 0, { steps: settingsStep(resource, { wanted, actual }) });
 }

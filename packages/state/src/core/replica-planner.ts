@@ -17,7 +17,7 @@
 import { machineOf } from '@barnabas/common';
 import type { BrokerPlace } from '@barnabas/common';
 
-/** One without a rack counts as on a rack with all others that have none. */
+/** Brokers without a rack are treated as sharing one rack. */
 export type PlannedBroker = BrokerPlace;
 
 export interface PartitionReplicas {
@@ -25,18 +25,18 @@ export interface PartitionReplicas {
   readonly partition: number;
   /** Broker ids, the preferred leader first. */
   readonly replicas: readonly number[];
-  /** Where their logs go, if the plan says so. */
+  /** The log directory of each replica, if the plan specifies them. */
   readonly logDirs?: readonly string[];
 }
 
 export interface PlanOptions {
-  /** The brokers that may hold replicas; at least as many as replicas are wanted. */
+  /** The brokers that may hold replicas. There must be at least as many as the replication factor. */
   readonly brokers: readonly PlannedBroker[];
-  /** Undefined: as many as each partition has. */
+  /** If undefined, each partition keeps its replication factor. */
   readonly replicationFactor?: number | undefined;
 }
 
-/** The whole plan, in the order of the partitions; those that need no change are in it as they are. */
+/** Returns the full plan in partition order, including unchanged partitions. */
 export function planReassignment(
   partitions: readonly PartitionReplicas[],
   options: PlanOptions,
@@ -51,7 +51,7 @@ export function planReassignment(
   return drafts.map(({ topic, partition, replicas }) => ({ topic, partition, replicas: [...replicas] }));
 }
 
-/** The most replicas of a partition that each machine and each rack may hold. */
+/** The maximum number of a partition's replicas per machine and per rack. */
 interface Limits {
   readonly machines: ReadonlyMap<string, number>;
   readonly racks: ReadonlyMap<string, number>;
@@ -68,7 +68,7 @@ interface Draft {
 class Planner {
   readonly #racks: ReadonlyMap<number, string>;
   readonly #machines: ReadonlyMap<number, string>;
-  /** Replicas on each broker; brokers in the order of their ids. */
+  /** The replica count of each broker, ordered by broker id. */
   readonly #loads: Map<number, number>;
   readonly #limits = new Map<number, Limits>();
 
@@ -79,7 +79,7 @@ class Planner {
     this.#loads = new Map(sorted.map(({ id }) => [id, 0]));
   }
 
-  /** Takes over what may stay: on brokers allowed, within what each machine and rack may hold, no more than wanted. */
+  /** Keeps up to `wanted` existing replicas that are on eligible brokers and within the machine and rack limits. */
   add(topic: string, partition: number, replicas: readonly number[], wanted: number): Draft {
     const draft: Draft = { topic, partition, wanted, limits: this.#limitsFor(wanted), replicas: [] };
     for (const id of new Set(replicas)) {
@@ -88,19 +88,19 @@ class Planner {
     return draft;
   }
 
-  /** Gives every partition the replicas that it lacks, each to the broker with fewest. */
+  /** Adds each partition's missing replicas, always on the least loaded broker. */
   fill(drafts: readonly Draft[]): void {
     for (const draft of drafts) {
       while (draft.replicas.length < draft.wanted) {
         const next = this.#leastLoaded((id) => this.#mayAdd(draft, id));
-        // RP2: whatever has been placed within the limits, they leave room for all that is wanted.
+        // RP2: any placement within the limits leaves capacity for the remaining replicas.
         if (next === undefined) throw new Error(`Not enough brokers for ${draft.wanted} replicas`);
         this.#place(draft, next);
       }
     }
   }
 
-  /** Moves single replicas from full brokers to emptier ones while that makes them more even. */
+  /** Moves single replicas to less loaded brokers as long as that improves the balance. */
   balance(drafts: readonly Draft[]): void {
     const byBroker = new Map<number, Set<Draft>>([...this.#loads.keys()].map((id) => [id, new Set()]));
     for (const draft of drafts) for (const id of draft.replicas) byBroker.get(id)?.add(draft);
@@ -124,7 +124,7 @@ class Planner {
     return false;
   }
 
-  /** A follower's place rather than a preferred leader's, since clients need not notice then. */
+  /** Prefers moving a follower to moving a preferred leader, because that does not affect clients. */
   #movable(held: ReadonlySet<Draft>, from: number, to: number): Draft | undefined {
     let leader: Draft | undefined;
     for (const draft of held) {
@@ -175,7 +175,7 @@ class Planner {
     return best;
   }
 
-  /** RP2: machines first, and then racks with what their machines may hold. */
+  /** RP2: computes the machine limits first, then the rack limits from the capacity of their machines. */
   #limitsFor(wanted: number): Limits {
     const known = this.#limits.get(wanted);
     if (known !== undefined) return known;
@@ -194,7 +194,7 @@ function sumsOf(amounts: readonly (readonly [key: string, amount: number])[]): R
   return sums;
 }
 
-/** Cut at the lowest level at which together they hold as much as is wanted. */
+/** Caps the sizes at the lowest level at which their sum still reaches `wanted`. */
 function levelled(sizes: ReadonlyMap<string, number>, wanted: number): ReadonlyMap<string, number> {
   const room = (level: number) => [...sizes.values()].reduce((sum, size) => sum + Math.min(size, level), 0);
   const highest = Math.max(0, ...sizes.values());
@@ -205,7 +205,7 @@ function levelled(sizes: ReadonlyMap<string, number>, wanted: number): ReadonlyM
 
 /** RP4: changes the order of replicas only, which moves no data. */
 function balanceLeaders(drafts: readonly Draft[], before: readonly PartitionReplicas[]): void {
-  // The leader before the change goes on leading, if it still has a replica.
+  // The previous leader remains the leader if it still has a replica.
   drafts.forEach((draft, index) => {
     const leader = before[index]?.replicas[0];
     if (leader !== undefined && draft.replicas.includes(leader)) putFirst(draft, leader);
@@ -230,7 +230,7 @@ function putFirst(draft: Draft, leader: number): void {
   if (draft.replicas[0] !== leader) draft.replicas = [leader, ...draft.replicas.filter((id) => id !== leader)];
 }
 
-/** Replicas that a plan moves: those on brokers where there was none. */
+/** Counts the replicas that a plan places on brokers that did not hold the partition before. */
 export function movedReplicas(before: readonly PartitionReplicas[], after: readonly PartitionReplicas[]): number {
   const old = new Map(before.map((one) => [`${one.partition}/${one.topic}`, one.replicas]));
   let moved = 0;

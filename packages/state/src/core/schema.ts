@@ -3,7 +3,7 @@ import type { NewSchema, SchemaReference, SchemaType } from '@barnabas/client';
 import { plan } from './plan.js';
 import type { Plan, Step } from './plan.js';
 
-/** With the text itself in the place of where it is. */
+/** A schema spec whose file reference has been resolved to text. */
 export interface SchemaSpec {
   readonly type: SchemaType;
   readonly schema: string;
@@ -12,7 +12,7 @@ export interface SchemaSpec {
 }
 
 export interface SubjectState {
-  /** Version that is the declared schema; undefined: none is. */
+  /** The version that matches the declared schema, or undefined if none does. */
   readonly version: number | undefined;
   readonly latestVersion: number | undefined;
   readonly compatibility: string;
@@ -40,7 +40,7 @@ export function planSchema(subject: string, spec: SchemaSpec, state: SubjectStat
   return plan(state.latestVersion !== undefined, { steps });
 }
 
-/** Records that have it can still be read. */
+/** Plans the deletion of a subject. Records that use its schemas remain readable. */
 export function planSchemaRemoval(subject: string, state: SubjectState): Plan {
   if (state.latestVersion === undefined) return plan(false);
   return plan(true, { steps: [{ do: 'deleteSubject', subject, change: 'deleted; its records can still be read' }] });

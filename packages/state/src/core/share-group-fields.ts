@@ -1,7 +1,7 @@
 /** Share group settings. This is a separate module so that they can be imported without loading anything else. */
 import type { ShareGroupConfig } from '@barnabas/client';
 
-/** The fields of the API by Kafka’s keys, and by our own for what Kafka does not have. */
+/** Maps share group configuration keys (Kafka's, plus keys for features that Kafka lacks) to API fields. */
 export const SHARE_GROUP_FIELDS = {
   'errors.deadletterqueue.topic.name': 'deadLetterTopic',
   'share.auto.offset.reset': 'autoOffsetReset',

@@ -2,14 +2,14 @@
 import { plan } from './plan.js';
 import type { Plan } from './plan.js';
 
-/** With the text itself in the place of where it is. */
+/** A statement spec whose file reference has been resolved to text. */
 export interface SqlStatementSpec {
   readonly statement: string;
 }
 
 export interface SqlState {
   readonly kind: 'STREAM' | 'TABLE' | 'QUERY';
-  /** As it was run. */
+  /** The statement as it was executed. */
   readonly statement: string;
 }
 
@@ -54,7 +54,7 @@ export function planSqlRemoval(name: string, state: SqlState | undefined): Plan 
   return plan(true, { steps: [{ do: 'runSql', sql: removalOf(name, state), change }] });
 }
 
-/** All names in a statement, in small letters: what it reads is among them. */
+/** Returns all identifiers of a statement in lowercase. They include the statement's sources. */
 export function namesIn(statement: string): ReadonlySet<string> {
   const names = statement.match(new RegExp(NAME, 'giu')) ?? [];
   return new Set(names.map(bareName));
@@ -68,7 +68,7 @@ const bareName = (name: string): string =>
 const removalOf = (name: string, { kind }: SqlState): string =>
   kind === 'QUERY' ? `TERMINATE ${quoted(name)}` : `DROP ${kind} ${quoted(name)}`;
 
-/** Why it cannot be the statement of this name, or what is to be run. */
+/** Returns the statement to execute, or the reason why it is not valid for this name. */
 function read(name: string, statement: string): Wanted | string {
   const text = statement.trim().replace(/[;\s]+$/, '');
   if (partsOf(text).some((part, at) => at % 2 === 0 && part.includes(';')))
@@ -89,10 +89,10 @@ function read(name: string, statement: string): Wanted | string {
   return { kind: 'QUERY', text: `${into.trimEnd()} ${own}${text.slice(head.length)}` };
 }
 
-/** Texts and quoted names stand at odd places. */
+/** Splits a statement so that string literals and quoted identifiers have odd indexes. */
 const partsOf = (text: string): readonly string[] => text.split(/('(?:[^']|'')*'|"(?:[^"]|"")*")/);
 
-/** In one line, and without what does not matter once it is made. */
+/** Normalizes a statement to one line, without the clauses that matter only at creation. */
 function plain(statement: string): string {
   const parts = partsOf(statement.trim()).map((part, at) => (at % 2 === 0 ? part.replace(/\s+/g, ' ') : part));
   return parts
@@ -102,7 +102,7 @@ function plain(statement: string): string {
     });
 }
 
-/** The words that are others. */
+/** Describes the words that differ. */
 function difference(before: string, after: string): string {
   const [a, b] = [before.split(' '), after.split(' ')];
   while (a.length > 0 && b.length > 0 && a[0] === b[0]) {

@@ -9,7 +9,7 @@ import type { Field, ObjectField } from './fields.js';
 
 interface Words {
   readonly fields: ObjectField['fields'];
-  /** Own fields for these, which were checked. Undefined ones were not given. */
+  /** Converts validated Strimzi fields to native fields. Fields that were not given are undefined. */
   readonly translate: (given: Values) => Values;
 }
 
@@ -161,7 +161,7 @@ const WORDS: Readonly<Record<string, Words>> = {
   },
 };
 
-/** Beside the kind's own fields. */
+/** Returns the Strimzi fields that a kind accepts in addition to its own. */
 export const furtherFields = (kind: string): ObjectField['fields'] => WORDS[kind]?.fields ?? {};
 
 export function inOwnFields(
@@ -175,7 +175,7 @@ export function inOwnFields(
   const problems = given.flatMap(([name, value]) => checkField(words.fields[name] as Field, value, ['spec', name]));
   if (problems.length > 0) return { spec: rest, problems };
   const own = Object.entries(words.translate(Object.fromEntries(given))).filter(([, value]) => value !== undefined);
-  // A connector's are in its configuration.
+  // A connector's fields translate into keys of its configuration.
   const isConnector = kind === 'Connector';
   const among = isConnector ? (rest['config'] ?? {}) : rest;
   if (!isValues(among)) return { spec: rest, problems };

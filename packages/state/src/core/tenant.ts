@@ -13,7 +13,7 @@ import type { Plan, Texts } from './plan.js';
 
 const sharedQuotas = defineConfig(callerQuotas);
 
-/** Names in documents, and keys in the cluster. */
+/** Maps field names in documents to configuration keys in the cluster. */
 const LIMITS = { topics: 'max.topics', partitions: 'max.partitions', storedBytes: 'max.stored.bytes' } as const;
 
 export interface TenantSpec {
@@ -77,7 +77,7 @@ export function planTenant(name: string, { prefix, users, limits, quotas }: Tena
   return plan(exists, { steps: settingsStep({ type: 'tenant', name }, { wanted: texts, actual, spared }) });
 }
 
-/** Its topics stay. */
+/** Plans the deletion of a tenant. Its topics are kept. */
 export function planTenantRemoval(name: string, actual: Texts): Plan {
   const exists = Object.keys(actual).length > 0;
   return plan(exists, { steps: settingsStep({ type: 'tenant', name }, { wanted: {}, actual }) });

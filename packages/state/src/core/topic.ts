@@ -17,18 +17,18 @@ export interface TopicSpec {
 }
 
 export interface TopicState {
-  /** By partition, as they will be when the moves under way are done. */
+  /** The replicas of each partition once ongoing reassignments have completed. */
   readonly replicas: readonly (readonly number[])[];
-  /** Those that take replicas; only known where the replication factor is another. */
+  /** The eligible brokers. Set only if the replication factor must change. */
   readonly brokers?: readonly PlannedBroker[];
-  /** What was set for the topic itself. */
+  /** The topic's configuration overrides. */
   readonly config: Texts;
   readonly isInternal: boolean;
   /** Undefined where this was not looked up. */
   readonly hasRecords?: boolean;
 }
 
-/** Reassignments set and remove them. */
+/** Keys that reassignments set and remove. */
 const OF_REASSIGNMENTS = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas'];
 
 export function planTopic(name: string, spec: TopicSpec, state: TopicState | undefined): Plan {
@@ -59,7 +59,7 @@ export function planTopic(name: string, spec: TopicSpec, state: TopicState | und
       : settingsStep({ type: 'topic', name }, { wanted: config, actual: state.config, spared: OF_REASSIGNMENTS });
   const refusals = refusalsOf(spec, state);
   const moved = refusals.length > 0 || replicationFactor === undefined ? [] : moves(name, replicationFactor, state);
-  // New partitions get as many replicas as the others are to have.
+  // Move replicas first, so that new partitions get the new replication factor.
   return plan(true, { steps: [...moved, ...grown, ...altered], refusals });
 }
 
@@ -88,7 +88,7 @@ function moves(topic: string, replicationFactor: number, { replicas, brokers }: 
   return [{ do: 'moveReplicas', partitions, change: `replication factor ${factors} → ${replicationFactor}` }];
 }
 
-/** Records go with their topic, so that needs a consent of its own. */
+/** Deleting a topic also deletes its records, which requires separate consent. */
 export function planTopicRemoval(name: string, state: TopicState | undefined, mayDeleteRecords: boolean): Plan {
   if (state === undefined) return plan(false);
   if (state.isInternal) return plan(true, { refusals: ['this topic is internal to the cluster'] });

@@ -11,7 +11,7 @@ import type { Values } from './check-fields.js';
 import { plan, settingsStep } from './plan.js';
 import type { Mechanism, Plan, Step, Texts } from './plan.js';
 
-/** With the password itself in the place of where it is. */
+/** A user spec whose password reference has been resolved. */
 export interface UserSpec {
   readonly password?: { readonly mechanism: Mechanism; readonly value: string };
   readonly quotas?: Values;
@@ -19,9 +19,9 @@ export interface UserSpec {
 }
 
 export interface UserState {
-  /** For which there are credentials. */
+  /** The mechanisms for which the user has credentials. */
   readonly mechanisms: readonly Mechanism[];
-  /** Whether the declared password is the user's; undefined where the cluster takes no logins to try it with. */
+  /** Whether the declared password is the current one, or undefined if the listener cannot verify it. */
   readonly passwordHolds: boolean | undefined;
   readonly quotas: Texts;
   readonly rules: readonly AccessRule[];
@@ -78,13 +78,13 @@ function rulesStep(name: string, words: readonly RuleWords[], actual: readonly A
   return [{ do: 'alterConfigs', resource: { type: 'acl', name: '' }, ops, change }];
 }
 
-/** Credentials, quotas and rules go together. */
+/** Removes the user's credentials, quotas and ACLs. */
 export function planUserRemoval(name: string, state: UserState): Plan {
   const empty = planUser(name, { quotas: {}, acls: [] }, state);
   const ops = state.mechanisms.map((key) => ({ key, op: 'delete' as const }));
   const resource = { type: 'user' as const, name };
   const credentials: readonly Step[] =
     ops.length === 0 ? [] : [{ do: 'alterConfigs', resource, ops, change: 'password removed' }];
-  // Who cannot log in any more needs no rule that denies.
+  // Remove the credentials first, so that the user cannot authenticate once its deny ACLs are gone.
   return plan(empty.exists, { steps: [...credentials, ...empty.steps] });
 }

@@ -3,10 +3,10 @@
  * reports the result, and the status shows the data that it is based on.
  */
 
-/** Undefined `problem`: it works. */
+/** The health of an object. It is healthy if `problem` is undefined. */
 export interface Works {
   readonly problem?: { readonly reason: string; readonly message: string };
-  /** What the cluster is, where that is no problem and still worth a word. */
+  /** Noteworthy state that is not a problem. */
   readonly note?: string;
   /** Fields of the status. */
   readonly shown: Readonly<Record<string, unknown>>;
@@ -14,7 +14,7 @@ export interface Works {
 
 export const WORKS: Works = { shown: {} };
 
-/** As Kafka Connect tells it. */
+/** A connector's or task's state, in Kafka Connect format. */
 export interface ConnectorRun {
   readonly connector: TaskRun;
   readonly tasks: readonly (TaskRun & { readonly id: number })[];
@@ -23,17 +23,17 @@ export interface ConnectorRun {
 interface TaskRun {
   readonly state: string;
   readonly worker_id?: string;
-  /** Of what has failed, or is tried again. */
+  /** The cause of a failure or retry. */
   readonly trace?: string;
-  /** When it starts again by itself. */
+  /** The time of the next automatic restart. */
   readonly restart_at?: string;
 }
 
 const FAILED = 'FAILED';
-/** A status is read by people, and each of its changes is sent to all who watch the resource. */
+/** Keeps the status readable and small, since every change is sent to all watchers of the resource. */
 const MAX_TRACE_LENGTH = 1_000;
 
-/** `lag`: records that a sink has not taken yet. */
+/** `lag` is the number of records that a sink has not consumed yet. */
 export function connectorWorks({ connector, tasks }: ConnectorRun, lag: number | undefined): Works {
   const shown = {
     connectorStatus: {
@@ -64,7 +64,7 @@ function shownRun({ state, worker_id, trace, restart_at }: TaskRun): object {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
-/** The first line alone: the others are a stack. */
+/** Uses only the first line of the trace; the rest is the stack. */
 function whyOf({ trace = 'the workers reported no cause', restart_at: restartsAt }: TaskRun): string {
   const [line = ''] = trace.slice(0, MAX_TRACE_LENGTH).split('\n');
   return restartsAt === undefined ? line : `${line}; it restarts at ${restartsAt}`;
@@ -72,7 +72,7 @@ function whyOf({ trace = 'the workers reported no cause', restart_at: restartsAt
 
 export interface MirrorRun {
   readonly coordinatorId: number;
-  /** Empty until the other cluster has answered. */
+  /** Empty until the source cluster has responded. */
   readonly sourceClusterId: string;
   readonly problems: readonly string[];
 }

@@ -18,7 +18,7 @@ export interface DeclaredHere extends Declaration {
 
 export interface DocumentProblem {
   readonly where: string;
-  /** `Topic orders`, where that much is known. */
+  /** The kind and name, such as `Topic orders`, if known. */
   readonly object: string | undefined;
   readonly text: string;
 }
@@ -28,7 +28,7 @@ export interface ReadDocuments {
   readonly problems: readonly DocumentProblem[];
   /** By name, then by key. */
   readonly secrets: ReadonlyMap<string, ReadonlyMap<string, string>>;
-  /** `kind NAME` of other API groups. */
+  /** The `kind NAME` of each document from another API group. */
   readonly others: readonly string[];
 }
 
@@ -43,11 +43,11 @@ export function readDocuments(texts: readonly NamedText[]): ReadDocuments {
   return reader;
 }
 
-/** A document as it stands in its file. */
+/** Locates the parts of a document in its file. */
 interface Place {
   /** FILE:LINE. */
   whereOf(path: Path): string;
-  /** How a number or another plain value is written: 1.10 is not 1.1. */
+  /** Returns the source text of a scalar, so that 1.10 does not become 1.1. */
   writtenAt(path: Path): string | undefined;
 }
 
@@ -70,7 +70,7 @@ class Reader implements ReadDocuments {
     }
     const lines = new LineCounter();
     const documents = parseAllDocuments(text, { lineCounter: lines });
-    // An empty stream is an array with a property of its own.
+    // An empty stream is an array with an extra property.
     for (const document of Array.isArray(documents) ? documents : []) this.#document(file, document, lines);
   }
 
@@ -137,13 +137,13 @@ class Reader implements ReadDocuments {
     const kinds = KINDS.map((one) => one.name).join(', ');
     if (known === undefined) return void refuse(`unknown kind ${kind}; valid kinds are ${kinds}`, ['kind']);
     if (typeof name !== 'string' || name === '') return void refuse('metadata.name is missing', ['metadata']);
-    // The operator writes it, and `kubectl get -o yaml` shows it.
+    // Allow `status`: the operator writes it, and `kubectl get -o yaml` prints it.
     const [extra] = Object.keys(rest).filter((key) => key !== 'status');
     if (extra !== undefined) refuse(`unknown field ${extra}; valid fields are metadata and spec`, [extra]);
     if (extra === undefined) this.#declare(file, known.name, name, { spec: spec ?? {}, base, above: 0 }, place);
   }
 
-  /** `above`: how many names of a problem's path the document leaves out. */
+  /** `above` is the number of leading segments of a problem's path that the document omits. */
   #declare(
     file: string,
     kind: KindName,
@@ -166,20 +166,20 @@ class Reader implements ReadDocuments {
   }
 }
 
-/** A connector's configuration is texts, so numbers keep the form that they are written in. */
+/** Connector configuration values are strings, so numbers keep their source text. */
 function asWritten(spec: unknown, writtenAt: (key: string) => string | undefined): unknown {
   if (!isValues(spec) || !isValues(spec['config'])) return spec;
   const config = Object.entries(spec['config']).map(([key, value]) => [key, writtenAt(key) ?? value] as const);
   return { ...spec, config: Object.fromEntries(config) };
 }
 
-/** Of {"name", "config", "initial_state"}, or a configuration alone, as Kafka Connect takes them. */
+/** Parses the Kafka Connect formats: {"name", "config", "initial_state"}, or a bare configuration. */
 function connectorIn(
   value: Values,
 ): { readonly name: string | undefined; readonly spec: Values; readonly above: number } | undefined {
   if (value['apiVersion'] !== undefined || value['kind'] !== undefined) return undefined;
   const nameOf = (name: unknown) => (typeof name === 'string' && name !== '' ? name : undefined);
-  // As for Kafka Connect, null is no value.
+  // As in Kafka Connect, null means unset.
   const given = (of: Values) => Object.fromEntries(Object.entries(of).filter(([, member]) => member !== null));
   if (value['connector.class'] !== undefined)
     return { name: nameOf(value['name']), spec: { config: given(value) }, above: 2 };
@@ -220,7 +220,7 @@ function secretOf(value: Values): ReadonlyMap<string, string> {
   return new Map([...decoded, ...entries(value['stringData'])]);
 }
 
-/** Of a Secret that holds keystores beside passwords: what is no text is no reason to refuse the rest. */
+/** A Secret may hold binary keystores next to passwords, so a non-text value does not invalidate it. */
 function secretText(bytes: Buffer): string {
   try {
     return decodeText(bytes);
