@@ -503,9 +503,7 @@ test('records by schemas: registered, written from JSON, printed as JSON, and re
   const lines = [Buffer.from('{"id":9007199254740993,"ratio":0.5}\n{"id":"x"}\n')];
   const produced = await barnabas(['produce', 'typed', '--value-schema', 'typed-value'], { stdin: lines });
   expect(produced.code).toBe(1);
-  expect(produced.err).toContain(
-    'line 2 does not match version 1 of schema typed-value: field id must be a whole number',
-  );
+  expect(produced.err).toContain('line 2 does not match version 1 of schema typed-value: field id must be an integer');
   // Beside a record that has no schema, and one whose schema is not there.
   for (const value of ['plain', '\0\0\0\x01\0x']) await barnabas(['produce', 'typed'], { stdin: [Buffer.from(value)] });
   const consumed = await barnabas(['consume', 'typed', '--from-beginning', '--exit-at-end', '--decode']);

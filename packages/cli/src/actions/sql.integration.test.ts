@@ -238,7 +238,7 @@ test('records are written by registered schemas, which are made of the columns',
   );
   expect(await rowsOf(admin, 'SELECT * FROM theirs')).toEqual([{ k: 'x', id: 5, note: '-' }]);
   await expect(rowsOf(admin, "INSERT INTO theirs VALUES ('x', 5000000000, 'a')")).rejects.toThrow(
-    'field Id must be a whole number (int)',
+    'field Id must be an integer (int)',
   );
   await rowsOf(admin, 'DROP STREAM theirs DELETE TOPIC; DROP STREAM orders DELETE TOPIC');
 });
