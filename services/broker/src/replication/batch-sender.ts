@@ -216,7 +216,7 @@ export class BatchSender implements Throttled {
     const batches = [first, ...others];
     let bytes = 0;
     for (const batch of batches) bytes += batch.length;
-    this.#unsent.push({ served, credit, result: { ...result, batches }, bytes });
+    this.#unsent.push({ served, credit, result: { batches, nextOffset: result.nextOffset }, bytes });
     return true;
   }
 

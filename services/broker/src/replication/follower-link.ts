@@ -243,8 +243,7 @@ export class FollowerLink implements ConnectionUser {
     if (this.#connection.isFull || this.#unacknowledged.size === 0 || !this.#connection.isReady) return;
     const partitions: internal.Acknowledgement[] = [];
     for (const [handle, { stableEndOffset, logStartOffset }] of this.#unacknowledged) {
-      const full = this.#full.has(handle);
-      partitions.push({ handle, stableEndOffset, logStartOffset, ...(full && { full }) });
+      partitions.push({ handle, stableEndOffset, logStartOffset, full: this.#full.has(handle) || undefined });
     }
     this.#unacknowledged.clear();
     this.#full.clear();

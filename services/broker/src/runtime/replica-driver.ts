@@ -265,7 +265,17 @@ export class ReplicaDriver {
     said: Pick<EventOf<ProduceToken, 'followerProgress'>, 'logEndOffset' | 'logStartOffset' | 'isFull'>,
   ): void {
     const now = this.options.clock.monotonic();
-    this.#turns.take({ type: 'followerProgress', partition, brokerId, sink, ...said, now });
+    const { logEndOffset, logStartOffset, isFull } = said;
+    this.#turns.take({
+      type: 'followerProgress',
+      partition,
+      brokerId,
+      sink,
+      logEndOffset,
+      logStartOffset,
+      isFull,
+      now,
+    });
   }
 
   /** Reports the outcome of an ISR proposal. */
