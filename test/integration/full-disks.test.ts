@@ -37,7 +37,7 @@ test('a leader whose disk is full hands over, and leads again once it has room',
   // Neither does the replica without room hold it up for replica.lag.time.max.ms.
   await producer.send({ topic: 't', value: 'while broker 2 is full' });
   expect(await leader()).toBe(3);
-  await expect(admin.electLeaders('preferred', { topics: [{ topic: 't' }] })).rejects.toThrow(/no room on its disk/);
+  await expect(admin.electLeaders('preferred', { topics: [{ topic: 't' }] })).rejects.toThrow(/full disk/);
 
   await nodes.stop('broker-2');
   await startBroker(2, false);

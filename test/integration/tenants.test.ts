@@ -51,7 +51,7 @@ test('a team has its names, its limits and its usage, and no part of another', a
   );
   expect(await tenants('create', 'bank', '--user', 'carl', '--prefix', 'money-')).toMatch(/^created tenant bank/);
   expect(await tenants('create', 'shop')).toContain('Tenant shop already exists');
-  expect(await tenants('alter', 'bank', '--add-user', 'bob')).toContain('user bob belongs to tenant shop');
+  expect(await tenants('alter', 'bank', '--add-user', 'bob')).toContain('bob already belongs to tenant shop');
 
   await ann.admin().createTopics([{ name: 'shop.orders', partitions: 2 }]);
   const create = (client: BarnabasClient, name: string) => client.admin().createTopics([{ name }]);

@@ -18,7 +18,7 @@ export class EventQueue {
   push<T>(job: () => Promise<T> | T): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       if (this.#closed) {
-        reject(new Error('the event queue is closed'));
+        reject(new Error('The event queue is closed'));
         return;
       }
       this.#jobs.push({
@@ -37,7 +37,7 @@ export class EventQueue {
 
   async close(): Promise<void> {
     this.#closed = true;
-    for (const job of this.#jobs.splice(0)) job.refuse(new Error('the event queue is closed'));
+    for (const job of this.#jobs.splice(0)) job.refuse(new Error('The event queue is closed'));
     await this.#running;
   }
 

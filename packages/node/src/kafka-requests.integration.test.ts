@@ -121,7 +121,7 @@ test('each version of each request that is named is answered in its form', async
         const answer = await ask(frame);
         const reader = new KafkaReader(answer);
         read(reader, form);
-        expect(() => reader.int8()).toThrow('ends too early');
+        expect(() => reader.int8()).toThrow('truncated');
       } catch (error) {
         bad.push(`request ${key} in version ${version}: ${error instanceof Error ? error.message : String(error)}`);
       }

@@ -59,7 +59,7 @@ export function noSuchPartition(
 ): BarnabasError {
   return new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
-    `topic ${topic} has ${count} partitions, so there is no partition ${partition}`,
+    `Topic ${topic} has no partition ${partition} (its partition count is ${count})`,
     { topic, partition, count },
   );
 }
@@ -107,7 +107,7 @@ export interface AppendConflict {
 export function errorFromProto(error: ReceivedError): BarnabasError {
   const name = errorNameOf(error.code);
   if (name !== undefined) return new BarnabasError(name, error.message || ERRORS[name].meaning, factsOf(error));
-  return new BarnabasError('UNKNOWN_SERVER_ERROR', error.message || `the server answered with code ${error.code}`, {
+  return new BarnabasError('UNKNOWN_SERVER_ERROR', error.message || `The server returned error code ${error.code}`, {
     code: error.code,
   });
 }

@@ -38,7 +38,7 @@ test.each([false, true])('texts, bytes, arrays and their absence (flexible: %s)'
   expect(readTopics(reader, () => reader.int32())).toEqual(TOPICS);
   expect([reader.nullableArray(() => reader.int8()), reader.int64()]).toEqual([undefined, 2 ** 40]);
   reader.end();
-  expect(() => reader.int8()).toThrow(/too early/);
+  expect(() => reader.int8()).toThrow(/truncated/);
 });
 
 test('what consumers tell each other', () => {

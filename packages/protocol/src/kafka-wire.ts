@@ -313,14 +313,14 @@ export class KafkaReader {
 
   #take(length: number): number {
     const at = this.#at;
-    if (length < 0 || at + length > this.buffer.length) throw corrupt('it ends too early');
+    if (length < 0 || at + length > this.buffer.length) throw corrupt('it is truncated');
     this.#at += length;
     return at;
   }
 }
 
 function corrupt(why: string): BarnabasError {
-  return new BarnabasError('CORRUPT_MESSAGE', `a message of Kafka’s protocol cannot be read: ${why}`);
+  return new BarnabasError('CORRUPT_MESSAGE', `Cannot decode a Kafka protocol message: ${why}`);
 }
 
 // Programs may have readers and writers of their own, which lack what came later: so that is no part of the classes' face.

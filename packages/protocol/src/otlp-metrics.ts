@@ -27,7 +27,7 @@ export function readOtlpMetrics(bytes: Uint8Array): OtlpMetric[] {
       1: inside({ 2: inside({ 2: (_, end) => void found.push(...readMetric(reader, end)) }) }),
     });
   } catch (error) {
-    throw new BarnabasError('INVALID_REQUEST', 'the metrics are not in OpenTelemetry’s format', undefined, {
+    throw new BarnabasError('INVALID_REQUEST', 'The metrics are not in the OpenTelemetry format', undefined, {
       cause: error,
     });
   }

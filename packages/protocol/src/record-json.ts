@@ -52,7 +52,7 @@ export function readJsonRecord(line: Buffer): InputRecord {
   const unknown = Object.keys(json).find((name) => !KNOWN.has(name));
   if (unknown !== undefined) {
     throw new RecordInputError(
-      `has ${shortenedJson(unknown)}, which no record has: a line is ${FORM}, with keyBase64 and valueBase64 for bytes`,
+      `has the unknown field ${shortenedJson(unknown)}: expected ${FORM}, with keyBase64 and valueBase64 for binary data`,
     );
   }
   const { headers, partition, timestamp } = json;
@@ -75,33 +75,33 @@ function parsed(line: Buffer): Record<string, unknown> {
   } catch (error) {
     const hint =
       line[0] === 0x5b || line[0] === 0x7b
-        ? `; each record is one line: "jq -c '.[]'" or "jq -c ." writes them so`
+        ? '; each record must be on one line, as written by "jq -c \'.[]\'" or "jq -c ."'
         : '';
-    throw new RecordInputError(`is not JSON (${error instanceof Error ? error.message : String(error)})${hint}`);
+    throw new RecordInputError(`is not valid JSON (${error instanceof Error ? error.message : String(error)})${hint}`);
   }
   if (typeof json === 'object' && json !== null && !Array.isArray(json)) return json as Record<string, unknown>;
-  const hint = Array.isArray(json) ? `; "jq -c '.[]'" writes the elements of a list as lines` : '';
-  throw new RecordInputError(`is no JSON object: a line is ${FORM}${hint}`);
+  const hint = Array.isArray(json) ? '; "jq -c \'.[]\'" writes each element of an array on its own line' : '';
+  throw new RecordInputError(`is not a JSON object: expected ${FORM}${hint}`);
 }
 
 function bytesOf(json: Readonly<Record<string, unknown>>, name: string): Buffer | null {
   const text = json[name];
   const base64 = json[`${name}Base64`];
   if (text !== undefined && base64 !== undefined)
-    throw new RecordInputError(`has both ${name} and ${name}Base64: leave one out`);
+    throw new RecordInputError(`has both ${name} and ${name}Base64: omit one of them`);
   if (base64 !== undefined) {
     const bytes = Buffer.from(typeof base64 === 'string' ? base64 : '', 'base64');
     if (typeof base64 === 'string' && withoutPadding(bytes.toString('base64')) === withoutPadding(base64)) return bytes;
-    throw new RecordInputError(`has ${shortenedJson(base64)} for ${name}Base64, which is not base64`);
+    throw new RecordInputError(`has ${shortenedJson(base64)} for ${name}Base64, which is not valid base64`);
   }
   if (text === undefined || text === null) return null;
   if (typeof text !== 'string') {
     throw new RecordInputError(
-      `has ${shortenedJson(text)} for ${name}, which is a text or null: JSON inside of a text has its quotes as \\"`,
+      `has ${shortenedJson(text)} for ${name}, which must be a string or null: to embed JSON in a string, escape its quotes as \\"`,
     );
   }
   if (/\p{Surrogate}/u.test(text))
-    throw new RecordInputError(`has half a character in ${name}: write bytes that are no text as ${name}Base64`);
+    throw new RecordInputError(`has an unpaired surrogate in ${name}: use ${name}Base64 for binary data`);
   return Buffer.from(text);
 }
 
@@ -111,13 +111,15 @@ function withoutPadding(base64: string): string {
 
 function jsonHeaders(headers: unknown): readonly InputHeader[] {
   if (!Array.isArray(headers))
-    throw new RecordInputError(`has ${shortenedJson(headers)} for headers, which are a list: ${FORM}`);
+    throw new RecordInputError(`has ${shortenedJson(headers)} for headers, which must be an array: ${FORM}`);
   return headers.map((header: unknown) => {
     const { key, ...rest } = (typeof header === 'object' && header !== null ? header : {}) as Record<string, unknown>;
     const isSound =
       typeof key === 'string' && Object.keys(rest).every((name) => name === 'value' || name === 'valueBase64');
     if (!isSound)
-      throw new RecordInputError(`has ${shortenedJson(header)} for a header, which is {"key":"h","value":"1"}`);
+      throw new RecordInputError(
+        `has ${shortenedJson(header)} for a header, which must have the form {"key":"h","value":"1"}`,
+      );
     return { key, value: bytesOf(rest, 'value') };
   });
 }
@@ -125,12 +127,12 @@ function jsonHeaders(headers: unknown): readonly InputHeader[] {
 function timeOf(value: unknown): number {
   const ms = typeof value === 'number' || typeof value === 'string' ? parseTime(String(value)) : undefined;
   if (ms !== undefined) return ms;
-  throw new RecordInputError(`has ${shortenedJson(value)} for timestamp: write ${TIME_FORMS}`);
+  throw new RecordInputError(`has ${shortenedJson(value)} for timestamp: expected ${TIME_FORMS}`);
 }
 
 function wholeNumber(name: string, value: unknown, max: number): number {
   if (Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) <= max) return value as number;
-  throw new RecordInputError(`has ${shortenedJson(value)} for ${name}, which is a whole number from 0`);
+  throw new RecordInputError(`has ${shortenedJson(value)} for ${name}, which must be a non-negative integer`);
 }
 
 /** Returns `{key: 'text'}` for valid UTF-8, `{keyBase64: '…'}` for other bytes, and `{key: null}` for null. */

@@ -47,8 +47,8 @@ test.each([
   ['a\\', 'trailing backslash'],
   ['x'.repeat(1_001), 'more than 1000 characters'],
   ['((a{100}){100}){100}', 'too many counted repetitions'],
-  ['(a|b)*a(a|b){40}', 'too many ways'],
-  ['.*[a-e].{200}x|(?:.?){500}[a-e].{20}', 'too many ways'],
+  ['(a|b)*a(a|b){40}', 'too expensive'],
+  ['.*[a-e].{200}x|(?:.?){500}[a-e].{20}', 'too expensive'],
 ])('refuses %s', (pattern, why) => {
   const make = () => new TopicPattern(pattern);
   expect(make).toThrow(BarnabasError);

@@ -29,7 +29,7 @@ export class TopicPattern {
       const why = (error as Error).message.replace('error parsing regexp: ', '').slice(0, 200);
       throw new BarnabasError(
         'INVALID_REGULAR_EXPRESSION',
-        `the pattern ${JSON.stringify(source.slice(0, 200))} is not valid: ${why}. Use RE2 syntax, which has no lookaround or back-references`,
+        `The pattern ${JSON.stringify(source.slice(0, 200))} is not valid: ${why}. Use RE2 syntax, which has no lookaround or backreferences.`,
       );
     }
   }
@@ -65,7 +65,7 @@ function buildAutomaton(compiled: Re2): void {
       // Null: the DFA's memory is exhausted.
       const next = state && dfa.step(state, characterClass, character, ANCHOR_BOTH);
       work += (state?.nfaStates.length ?? 0) + (next?.nfaStates.length ?? MAX_WORK) + 1;
-      if (work > MAX_WORK) throw new Error('it has too many ways to match; make it simpler');
+      if (work > MAX_WORK) throw new Error('it is too expensive to match; simplify it');
       states.add(next);
     }
   }

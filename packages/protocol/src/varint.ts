@@ -141,15 +141,15 @@ export class VarintReader {
 }
 
 function cutShort(position: number): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `a varint is cut short at byte ${position}`, { position });
+  return new BarnabasError('INVALID_RECORD', `A varint is truncated at byte ${position}`, { position });
 }
 
 function overlong(position: number): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `a varint before byte ${position} is longer than its value needs`, {
+  return new BarnabasError('INVALID_RECORD', `A varint before byte ${position} is not minimally encoded`, {
     position,
   });
 }
 
 function tooLarge(position: number, bits: number): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `a varint before byte ${position} is beyond ${bits} bits`, { position });
+  return new BarnabasError('INVALID_RECORD', `A varint before byte ${position} exceeds ${bits} bits`, { position });
 }

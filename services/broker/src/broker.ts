@@ -195,13 +195,14 @@ class Broker implements Role {
       driver: () => this.#node?.driver,
       mirror: (partition) => this.#node?.mirrors?.progress(partition),
     });
-    const notBegun = { sourceClusterId: '', problems: ['its coordinator is starting'] };
+    const notBegun = { sourceClusterId: '', problems: ["The link's coordinator is starting"] };
     const links: LocalLinks = {
       brokerId: nodeId,
       status: (link) => this.#node?.mirrors?.status(link) ?? notBegun,
       cannotFollow: async (link, topics) => {
         const { mirrors } = this.#node ?? {};
-        if (mirrors === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'this broker is starting: retry');
+        if (mirrors === undefined)
+          throw new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker is starting. Retry the call.');
         return mirrors.cannotFollow(link, topics);
       },
     };
@@ -287,18 +288,21 @@ class Broker implements Role {
     const { interBrokerListener } = this.options;
     const own = endpointsOf(this.options.config, bound, interBrokerListener);
     if (interBrokerListener !== undefined && !own.some(({ name }) => name === interBrokerListener)) {
-      this.#environment.logger.warn('Other brokers are not told where the listener for them is, and take another one', {
-        'inter.broker.listener.name': interBrokerListener,
-        advertised: own.map(({ name }) => name),
-        action: 'name it in advertised.listeners, too',
-      });
+      this.#environment.logger.warn(
+        'Inter-broker listener is not advertised; other brokers will use a different listener',
+        {
+          'inter.broker.listener.name': interBrokerListener,
+          advertised: own.map(({ name }) => name),
+          action: 'add it to advertised.listeners',
+        },
+      );
     }
     const others = (this.options.endpoints?.() ?? []).map((endpoint) => ({ ...endpoint }));
     await this.#lifecycle.start([...own, ...others], clusterId, node);
     await node.begin();
     this.#assertStarting();
     this.#serves = true;
-    this.#environment.logger.info('The broker serves', { clusterId });
+    this.#environment.logger.info('Started broker', { clusterId });
   }
 
   async #metadataLoaded(): Promise<void> {
@@ -309,7 +313,7 @@ class Broker implements Role {
       late.reject(
         new BarnabasError(
           'BROKER_NOT_AVAILABLE',
-          `no controller has answered within ${timeoutMs} ms: look at the controllers, and at controller.quorum.voters or controller.quorum.bootstrap.servers`,
+          `No controller responded within ${timeoutMs} ms. Check that the controllers are running, and check controller.quorum.voters or controller.quorum.bootstrap.servers.`,
         ),
       ),
     );
@@ -362,12 +366,12 @@ class Broker implements Role {
   }
 
   #assertStarting(): void {
-    if (this.#stopping !== undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'the broker was stopped');
+    if (this.#stopping !== undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker was stopped');
   }
 
   async #stop(graceMs: number): Promise<void> {
     const { logger } = this.#environment;
-    logger.info('The broker stops', { graceMs });
+    logger.info('Stopping broker', { graceMs });
     // End these streams first, so that their clients resume elsewhere while this broker hands over its leaderships.
     this.#subscribe.stop(stopping());
     this.#transact.stop(stopping());
@@ -384,7 +388,7 @@ class Broker implements Role {
     // A startup in progress notices the shutdown, and fails along with whatever it was waiting for.
     await this.#starting?.catch(() => {});
     if (this.#node !== undefined) await this.#within(this.#node.close(), Math.max(SHORTEST_CLOSE_MS, graceMs));
-    logger.info('The broker has stopped');
+    logger.info('Stopped broker');
   }
 
   /** Ends clients' open streams and sends pending responses, so that the server need not wait for its clients. */
@@ -440,15 +444,15 @@ class Broker implements Role {
     } catch (error) {
       // The stale epoch is the broker's. Do not pass the error on, or the producer would treat it as fatal.
       if (toBarnabasError(error).errorName !== 'STALE_BROKER_EPOCH') throw error;
-      throw new BarnabasError('BROKER_NOT_AVAILABLE', 'the broker is registering with the controller: retry');
+      throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is registering with the controller. Retry the call.');
     }
   };
 
   readonly #fail = (fault: Error): void => {
     if (this.#stopping !== undefined) return;
     this.#serves = false;
-    this.#environment.logger.error('The broker has a fault and ends', {
-      action: 'restart it; if it recurs, report it with this line',
+    this.#environment.logger.error('Stopping broker because of a fatal error', {
+      action: 'restart the broker; if the error recurs, report it with this log line',
       error: fault,
     });
     this.#failure.reject(fault);
@@ -456,5 +460,8 @@ class Broker implements Role {
 }
 
 function stopping(): BarnabasError {
-  return new BarnabasError('BROKER_NOT_AVAILABLE', 'this broker is stopping: refresh metadata and go on at another');
+  return new BarnabasError(
+    'BROKER_NOT_AVAILABLE',
+    'This broker is shutting down. Refresh metadata and retry on another broker.',
+  );
 }

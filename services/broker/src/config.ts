@@ -30,7 +30,7 @@ import {
 /** A name, or a path: what is neither is a slip of the pen. */
 const assignorName = string({
   pattern: /^(uniform|range|.*[/\\.].*)$/,
-  allowed: 'uniform, range, or the path of a module with an assignor of your own',
+  allowed: 'uniform, range, or the path of a custom assignor module',
 });
 
 const KiB = 1024;
@@ -190,7 +190,7 @@ export const brokerConfig = defineConfig(
       default: null,
       doc: 'Remote storage for topics with remote.storage.enable: s3://bucket/prefix, or a directory shared by all brokers. Credentials come from the AWS SDK’s default chain: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or an IAM role.',
     }),
-    'remote.log.storage.endpoint': key(string({ pattern: /^https?:\/\/.+/, allowed: 'an http or https address' }), {
+    'remote.log.storage.endpoint': key(string({ pattern: /^https?:\/\/.+/, allowed: 'an HTTP or HTTPS URL' }), {
       default: null,
       doc: 'The endpoint of an S3-compatible store other than Amazon S3.',
     }),
@@ -451,7 +451,7 @@ export const brokerConfig = defineConfig(
       key: 'controller.quorum.voters',
       holds: (config) =>
         config['controller.quorum.bootstrap.servers'] !== null || config['controller.quorum.voters'] !== null,
-      allowed: 'given, unless controller.quorum.bootstrap.servers is',
+      allowed: 'set, unless controller.quorum.bootstrap.servers is set',
     },
     {
       key: 'socket.request.max.bytes',

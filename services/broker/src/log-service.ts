@@ -25,7 +25,10 @@ export interface Serving {
 /** Throws BROKER_NOT_AVAILABLE if the broker is not serving. */
 export function whileServing(serving: Serving | undefined): Serving {
   if (serving !== undefined) return serving;
-  throw new BarnabasError('BROKER_NOT_AVAILABLE', 'the broker is starting or stopping: wait and retry, or ask another');
+  throw new BarnabasError(
+    'BROKER_NOT_AVAILABLE',
+    'The broker is starting or shutting down. Wait and retry, or use another broker.',
+  );
 }
 
 /** `serving` throws while the broker does not serve. */

@@ -281,8 +281,8 @@ export class ReplicaNode {
     await this.driver.stop();
     const cleanShutdownEpoch = this.options.replication.brokerEpoch();
     await this.logs.close({ cleanShutdownEpoch }).catch((error: unknown) => {
-      this.options.environment.logger.error('The logs could not be closed in good order', {
-        action: 'look at the disk; what was not written is recovered or refused at the next start',
+      this.options.environment.logger.error('Failed to close the logs cleanly', {
+        action: 'check the disk; at the next start, unwritten data is recovered or the log is rejected',
         error,
       });
     });
@@ -570,7 +570,10 @@ export class ReplicaNode {
 const TELL_PARTS_MS = 15_000;
 
 function stopping(): BarnabasError {
-  return new BarnabasError('BROKER_NOT_AVAILABLE', 'this broker is stopping: refresh metadata and go on at another');
+  return new BarnabasError(
+    'BROKER_NOT_AVAILABLE',
+    'This broker is shutting down. Refresh metadata and retry on another broker.',
+  );
 }
 
 function logManagerOptions(

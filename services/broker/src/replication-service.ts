@@ -18,7 +18,7 @@ export function replicationService(
       replicate(stream) {
         const current = leaderSide();
         if (current === undefined) {
-          throw new BarnabasError('BROKER_NOT_AVAILABLE', 'the broker is starting or stopping: try again later');
+          throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is starting or shutting down. Retry later.');
         }
         current.replicate(gatheredFollowerStream(stream, timers));
       },

@@ -25,7 +25,7 @@ test.each([
   [{ 'broker.session.timeout.ms': 'x' }, /broker.session.timeout.ms must be a whole number, at least 10/],
   [{ 'num.partitons': '1' }, /nearest known key is num.partitions/],
   [{ 'controller.listeners': 'A://:1,B://:2' }, /controller.listeners must be exactly one listener/],
-  [{ 'controller.quorum.voters': '1@a:1,2@b:1' }, /cluster.id must be given where there are several controllers/],
+  [{ 'controller.quorum.voters': '1@a:1,2@b:1' }, /cluster.id must be set to the same value on all controllers/],
   [{ 'node.id': undefined }, /node.id must be given/],
 ])('%j is refused', (change, message) => {
   expect(() => controllerConfig.parse({ ...required, ...change })).toThrow(message);

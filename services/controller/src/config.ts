@@ -114,7 +114,7 @@ export const controllerConfig = defineConfig(
     {
       key: 'cluster.id',
       holds: (config) => (config['controller.quorum.voters']?.length ?? 1) === 1 || config['cluster.id'] !== null,
-      allowed: 'given where there are several controllers, the same for all',
+      allowed: 'set to the same value on all controllers when there are several',
     },
   ],
 );

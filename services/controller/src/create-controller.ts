@@ -128,7 +128,7 @@ class ControllerRole implements Role {
   }
 
   async #stop(): Promise<void> {
-    this.#stopped.reject(new BarnabasError('NOT_CONTROLLER', 'the controller was stopped while it started'));
+    this.#stopped.reject(new BarnabasError('NOT_CONTROLLER', 'The controller was stopped during startup'));
     this.#announcement?.cancel();
     this.#runtime.stop();
     await this.#closeStore();

@@ -42,13 +42,13 @@ export async function formatController(options: FormatControllerOptions): Promis
     if (identity.clusterId !== clusterId) {
       throw new BarnabasError(
         'INCONSISTENT_CLUSTER_ID',
-        `${options.directory} belongs to cluster ${identity.clusterId}, not ${clusterId}: format another directory`,
+        `${options.directory} belongs to cluster ${identity.clusterId}, not ${clusterId}. Format a different directory.`,
       );
     }
     if (identity.nodeId !== nodeId) {
       throw new BarnabasError(
         'INVALID_CONFIG',
-        `${options.directory} belongs to controller ${identity.nodeId}, not ${nodeId}: format another directory`,
+        `${options.directory} belongs to controller ${identity.nodeId}, not ${nodeId}. Format a different directory.`,
       );
     }
     return { ...identity, isOld: true };

@@ -49,7 +49,7 @@ test.each([
 
 test('one that joins must know which cluster: from its disk, or told', () => {
   const joining = { ...SERVERS, 'node.id': 3 };
-  expect(() => membership(joining)).toThrow(/run "barnabas storage format" first, with the id of that cluster/);
+  expect(() => membership(joining)).toThrow(/Run "barnabas storage format" with that cluster's id/);
   expect(membership(joining, { identity: { clusterId: 'on-disk' } }).clusterId).toBe('on-disk');
 });
 
@@ -57,7 +57,7 @@ test('a controller says where it is reached', () => {
   const advertised = { 'controller.advertised.listeners': 'CONTROLLER://elsewhere:99' };
   expect(membership({ ...VOTERS, ...advertised }).endpoint).toBe('elsewhere:99');
   const everywhere = { bound: { host: '0.0.0.0', port: 7800 } };
-  expect(() => membership(SERVERS, everywhere)).toThrow(/set controller.advertised.listeners/);
+  expect(() => membership(SERVERS, everywhere)).toThrow(/Set controller.advertised.listeners/);
   expect(membership({ ...VOTERS }, everywhere).endpoint).toBe('one:7800');
   expect(() => membership({ 'controller.advertised.listeners': 'A://a:1,B://b:2' })).toThrow(/exactly one listener/);
 });

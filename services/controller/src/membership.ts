@@ -33,7 +33,7 @@ export function membershipOf(config: ControllerConfig, { identity, bound, random
   if (clusterId === undefined) {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `controller ${self.id} joins a cluster and its disk is new: run "barnabas storage format" first, with the id of that cluster, or set cluster.id`,
+      `Controller ${self.id} is joining an existing cluster, but its storage is not formatted. Run "barnabas storage format" with that cluster's id, or set cluster.id.`,
     );
   }
   return {
@@ -57,7 +57,7 @@ function endpointOf(config: ControllerConfig, voters: readonly Voter[] | undefin
   if (bound.host === '' || bound.host === '0.0.0.0' || bound.host === '::') {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      'this controller listens on every interface, which is no address for others to reach it at: set controller.advertised.listeners',
+      'This controller listens on all interfaces, so it has no address to advertise. Set controller.advertised.listeners.',
     );
   }
   return formatAddress(bound);

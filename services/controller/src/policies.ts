@@ -44,7 +44,10 @@ export class OwnPolicies implements Policies {
     }
     if (!(answer instanceof Promise)) return;
     answer.catch(() => undefined);
-    throw new BarnabasError('POLICY_VIOLATION', `the module of ${key} must not be async: nothing waits for its answer`);
+    throw new BarnabasError(
+      'POLICY_VIOLATION',
+      `The validate function of ${key} must not be async, because its result is not awaited`,
+    );
   }
 }
 
@@ -53,7 +56,7 @@ async function validatorOf(key: Key, file: string, load?: LoadModule): Promise<V
   try {
     found = await exportOfModule(file, 'validate', load);
   } catch (error) {
-    throw new BarnabasError('INVALID_CONFIG', `${key}: ${file} cannot be loaded: ${String(error)}`);
+    throw new BarnabasError('INVALID_CONFIG', `${key}: cannot load ${file}: ${String(error)}`);
   }
   if (typeof found === 'function') return found as Validate;
   throw new BarnabasError('INVALID_CONFIG', `${key}: ${file} does not export a function validate(request)`);

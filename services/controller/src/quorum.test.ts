@@ -134,7 +134,7 @@ test('a controller that does not lead says who does', async () => {
   const refused = expect(channel.client(v1.AdminServiceDefinition).createTopics(v1.CreateTopicsRequest.create({})));
   await refused.rejects.toMatchObject({
     errorName: 'NOT_CONTROLLER',
-    message: `controller ${leader} at ${addressOf(leader)} is active: ask it`,
+    message: expect.stringContaining(`active controller is ${leader} at ${addressOf(leader)}`) as string,
   });
   const known = await channel.client(internal.ControllerServiceDefinition).describeQuorum({});
   expect(known).toMatchObject({ leaderId: leader, clusterId: CLUSTER_ID });

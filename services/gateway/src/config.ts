@@ -154,7 +154,7 @@ export const gatewayConfig = defineConfig(
       key: 'controller.quorum.voters',
       holds: (config) =>
         config['controller.quorum.bootstrap.servers'] !== null || config['controller.quorum.voters'] !== null,
-      allowed: 'given, unless controller.quorum.bootstrap.servers is',
+      allowed: 'set, unless controller.quorum.bootstrap.servers is set',
     },
     {
       key: 'group.share.heartbeat.interval.ms',

@@ -229,7 +229,8 @@ class GatewayRole implements Gateway {
       services: () => this.services,
       follow: (publisher) => this.#follower.addPublisher(publisher),
       makeTopic: (name) => makeSharedTopic(name, { source: this.#follower, controller }),
-      onFault: (error) => logger.error('A part of the gateway has a fault; the log goes on', { action: REPORT, error }),
+      onFault: (error) =>
+        logger.error('Gateway component failed; produce and fetch are unaffected', { action: REPORT, error }),
     };
     this.#edges = (options.edges ?? []).map((make) => make(parts));
     const groups = { ...groupRequests({ router }), subscribe: this.#subscribe.handler };
@@ -298,7 +299,7 @@ class GatewayRole implements Gateway {
     this.#notReady = undefined;
     if (http === undefined) return;
     const { clusterId } = this.#follower.image;
-    this.#environment.logger.info('The gateway serves', { clusterId, httpPort: http.port });
+    this.#environment.logger.info('Started gateway', { clusterId, httpPort: http.port });
   }
 
   async #serveHttp(): Promise<HttpServer> {
@@ -322,7 +323,7 @@ class GatewayRole implements Gateway {
       const text = error instanceof Error ? error.message : String(error);
       throw new BarnabasError(
         'INVALID_CONFIG',
-        `cannot serve HTTP on ${host}:${port}: ${text}; choose another http.port`,
+        `Cannot serve HTTP on ${host}:${port}: ${text}. Choose a different http.port.`,
       );
     }
   }
@@ -357,7 +358,7 @@ class GatewayRole implements Gateway {
       try {
         await end(edge);
       } catch (error) {
-        logger.warn('A part of the gateway did not end well', { action: REPORT, error });
+        logger.warn('Failed to stop a gateway component cleanly', { action: REPORT, error });
       }
     });
     await Promise.all(ending);
@@ -380,25 +381,25 @@ class GatewayRole implements Gateway {
 
   #fail(error: unknown): void {
     const fault = error instanceof Error ? error : new InvariantError(String(error));
-    this.#environment.logger.error('The gateway has a fault and ends', {
-      action: `restart it; ${REPORT}`,
+    this.#environment.logger.error('Stopping gateway because of a fatal error', {
+      action: `restart the gateway; ${REPORT}`,
       error: fault,
     });
     this.#failure.reject(fault);
   }
 }
 
-const REPORT = 'if it recurs, report it with this line';
+const REPORT = 'if the error recurs, report it with this log line';
 /** Maximum in-flight requests per leader, across all clients. */
 const MAX_IN_FLIGHT = 32;
 /** Maximum size of a request that combines batches from several clients. */
 const MAX_FORWARD_BYTES = 1024 * 1024;
 
 function closed(): BarnabasError {
-  const why = 'the gateway has stopped before the acknowledgement came; whether the records are appended is unknown';
+  const why = 'The gateway stopped before the acknowledgement arrived. The records may or may not have been appended.';
   return new BarnabasError('REQUEST_TIMED_OUT', why);
 }
 
 function stopping(): BarnabasError {
-  return new BarnabasError('BROKER_NOT_AVAILABLE', 'this gateway is stopping: go on at another');
+  return new BarnabasError('BROKER_NOT_AVAILABLE', 'This gateway is shutting down. Retry on another gateway.');
 }

@@ -94,7 +94,7 @@ export const librdkafka: Suite = {
     {
       tests: ['0081_admin'],
       reason: 'a broker takes no keys that it does not have, such as sasl.kerberos.min.time.before.relogin',
-      message: /unknown configuration key/,
+      message: /Unknown configuration key/,
     },
     {
       tests: ['0093_holb_consumer'],

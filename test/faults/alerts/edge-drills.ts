@@ -95,7 +95,7 @@ export const edgeDrills: readonly Drill[] = [
       expectText(await page.run('barnabas cluster health', {}, true), 'tiering is stalled');
       expectText(
         fs.readFileSync(path.join(stage.directory, 'logs', 'broker-1.log'), 'utf8'),
-        'Segments could not be moved',
+        'Failed to move segments',
       );
       fs.rmSync(remoteDirectory(stage));
       fs.renameSync(`${remoteDirectory(stage)}.away`, remoteDirectory(stage));

@@ -99,7 +99,7 @@ test.each([
   [{ enableIdempotence: true, acks: 1 }, 'acks must be all when enableIdempotence is set, not 1'],
   [{ enableIdempotence: true, maxInFlight: 6 }, 'maxInFlight must be at most 5 when enableIdempotence is set, not 6'],
   [{ enableIdempotence: true, retries: 0 }, 'retries must be greater than 0 when enableIdempotence is set, not 0'],
-  [{ compressionType: 'lz4', compressionLevel: 3 }, 'lz4 has no compression level'],
+  [{ compressionType: 'lz4', compressionLevel: 3 }, 'lz4 does not support a compression level'],
 ])('%j is refused', (options, message) => {
   const error = refusal(() => resolveProducerOptions(options as never));
   expect(error.errorName).toBe('INVALID_CONFIG');

@@ -101,7 +101,7 @@ test.each([
   ['peer', 'ho st:7700'],
   ['peer', '-host:7700'],
 ])('refuses %s = %j', (name, value) => {
-  expect(() => definition.parse({ [name]: value })).toThrow(`configuration key ${name} must be`);
+  expect(() => definition.parse({ [name]: value })).toThrow(`Configuration key ${name} must be`);
 });
 
 test('an address may have the name of a listener', () => {

@@ -49,7 +49,7 @@ export function formatAddress({ host, port }: Address): string {
 
 /** A port; 0 asks the system for a free one. */
 export function port(): ConfigType<number> {
-  return { ...integer({ min: 0, max: MAX_PORT }), allowed: `a port from 0 to ${MAX_PORT}; 0 asks for a free one` };
+  return { ...integer({ min: 0, max: MAX_PORT }), allowed: `a port from 0 to ${MAX_PORT}; 0 selects a free port` };
 }
 
 /** `host:port` of another machine: neither part may be left open. */
@@ -108,7 +108,7 @@ const formatListener = (listener: Listener) => `${listener.name}://${formatAddre
 export function addresses(): ConfigType<readonly Address[]> {
   return custom({
     name: 'LIST',
-    allowed: 'a comma-separated list of different addresses as host:port',
+    allowed: 'a comma-separated list of distinct host:port addresses',
     read: (text) => distinctAddresses(readAll(text, (part) => reachable(parseAddress(part)))),
     write: (values) => values.map(formatAddress).join(','),
   });
@@ -122,7 +122,7 @@ function distinctAddresses(values: readonly Address[] | undefined): readonly Add
 export function listeners(): ConfigType<readonly Listener[]> {
   return custom({
     name: 'LIST',
-    allowed: 'a comma-separated list of NAME://host:port with different names and addresses',
+    allowed: 'a comma-separated list of NAME://host:port with distinct names and addresses',
     read: (text) => distinctListeners(readAll(text, readListener)),
     write: (values) => values.map(formatListener).join(','),
   });
@@ -135,7 +135,8 @@ export function advertisedListeners(): ConfigType<readonly Listener[]> {
     values?.every((value) => reachable(value) !== undefined) === true ? values : undefined;
   return custom({
     name: 'LIST',
-    allowed: 'a comma-separated list of NAME://host:port with different names and addresses, no host empty, no port 0',
+    allowed:
+      'a comma-separated list of NAME://host:port with distinct names and addresses, no empty host and no port 0',
     read: (text) => complete(distinctListeners(readAll(text, readListener))),
     write: bound.write,
   });
@@ -160,7 +161,7 @@ export function listenerName(): ConfigType<string> {
 export function protocolMap(): ConfigType<ReadonlyMap<string, SecurityProtocol>> {
   return custom({
     name: 'LIST',
-    allowed: `a comma-separated list of NAME:PROTOCOL with different names and protocols of ${SECURITY_PROTOCOLS.join(', ')}`,
+    allowed: `a comma-separated list of NAME:PROTOCOL with distinct names, where PROTOCOL is one of ${SECURITY_PROTOCOLS.join(', ')}`,
     read(text) {
       const pairs = text.trim() === '' ? [] : readAll(text, readProtocol);
       const map = new Map(pairs);
@@ -195,7 +196,7 @@ function distinctVoters(values: readonly QuorumVoter[] | undefined): readonly Qu
 export function quorumVoters(): ConfigType<readonly QuorumVoter[]> {
   return custom({
     name: 'LIST',
-    allowed: 'a comma-separated list of id@host:port with different ids and addresses',
+    allowed: 'a comma-separated list of id@host:port with distinct ids and addresses',
     read: (text) => distinctVoters(readAll(text, readVoter)),
     write: (values) => values.map((value) => `${value.id}@${formatAddress(value)}`).join(','),
   });

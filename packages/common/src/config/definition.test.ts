@@ -131,7 +131,7 @@ describe('parse', () => {
   ])('refuses %s = %j', (name, value) => {
     const error = failure(() => definition.parse({ 'node.id': 1, [name]: value }));
     expect(error.key).toBe(name);
-    expect(error.message).toContain(`configuration key ${name} must be`);
+    expect(error.message).toContain(`Configuration key ${name} must be`);
   });
 
   test("reads Kafka's Long.MAX_VALUE as unlimited, as text and as a number", () => {
@@ -144,7 +144,7 @@ describe('parse', () => {
 
   test('names key, value, and what is allowed', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'log.retention.ms': 'soon' }));
-    expect(error.message).toBe('configuration key log.retention.ms must be a whole number, at least -1: "soon" is not');
+    expect(error.message).toBe('Configuration key log.retention.ms must be a whole number, at least -1, not "soon"');
     expect(error.problems[0]).toMatchObject({ key: 'log.retention.ms', value: 'soon' });
   });
 
@@ -156,13 +156,13 @@ describe('parse', () => {
   test('refuses an unknown key with the nearest known one', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'log.retention.msec': 1 }));
     expect(error.message).toBe(
-      'unknown configuration key "log.retention.msec": the nearest known key is log.retention.ms',
+      'Unknown configuration key "log.retention.msec": the nearest known key is log.retention.ms',
     );
   });
 
   test('checks rules between keys', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'fetch.min.bytes': 101 }));
-    expect(error.message).toBe('configuration key fetch.min.bytes must be at most fetch.max.bytes: "101" is not');
+    expect(error.message).toBe('Configuration key fetch.min.bytes must be at most fetch.max.bytes, not "101"');
   });
 
   test('no inherited name is a key', () => {

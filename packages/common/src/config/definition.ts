@@ -285,18 +285,18 @@ function notAllowed(
   allowed: string,
   where: string | undefined,
 ): ConfigProblem {
-  const given = definition.sensitive === true ? 'what was given (hidden) is not' : `${shown(value)} is not`;
+  const given = definition.sensitive === true ? 'the given value (hidden)' : shown(value);
   const place = where === undefined ? '' : ` (${where})`;
   return {
     key: name,
     ...(definition.sensitive === true ? {} : { value }),
     allowed,
     ...(where === undefined ? {} : { where }),
-    text: `configuration key ${name} must be ${allowed}: ${given}${place}`,
+    text: `Configuration key ${name} must be ${allowed}, not ${given}${place}`,
   };
 }
 
 function missing(name: string, definition: AnyKey): ConfigProblem {
   const { allowed } = definition.type;
-  return { key: name, allowed, text: `configuration key ${name} must be given: ${allowed}` };
+  return { key: name, allowed, text: `Configuration key ${name} is required, and must be ${allowed}` };
 }

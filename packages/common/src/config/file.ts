@@ -36,7 +36,7 @@ export function propertiesLayer(text: string, name: string): ConfigLayer {
   const values: Record<string, string> = {};
   for (const { key, value, line } of parseProperties(text)) {
     const first = lines.get(key);
-    if (first !== undefined) throw fileError(name, `has the key ${key} twice, in lines ${first} and ${line}`);
+    if (first !== undefined) throw fileError(name, `has a duplicate key ${key}, on lines ${first} and ${line}`);
     lines.set(key, line);
     values[key] = value;
   }
@@ -49,16 +49,17 @@ export function parseYaml(text: string, name: string): ConfigLayer {
   if (excess !== undefined) throw fileError(name, excess);
   const document = yaml().parseDocument(text, { schema: 'failsafe', prettyErrors: true });
   const [problem] = document.errors;
-  if (problem !== undefined) throw fileError(name, `is not YAML: ${problem.message.split('\n')[0] ?? ''}`);
+  if (problem !== undefined) throw fileError(name, `is not valid YAML: ${problem.message.split('\n')[0] ?? ''}`);
   const where = `file ${name}`;
   let tree: unknown;
   try {
     tree = document.toJS({ maxAliasCount: 100 });
   } catch (error) {
-    throw fileError(name, `is not usable YAML: ${String(error)}`);
+    throw fileError(name, `cannot be loaded as YAML: ${String(error)}`);
   }
   if (tree === null || tree === undefined || tree === '') return { source: 'file', values: {}, where: () => where };
-  if (typeof tree !== 'object' || Array.isArray(tree)) throw fileError(name, 'must hold keys and values');
+  if (typeof tree !== 'object' || Array.isArray(tree))
+    throw fileError(name, 'must contain a mapping of keys to values');
   const values = flattenKeys(tree as Record<string, unknown>, where);
   for (const [key, value] of Object.entries(values)) if (value === 'null' || value === '~') values[key] = null;
   return { source: 'file', values, where: () => where };
@@ -69,6 +70,6 @@ function fileError(file: string, problem: string): ConfigError {
     key: 'file',
     value: file,
     allowed: 'a YAML or properties file of configuration keys',
-    text: `configuration file ${file} ${problem}`,
+    text: `Configuration file ${file} ${problem}`,
   });
 }

@@ -20,7 +20,7 @@ describe('environment', () => {
 
   test('an unknown variable is refused with the nearest known one', () => {
     expect(() => fromEnvironment({ BARNABAS_LOG_RETENTION_MSEC: '1' }, known)).toThrow(
-      'unknown environment variable BARNABAS_LOG_RETENTION_MSEC: the nearest known variable is BARNABAS_LOG_RETENTION_MS',
+      'Unknown environment variable BARNABAS_LOG_RETENTION_MSEC: the nearest known variable is BARNABAS_LOG_RETENTION_MS',
     );
     expect(fromEnvironment({ BARNABAS_BOOTSTRAP: 'x:1' }, known, ['BARNABAS_BOOTSTRAP']).values).toEqual({});
   });
@@ -95,9 +95,9 @@ describe('YAML', () => {
   test.each([
     ['a: [1', 'is not YAML'],
     ['a: 1\na: 2', 'is not YAML'],
-    ['a:\n  b: 1\na.b: 2', 'configuration key a.b is given twice in file /etc/b.yaml'],
-    ['- a', 'must hold keys and values'],
-    ['just text', 'must hold keys and values'],
+    ['a:\n  b: 1\na.b: 2', 'key a.b is set twice in file /etc/b.yaml'],
+    ['- a', 'mapping of keys to values'],
+    ['just text', 'mapping of keys to values'],
   ])('refuses %j', (text, message) => {
     expect(() => parseYaml(text, '/etc/b.yaml')).toThrow(message);
     expect(() => parseYaml(text, '/etc/b.yaml')).toThrow('/etc/b.yaml');

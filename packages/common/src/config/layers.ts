@@ -58,12 +58,12 @@ export function unknownKey(key: string, known: Iterable<string>, where?: string)
   const nearest = names.length === 0 ? undefined : closest(key, names);
   const isMistyped = nearest !== undefined && distance(key, nearest) <= MISTYPED;
   const ofKafka = otherNameOf(key) ?? (isMistyped ? undefined : whyNotHere(key));
-  const allowed = nearest === undefined ? 'no keys at all' : (ofKafka ?? `the nearest known key is ${nearest}`);
+  const allowed = nearest === undefined ? 'no keys are accepted' : (ofKafka ?? `the nearest known key is ${nearest}`);
   return {
     key,
     allowed,
     ...(where === undefined ? {} : { where }),
-    text: `unknown configuration key ${shown(key)}${where === undefined ? '' : ` in ${where}`}: ${allowed}`,
+    text: `Unknown configuration key ${shown(key)}${where === undefined ? '' : ` in ${where}`}: ${allowed}`,
   };
 }
 
@@ -126,8 +126,9 @@ export function fromEnvironment(
 
 function unknownVariable(name: string, known: Iterable<string>): ConfigProblem {
   const names = [...known];
-  const allowed = names.length === 0 ? 'no keys at all' : `the nearest known variable is ${closest(name, names)}`;
-  return { key: name, allowed, where: 'environment', text: `unknown environment variable ${name}: ${allowed}` };
+  const allowed =
+    names.length === 0 ? 'no variables are accepted' : `the nearest known variable is ${closest(name, names)}`;
+  return { key: name, allowed, where: 'environment', text: `Unknown environment variable ${name}: ${allowed}` };
 }
 
 /** The layer of `key=value` flags (`--set log.retention.ms=1000`). The last one of a key wins. */
@@ -156,7 +157,7 @@ export function flattenKeys(tree: Readonly<Record<string, unknown>>, where: stri
       if (isTree(value)) visit(value, `${key}.`);
       else if (Object.hasOwn(values, key)) {
         const allowed = 'each key once';
-        problems.push({ key, allowed, where, text: `configuration key ${key} is given twice in ${where}` });
+        problems.push({ key, allowed, where, text: `Configuration key ${key} is set twice in ${where}` });
       } else values[key] = value;
     }
   };

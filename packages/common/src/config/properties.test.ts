@@ -63,7 +63,7 @@ test('a file of properties is told from YAML, in every encoding that tells itsel
   expect(loadYaml(fileOf('log.dir /ü\nnode.id 1\n')).values).toEqual(wanted);
   expect(loadYaml(fileOf('log.dir: /\\\n  ü\nnode.id: 1\n')).values).toEqual(wanted);
   expect(() => loadYaml(fileOf(Buffer.from('a=1\nlog.dir=/ü\n', 'latin1')))).toThrow('line 2 is not UTF-8');
-  expect(() => loadYaml(fileOf('a=1\nb=1\na=2\n'))).toThrow('has the key a twice, in lines 1 and 3');
+  expect(() => loadYaml(fileOf('a=1\nb=1\na=2\n'))).toThrow('duplicate key a, on lines 1 and 3');
 });
 
 test('keys of Kafka are told with what to do, all at once', () => {
@@ -72,7 +72,7 @@ test('keys of Kafka are told with what to do, all at once', () => {
   const problems = [
     'unknown configuration key "broker.id" in file server.properties line 1: it is node.id here',
     '"metadata.log.dirs" in file server.properties line 2: it is metadata.log.dir here',
-    '"num.io.threads" in file server.properties line 3: nodes choose their threads and queues themselves: remove it',
+    '"num.io.threads" in file server.properties line 3: remove it, because nodes size their threads and queues automatically',
     '"zookeeper.connect" in file server.properties line 4: there is no ZooKeeper here: remove it',
     '"node.idd" in file server.properties line 5: the nearest known key is node.id',
   ];

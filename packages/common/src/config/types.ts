@@ -110,7 +110,7 @@ export function string(
   const schema = z.string().min(minLength);
   return {
     name: 'STRING',
-    allowed: options.allowed ?? (minLength > 0 ? 'a text that is not empty' : 'a text'),
+    allowed: options.allowed ?? (minLength > 0 ? 'a non-empty string' : 'a string'),
     schema: options.pattern === undefined ? schema : schema.regex(options.pattern),
     read: (text) => text,
     write: (value) => value,

@@ -15,7 +15,7 @@ export function yamlLimitProblem(text: string): string | undefined {
   let [tokens, depth] = [0, 0];
   const tooDeep = `is nested deeper than the limit of ${MAX_NESTING} levels`;
   for (const token of new Lexer().lex(text)) {
-    if (++tokens > MAX_TOKENS) return `has more than the limit of ${MAX_TOKENS} tokens: split it into several files`;
+    if (++tokens > MAX_TOKENS) return `exceeds the limit of ${MAX_TOKENS} tokens. Split it into several files.`;
     if (token === '[' || token === '{') depth += 1;
     else if (token === ']' || token === '}') depth -= 1;
     if (depth > MAX_NESTING) return tooDeep;
@@ -25,7 +25,7 @@ export function yamlLimitProblem(text: string): string | undefined {
     Array.from(parser.next(token));
     // The document and the current scalar are on the stack too.
     if (parser.stack.length > MAX_NESTING + 2) return tooDeep;
-    if (parser.stack.some(hasTooManyKeys)) return `has a mapping with more than the limit of ${MAX_KEYS} keys`;
+    if (parser.stack.some(hasTooManyKeys)) return `has a mapping that exceeds the limit of ${MAX_KEYS} keys`;
   }
   return undefined;
 }

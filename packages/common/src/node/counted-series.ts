@@ -43,7 +43,7 @@ export class Series<T> {
 
   #add(given: Labels): T {
     const unknown = Object.keys(given).find((name) => !this.#names.includes(name));
-    if (unknown !== undefined) throw new Error(`the metric ${this.metric.name} has no label ${unknown}`);
+    if (unknown !== undefined) throw new Error(`Metric ${this.metric.name} has no label ${unknown}`);
     const isFull = this.#byKey.size >= MAX_SERIES;
     const labels = isFull ? Object.fromEntries(this.#names.map((name) => [name, OTHERS])) : { ...given };
     const key = this.#keyOf(labels);
@@ -68,7 +68,7 @@ abstract class Counted {
   readonly labelNames: readonly string[];
 
   constructor({ name, help, labels = [] }: MetricOptions) {
-    if (!/^[a-zA-Z_:][\w:]*$/.test(name)) throw new Error(`${name} is no name of a metric`);
+    if (!/^[a-zA-Z_:][\w:]*$/.test(name)) throw new Error(`${name} is not a valid metric name`);
     this.name = name;
     this.help = help;
     this.labelNames = labels;
@@ -91,7 +91,7 @@ export class CountedSum extends Counted implements Counter {
   }
 
   readonly add = (amount: number, labels = NO_LABELS): void => {
-    if (!(amount >= 0 && amount < Infinity)) throw new Error(`the counter ${this.name} cannot grow by ${amount}`);
+    if (!(amount >= 0 && amount < Infinity)) throw new Error(`Cannot increment counter ${this.name} by ${amount}`);
     this.#series.of(labels).sum += amount;
   };
 
@@ -113,7 +113,7 @@ export class CountedBuckets extends Counted implements Histogram {
   }
 
   readonly observe = (value: number, labels = NO_LABELS): void => {
-    if (!Number.isFinite(value)) throw new Error(`the histogram ${this.name} cannot count ${value}`);
+    if (!Number.isFinite(value)) throw new Error(`Histogram ${this.name} cannot observe ${value}`);
     const series = this.#series.of(labels);
     let bucket = 0;
     while (value > (this.#bounds[bucket] ?? Infinity)) bucket++;

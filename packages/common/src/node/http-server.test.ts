@@ -18,6 +18,6 @@ test('health, readiness and metrics, and nothing else', async () => {
   expect(await ask('/healthz?verbose')).toEqual([200, '{"status":"ready"}']);
   expect(await ask('/readyz', 'HEAD')).toEqual([200, '']);
   expect(await ask('/metrics')).toEqual([200, 'a 1\n']);
-  expect(await ask('/metrics', 'POST')).toEqual([405, '{"message":"POST is not served here"}']);
+  expect(await ask('/metrics', 'POST')).toEqual([405, '{"message":"Method POST is not allowed"}']);
   expect((await ask('/other'))[0]).toBe(404);
 });

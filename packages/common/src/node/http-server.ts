@@ -99,7 +99,7 @@ async function answer(
   }
   if (method !== 'GET' && method !== 'HEAD') {
     response.setHeader('allow', 'GET, HEAD');
-    send(405, JSON_TYPE, JSON.stringify({ message: `${method} is not served here` }));
+    send(405, JSON_TYPE, JSON.stringify({ message: `Method ${method} is not allowed` }));
     return;
   }
   if (site !== undefined && path === '/') {
@@ -121,11 +121,11 @@ async function answer(
       return;
     }
     case '/metrics':
-      if (metricsPage === undefined) send(404, 'text/plain', 'no metrics are kept by this process\n');
+      if (metricsPage === undefined) send(404, 'text/plain', 'This process does not collect metrics\n');
       else send(200, metricsPage.contentType, await metricsPage.expose());
       return;
     default:
-      send(404, JSON_TYPE, JSON.stringify({ message: `nothing is served at ${path}` }));
+      send(404, JSON_TYPE, JSON.stringify({ message: `Path ${path} was not found` }));
   }
 }
 

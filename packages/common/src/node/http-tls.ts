@@ -73,11 +73,13 @@ export interface HttpRefusal {
 export function refusalOf(tls: HttpTls, socket: Socket, isProbe: boolean): HttpRefusal | undefined {
   const { encrypted, authorized } = socket as Partial<TLSSocket>;
   if (encrypted !== true) {
-    return tls.acceptsPlaintext ? undefined : { status: 400, message: 'this port speaks HTTPS: ask for https://…' };
+    return tls.acceptsPlaintext
+      ? undefined
+      : { status: 400, message: 'This port requires HTTPS. Use an https:// URL.' };
   }
   if (tls.clientAuth !== 'required' || isProbe) return undefined;
   // A resumed session counts as authorized without a certificate, too.
   const isKnown = authorized === true && (socket as TLSSocket).getPeerX509Certificate() !== undefined;
-  const message = 'show a client certificate that this port trusts (ssl.client.auth is required)';
+  const message = 'This port requires a trusted client certificate (ssl.client.auth is required)';
   return isKnown ? undefined : { status: 403, message };
 }

@@ -80,9 +80,9 @@ describe('Prometheus metrics', () => {
   it('refuses what would spoil a sum for good, and labels that a metric has not', () => {
     const metrics = new PrometheusMetrics({ processMetrics: false });
     const counter = metrics.counter({ name: 'c_total', help: 'c', labels: ['topic'] });
-    for (const amount of [-1, NaN, Infinity]) expect(() => counter.add(amount)).toThrow('cannot grow');
+    for (const amount of [-1, NaN, Infinity]) expect(() => counter.add(amount)).toThrow('Cannot increment');
     expect(() => counter.add(1, { topik: 't' })).toThrow('has no label topik');
-    expect(() => metrics.histogram({ name: 'h', help: 'h', buckets: [1] }).observe(NaN)).toThrow('cannot count');
+    expect(() => metrics.histogram({ name: 'h', help: 'h', buckets: [1] }).observe(NaN)).toThrow('cannot observe');
   });
 
   it('shows of changing labels those of the moment', async () => {

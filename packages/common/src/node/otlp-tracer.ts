@@ -108,8 +108,8 @@ export class OtlpTracer implements Tracer {
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing) {
-        const action = 'start the collector, or correct the address; spans are dropped until it answers';
-        this.#logger.warn('Traces could not be sent', { action, url: this.#url, error });
+        const action = 'start the collector, or correct its address; spans are dropped until it responds';
+        this.#logger.warn('Failed to export traces', { action, url: this.#url, error });
       }
       this.#isFailing = true;
     }

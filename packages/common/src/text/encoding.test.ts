@@ -49,8 +49,8 @@ test('text in an encoding that cannot be told is refused with its line, and read
   expect(read(western, [8], 'windows-1252')).toBe('one\r\ncosts 3 €\r\n');
   expect(decodeText(western, 'latin1')).toBe('one\r\ncosts 3 €\r\n');
   expect(() => decodeText(Buffer.from([0xff, 0xfe, 0x61, 0, 0x62]))).toThrow('it is not UTF-16LE');
-  expect(() => decodeText(Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]))).toThrow('it is UTF-32');
-  expect(() => decodeText(Buffer.from('a'), 'utf-9')).toThrow('there is no encoding "utf-9"');
+  expect(() => decodeText(Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]))).toThrow('UTF-32 is not supported');
+  expect(() => decodeText(Buffer.from('a'), 'utf-9')).toThrow('unknown encoding "utf-9"');
 });
 
 test('whatever the bytes are, they are read or refused with a TextEncodingError', () => {

@@ -47,7 +47,7 @@ export function detectEncoding(start: Uint8Array, isWhole = false): DetectedEnco
   if (!isWhole && start.length < TELLING_BYTES && mayTellMore(start)) return undefined;
   for (const [encoding, mark] of MARKS) {
     if (start.length < mark.length || !mark.every((byte, at) => start[at] === byte)) continue;
-    if (encoding === 'utf-32') throw new TextEncodingError(`it is UTF-32, which is not read: ${REMEDY}`);
+    if (encoding === 'utf-32') throw new TextEncodingError(`UTF-32 is not supported: ${REMEDY}`);
     return { encoding, markBytes: mark.length };
   }
   if (start.length < 2) return { encoding: 'utf-8', markBytes: 0 };
@@ -114,7 +114,7 @@ export class TextReader {
     try {
       this.#decoder = new TextDecoder(encoding, { fatal: true });
     } catch {
-      throw new TextEncodingError(`there is no encoding ${JSON.stringify(encoding)}: use utf-8 or windows-1252`);
+      throw new TextEncodingError(`unknown encoding ${JSON.stringify(encoding)}: use utf-8 or windows-1252`);
     }
     this.#encoding = this.#decoder.encoding;
   }

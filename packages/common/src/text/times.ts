@@ -6,7 +6,8 @@
  */
 
 /** For messages: what `parseTime` takes. */
-export const TIME_FORMS = '2026-07-01T12:00:00Z, 2026-07-01 12:00 (UTC without a zone), or seconds or ms since 1970';
+export const TIME_FORMS =
+  '2026-07-01T12:00:00Z, 2026-07-01 12:00 (UTC if no zone is given), or seconds or ms since 1970';
 
 export interface DateOptions {
   /** `month`: 01/02/2024 is the 2nd of January, as PostgreSQL has it by default. */

@@ -14,7 +14,7 @@ export function writeFailure(target: string, error: unknown): string {
       return `${place} is on a read-only file system`;
     case 'EACCES':
     case 'EPERM':
-      return `there is no permission to write in ${place}`;
+      return `this process has no permission to write to ${place}`;
     case 'ENOSPC':
       return 'the disk is full';
     default:

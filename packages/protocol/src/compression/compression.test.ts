@@ -118,7 +118,7 @@ describe('snappy', () => {
 
   test('a few bytes that declare much reserve nothing', () => {
     // The varint of 60 MiB, below the cap, and three bytes of data.
-    expect(() => decompress('snappy', Buffer.from('8080801e000000', 'hex'))).toThrow(/more than it can hold/);
+    expect(() => decompress('snappy', Buffer.from('8080801e000000', 'hex'))).toThrow(/more bytes than it can hold/);
   });
 
   test('a size of more than 32 bits is refused', () => {
@@ -156,7 +156,7 @@ describe('zstd', () => {
   test('a frame that declares more than its blocks can make is refused before anything is allocated', () => {
     // Single segment, eight-byte size of 60 MiB, one raw block of one byte.
     const frame = Buffer.from('28b52ffde0' + '0000c00300000000' + '090000' + '61', 'hex');
-    expect(() => decompress('zstd', frame)).toThrow(/declares more than it holds/);
+    expect(() => decompress('zstd', frame)).toThrow(/declares more bytes than it holds/);
   });
 
   test('a dictionary and a window beyond 128 MiB are refused', () => {

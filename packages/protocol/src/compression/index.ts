@@ -32,11 +32,12 @@ export const COMPRESSION_LEVELS: { readonly [Type in CompressionType]: Levels | 
 export function compressionLevel(type: CompressionType, level: number | undefined): number {
   const levels = COMPRESSION_LEVELS[type];
   if (level === undefined) return levels?.default ?? 0;
-  if (levels === undefined) throw new BarnabasError('INVALID_CONFIG', `${type} has no compression level: leave it out`);
+  if (levels === undefined)
+    throw new BarnabasError('INVALID_CONFIG', `${type} does not support a compression level. Omit the level.`);
   if (!Number.isInteger(level) || level < levels.lowest || level > levels.highest) {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `the compression level of ${type} must be ${levels.lowest} to ${levels.highest}, not ${level}`,
+      `The compression level of ${type} must be from ${levels.lowest} to ${levels.highest}, not ${level}`,
       { level },
     );
   }

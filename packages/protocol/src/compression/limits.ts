@@ -15,14 +15,14 @@ export const DEFAULT_MAX_DECOMPRESSED_BYTES = 64 * 1024 * 1024;
 export function tooLargeWhenDecompressed(type: CompressionType, maxBytes: number): BarnabasError {
   return new BarnabasError(
     'MESSAGE_TOO_LARGE',
-    `the ${type} data of a batch decompresses to more than ${maxBytes} bytes: send smaller batches`,
+    `The ${type} data of a batch decompresses to more than ${maxBytes} bytes. Send smaller batches.`,
     { compression: type, maxBytes },
   );
 }
 
 /** Creates the error for malformed compressed data. `why` is the codec's exception or a description. */
 export function undecodable(type: CompressionType, why: unknown): BarnabasError {
-  return new BarnabasError('CORRUPT_MESSAGE', `the ${type} data of a batch cannot be decompressed: ${String(why)}`);
+  return new BarnabasError('CORRUPT_MESSAGE', `The ${type} data of a batch cannot be decompressed: ${String(why)}`);
 }
 
 /** Whether node:zlib stopped because its output reached `maxOutputLength`. */

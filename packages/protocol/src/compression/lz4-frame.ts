@@ -45,7 +45,7 @@ export function lz4ContentSize(data: Uint8Array, maxBytes: number): number {
     at += 4;
     if (word === 0) break;
     const size = word % UNCOMPRESSED_BLOCK;
-    if (size > header.blockMaxBytes || size > frame.length - at) throw undecodable('lz4', 'a block is cut short');
+    if (size > header.blockMaxBytes || size > frame.length - at) throw undecodable('lz4', 'a block is truncated');
     const contentSize = word >= UNCOMPRESSED_BLOCK ? size : blockContentSize(frame, at, at + size);
     if (contentSize > header.blockMaxBytes) throw undecodable('lz4', 'a block is larger than its frame allows');
     total += contentSize;
@@ -53,7 +53,7 @@ export function lz4ContentSize(data: Uint8Array, maxBytes: number): number {
     at += size + header.blockChecksumBytes;
   }
   if (at + header.contentChecksumBytes !== frame.length)
-    throw undecodable('lz4', 'the frame does not end with the data');
+    throw undecodable('lz4', 'the frame does not end at the end of the data');
   if (header.contentSize !== undefined && header.contentSize !== total) {
     throw undecodable('lz4', 'the declared content size is wrong');
   }
@@ -61,17 +61,17 @@ export function lz4ContentSize(data: Uint8Array, maxBytes: number): number {
 }
 
 function readHeader(frame: Buffer): Lz4FrameHeader {
-  if (frame.length < 7 || frame.readUInt32LE(0) !== MAGIC) throw undecodable('lz4', 'this is no LZ4 frame');
+  if (frame.length < 7 || frame.readUInt32LE(0) !== MAGIC) throw undecodable('lz4', 'the data is not an LZ4 frame');
   const flags = frame.readUInt8(4);
   const descriptor = frame.readUInt8(5);
   if (flags >>> 6 !== 1 || (flags & 0x02) !== 0) throw undecodable('lz4', 'the frame version is not supported');
-  if ((flags & 0x01) !== 0) throw undecodable('lz4', 'the frame wants a dictionary');
+  if ((flags & 0x01) !== 0) throw undecodable('lz4', 'the frame requires a dictionary');
   const blockMaxBytes = BLOCK_MAX_BYTES[(descriptor >>> 4) & 0x07];
   if (blockMaxBytes === undefined || (descriptor & 0x8f) !== 0)
     throw undecodable('lz4', 'the block size is not supported');
   const hasContentSize = (flags & 0x08) !== 0;
   const headerBytes = hasContentSize ? 15 : 7;
-  if (frame.length < headerBytes) throw undecodable('lz4', 'the frame header is cut short');
+  if (frame.length < headerBytes) throw undecodable('lz4', 'the frame header is truncated');
   return {
     headerBytes,
     blockMaxBytes,
@@ -91,7 +91,7 @@ function blockContentSize(frame: Uint8Array, start: number, end: number): number
     if (literals === 15) {
       let more: number;
       do {
-        if (at >= end) throw undecodable('lz4', 'a literal length is cut short');
+        if (at >= end) throw undecodable('lz4', 'a literal length is truncated');
         more = frame[at++] as number;
         literals += more;
       } while (more === 255);
@@ -101,12 +101,12 @@ function blockContentSize(frame: Uint8Array, start: number, end: number): number
     // The last sequence has literals only.
     if (at === end) return size;
     at += 2;
-    if (at > end) throw undecodable('lz4', 'a sequence is cut short');
+    if (at > end) throw undecodable('lz4', 'a sequence is truncated');
     let match = (token & 0x0f) + 4;
     if (match === 19) {
       let more: number;
       do {
-        if (at >= end) throw undecodable('lz4', 'a match length is cut short');
+        if (at >= end) throw undecodable('lz4', 'a match length is truncated');
         more = frame[at++] as number;
         match += more;
       } while (more === 255);

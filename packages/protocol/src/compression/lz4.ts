@@ -22,7 +22,7 @@ export function lz4Decompress(data: Uint8Array, maxBytes: number): Buffer {
   } catch (error) {
     throw undecodable('lz4', error);
   }
-  if (content.length !== size) throw undecodable('lz4', 'the content is not as long as its blocks say');
+  if (content.length !== size) throw undecodable('lz4', 'the content length does not match its blocks');
   return content;
 }
 

@@ -49,14 +49,14 @@ function isXerial(data: Uint8Array): boolean {
 
 function xerialBlocks(data: Uint8Array): Uint8Array[] {
   const view = Buffer.from(data.buffer, data.byteOffset, data.length);
-  if (view.readUInt32BE(12) !== 1) throw undecodable('snappy', 'this xerial framing needs a newer reader');
+  if (view.readUInt32BE(12) !== 1) throw undecodable('snappy', 'this version of the xerial framing is not supported');
   const blocks: Uint8Array[] = [];
   let at = XERIAL_HEADER.length;
   while (at < view.length) {
-    if (at + 4 > view.length) throw undecodable('snappy', 'a block length is cut short');
+    if (at + 4 > view.length) throw undecodable('snappy', 'a block length is truncated');
     const length = view.readUInt32BE(at);
     at += 4;
-    if (length > view.length - at) throw undecodable('snappy', 'a block is cut short');
+    if (length > view.length - at) throw undecodable('snappy', 'a block is truncated');
     blocks.push(view.subarray(at, at + length));
     at += length;
   }
@@ -71,11 +71,12 @@ function declaredSize(block: Uint8Array): number {
     if (byte === undefined) throw undecodable('snappy', 'a block has no size');
     size += (byte & 0x7f) * 2 ** (7 * index);
     if (byte < 0x80) {
-      if (size > block.length * MAX_EXPANSION) throw undecodable('snappy', 'a block declares more than it can hold');
+      if (size > block.length * MAX_EXPANSION)
+        throw undecodable('snappy', 'a block declares more bytes than it can hold');
       return size;
     }
   }
-  throw undecodable('snappy', 'the size of a block is no 32-bit number');
+  throw undecodable('snappy', 'the size of a block is not a 32-bit number');
 }
 
 function uncompressBlock(block: Uint8Array): Buffer {

@@ -60,27 +60,28 @@ export function walkZstdFrame(data: Uint8Array, maxBytes: number): ZstdFrame {
         atMost += header.blockMaxBytes;
         break;
       default:
-        throw undecodable('zstd', 'a block is of the reserved type');
+        throw undecodable('zstd', 'a block has the reserved type');
     }
     if (atLeast > maxBytes) throw tooLargeWhenDecompressed('zstd', maxBytes);
   }
-  if (at + header.checksumBytes !== frame.length) throw undecodable('zstd', 'the frame does not end with the data');
+  if (at + header.checksumBytes !== frame.length)
+    throw undecodable('zstd', 'the frame does not end at the end of the data');
   if (contentSize !== undefined && contentSize > atMost)
-    throw undecodable('zstd', 'the frame declares more than it holds');
+    throw undecodable('zstd', 'the frame declares more bytes than it holds');
   return { contentBound: Math.min(contentSize ?? atMost, maxBytes), contentSize };
 }
 
 function readHeader(frame: Buffer): ZstdFrameHeader {
-  if (frame.length < 6 || frame.readUInt32LE(0) !== MAGIC) throw undecodable('zstd', 'this is no zstd frame');
+  if (frame.length < 6 || frame.readUInt32LE(0) !== MAGIC) throw undecodable('zstd', 'the data is not a zstd frame');
   const descriptor = frame.readUInt8(4);
   if ((descriptor & 0x08) !== 0) throw undecodable('zstd', 'the frame uses reserved bits');
-  if ((descriptor & 0x03) !== 0) throw undecodable('zstd', 'the frame wants a dictionary');
+  if ((descriptor & 0x03) !== 0) throw undecodable('zstd', 'the frame requires a dictionary');
   const isSingleSegment = (descriptor & 0x20) !== 0;
   const sizeFlag = descriptor >>> 6;
   const sizeBytes = sizeFlag === 0 && isSingleSegment ? 1 : (CONTENT_SIZE_BYTES[sizeFlag] ?? 0);
   const sizeAt = 5 + (isSingleSegment ? 0 : 1);
   const headerBytes = sizeAt + sizeBytes;
-  if (frame.length < headerBytes) throw undecodable('zstd', 'the frame header is cut short');
+  if (frame.length < headerBytes) throw undecodable('zstd', 'the frame header is truncated');
   const contentSize = readContentSize(frame, sizeAt, sizeBytes);
   const windowBytes = isSingleSegment ? (contentSize ?? 0) : windowSize(frame.readUInt8(5));
   if (!isSingleSegment && windowBytes > WINDOW_MAX_BYTES)

@@ -84,7 +84,7 @@ export function fromJsonValue(value: unknown, shape: Shape): Uint8Array {
 
 function writeMessage(writer: protobuf.Writer, value: unknown, shape: Shape, place: string, depth: number): void {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw wrong(place, 'an object');
-  if (depth > MAX_DEPTH) throw new RangeError(`objects are more than ${MAX_DEPTH} deep in each other`);
+  if (depth > MAX_DEPTH) throw new RangeError(`objects are nested more than ${MAX_DEPTH} levels deep`);
   for (const [name, member] of Object.entries(value)) {
     const field = shape.byName.get(name);
     if (field === undefined || member === null) continue;
@@ -119,7 +119,7 @@ function writeValue(writer: protobuf.Writer, value: unknown, field: Field, at: s
 function writeScalar(writer: protobuf.Writer, value: unknown, type: Scalar, at: string): void {
   switch (type) {
     case 'string':
-      if (typeof value !== 'string') throw wrong(at, 'a text');
+      if (typeof value !== 'string') throw wrong(at, 'a string');
       writer.string(value);
       return;
     case 'bytes':
@@ -169,7 +169,7 @@ function integerOf(value: unknown, type: string, at: string): bigint {
   const bits = type.endsWith('64') ? 64 : 32;
   const fits = integer !== undefined && (isSigned ? BigInt.asIntN(bits, integer) : BigInt.asUintN(bits, integer));
   if (integer === undefined || fits !== integer) {
-    throw wrong(at, `a whole number of ${bits} bits${isSigned ? '' : ', and none below 0'}`);
+    throw wrong(at, `${isSigned ? 'a signed' : 'an unsigned'} ${bits}-bit integer`);
   }
   return integer;
 }

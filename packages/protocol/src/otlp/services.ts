@@ -118,7 +118,7 @@ export function requestFromJson(signal: Signal, text: string): ExportRequest {
 
 function notThese(signal: Signal, encoding: string, error: unknown): BarnabasError {
   const why = error instanceof Error ? error.message : String(error);
-  return new BarnabasError('INVALID_REQUEST', `the request is no ${signal} of OTLP in ${encoding}: ${why}`);
+  return new BarnabasError('INVALID_REQUEST', `The request is not valid OTLP ${signal} in ${encoding}: ${why}`);
 }
 
 export function responseToJson(signal: Signal, response: ExportResponse): string {

@@ -83,11 +83,11 @@ export function checkMessage(bytes: Uint8Array, shape: Shape): void {
 }
 
 function check(reader: protobuf.Reader, end: number, shape: Shape, depth: number): void {
-  if (depth > MAX_DEPTH) throw new RangeError(`messages are more than ${MAX_DEPTH} deep in each other`);
+  if (depth > MAX_DEPTH) throw new RangeError(`messages are nested more than ${MAX_DEPTH} levels deep`);
   while (reader.pos < end) {
     const tag = reader.uint32();
     const [number, wireType] = [tag >>> 3, tag & 7];
-    if (number === 0) throw new RangeError('there is no field 0');
+    if (number === 0) throw new RangeError('field number 0 is not valid');
     const field = shape.byNumber.get(number);
     if (field === undefined) {
       reader.skipType(wireType);
@@ -95,18 +95,18 @@ function check(reader: protobuf.Reader, end: number, shape: Shape, depth: number
     }
     const isPacked = wireType === LENGTH_DELIMITED && field.isRepeated;
     if (wireType !== field.wireType && !isPacked) {
-      throw new RangeError(`the field ${field.name} has the wire type ${wireType} instead of ${field.wireType}`);
+      throw new RangeError(`field ${field.name} has wire type ${wireType} instead of ${field.wireType}`);
     }
     if (wireType !== LENGTH_DELIMITED) {
       reader.skipType(wireType);
       continue;
     }
     const last = reader.uint32() + reader.pos;
-    if (last > end) throw new RangeError(`the field ${field.name} is longer than its message`);
+    if (last > end) throw new RangeError(`field ${field.name} is longer than its message`);
     if (typeof field.type !== 'string') check(reader, last, field.type, depth + 1);
     else if (field.wireType === LENGTH_DELIMITED) reader.pos = last;
     else while (reader.pos < last) reader.skipType(field.wireType);
-    if (reader.pos !== last) throw new RangeError(`the field ${field.name} does not end where it says`);
+    if (reader.pos !== last) throw new RangeError(`field ${field.name} does not match its declared length`);
   }
   if (reader.pos !== end) throw new RangeError('a field is longer than its message');
 }

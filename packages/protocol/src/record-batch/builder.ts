@@ -91,7 +91,7 @@ export class BatchBuilder {
     this.#limitName = options.limitName ?? "the topic's max.message.bytes";
     this.#larger = options.grow ?? twiceAsLarge;
     this.#buffer = options.buffer ?? Buffer.allocUnsafeSlow(INITIAL_BYTES);
-    assert(this.#buffer.length >= layout.RECORDS_AT, 'a batch needs room for its header');
+    assert(this.#buffer.length >= layout.RECORDS_AT, 'the buffer has space for the batch header');
   }
 
   get recordCount(): number {
@@ -118,7 +118,7 @@ export class BatchBuilder {
    * record cannot fit in any batch, and INVALID_TIMESTAMP if its timestamp is invalid.
    */
   tryAppend(record: Record): boolean {
-    assert(!this.#isBuilt, 'a builder makes one batch');
+    assert(!this.#isBuilt, 'a builder builds only one batch');
     const { key, value, headers, timestamp } = record;
     if (!Number.isSafeInteger(timestamp) || timestamp < -1 || timestamp > MAX_TIMESTAMP)
       throw invalidTimestamp(timestamp);
@@ -145,7 +145,7 @@ export class BatchBuilder {
 
   /** Fills in the header and returns the batch. The builder cannot be used afterwards. */
   build(fields: BatchFields = NO_PRODUCER): Buffer {
-    assert(!this.#isBuilt, 'a builder makes one batch');
+    assert(!this.#isBuilt, 'a builder builds only one batch');
     assert(this.#recordCount > 0, 'a batch has records');
     this.#isBuilt = true;
     const batch = this.#batchWithoutHeader();
@@ -171,7 +171,7 @@ export class BatchBuilder {
     if (alone > this.#maxBatchBytes) {
       throw new BarnabasError(
         'MESSAGE_TOO_LARGE',
-        `a record of ${recordBytes} bytes makes a batch larger than ${this.#limitName} (${this.#maxBatchBytes} bytes)`,
+        `A record of ${recordBytes} bytes makes the batch larger than ${this.#limitName} (${this.#maxBatchBytes} bytes)`,
         { recordBytes, maxBatchBytes: this.#maxBatchBytes },
       );
     }
@@ -263,7 +263,7 @@ function writeHeader(buffer: Buffer, position: number, header: RecordHeader): nu
 function invalidTimestamp(timestamp: number): BarnabasError {
   return new BarnabasError(
     'INVALID_TIMESTAMP',
-    `a timestamp is milliseconds since 1970, or -1 for none: ${timestamp}`,
+    `A timestamp must be milliseconds since the Unix epoch, or -1 for none, not ${timestamp}`,
     {
       timestamp,
     },

@@ -61,7 +61,7 @@ export function fillerBatch(at: {
   readonly lastOffset: number;
   readonly partitionLeaderEpoch: number;
 }): Buffer {
-  assert(at.lastOffset - at.baseOffset <= MAX_OFFSET_DELTA, 'the offsets of a batch differ by 31 bits', at);
+  assert(at.lastOffset - at.baseOffset <= MAX_OFFSET_DELTA, 'the offset deltas of a batch fit in 31 bits', at);
   const filler = Buffer.alloc(layout.RECORDS_AT);
   patchBatch(filler, 0, at);
   filler.writeInt8(layout.MAGIC, layout.MAGIC_AT);

@@ -78,10 +78,10 @@ export function readControlRecord(record: Pick<Record, 'key' | 'value'>): Contro
 
 /** A later version may append fields, so more bytes than are read are no error. */
 function view(bytes: Uint8Array | null, atLeast: number, field: string): Buffer {
-  if (bytes === null || bytes.length < atLeast) throw malformed(`its ${field} is cut short`);
+  if (bytes === null || bytes.length < atLeast) throw malformed(`its ${field} is truncated`);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 function malformed(why: string): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `a control record is refused: ${why}`);
+  return new BarnabasError('INVALID_RECORD', `Invalid control record: ${why}`);
 }

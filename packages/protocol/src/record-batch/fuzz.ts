@@ -68,7 +68,7 @@ function check(input: Buffer, random: Random, describe: () => string): string {
   try {
     const first = read(surrounded(input, 0x00));
     const second = read(surrounded(input, 0xff));
-    assert(first === second, 'bytes around the input made a difference', { first, second });
+    assert(first === second, 'the bytes around the input changed the outcome', { first, second });
     patchIfValid(Buffer.from(input), random);
     return first.startsWith('accepted') ? 'accepted' : (first.split(':', 1)[0] ?? '');
   } catch (error) {
@@ -105,17 +105,17 @@ function outcomeOf(error: unknown): string {
 function readRecords(input: Buffer, at: number, header: BatchHeader): string {
   const options = { maxDecompressedBytes: FUZZ_MAX_DECOMPRESSED_BYTES };
   const records = decodeRecords(input, at, options);
-  assert(records.length === header.recordCount, 'as many records as the header says', { count: records.length });
+  assert(records.length === header.recordCount, 'the record count matches the header', { count: records.length });
   let previous = header.baseOffset - 1;
   let bytes = 0;
   for (const record of records) {
-    assert(record.offset > previous && record.offset <= header.lastOffset, 'offsets grow within the batch');
+    assert(record.offset > previous && record.offset <= header.lastOffset, 'offsets increase within the batch');
     assert(Number.isSafeInteger(record.timestamp), 'timestamps are safe integers');
     previous = record.offset;
     bytes += sizeOf(record, header, input);
   }
   const allowed = header.compression === 'none' ? header.sizeInBytes : FUZZ_MAX_DECOMPRESSED_BYTES;
-  assert(bytes <= allowed, 'no more bytes than there are', { bytes, allowed });
+  assert(bytes <= allowed, 'the decoded size is within bounds', { bytes, allowed });
   const [first] = iterateRecords(input, at, options);
   assert(first?.offset === records[0]?.offset, 'both ways of reading agree');
   return `${records.length}/${bytes}/${header.isControl ? readControls(records) : ''}`;
@@ -138,7 +138,7 @@ function sizeOf(record: StoredRecord, header: BatchHeader, input: Buffer): numbe
     size += part.length;
     if (header.compression !== 'none') continue;
     const start = part.byteOffset - input.byteOffset;
-    assert(part.buffer === input.buffer, 'views are of the input');
+    assert(part.buffer === input.buffer, 'views refer to the input buffer');
     assert(start >= 0 && start + part.length <= input.length, 'views lie within the input');
   }
   return size;

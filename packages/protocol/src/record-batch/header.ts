@@ -67,7 +67,7 @@ export function validateBatch(buffer: Buffer, at = 0, limits: BatchLimits = {}):
   if (maxBatchBytes !== undefined && header.sizeInBytes > maxBatchBytes) {
     throw new BarnabasError(
       'MESSAGE_TOO_LARGE',
-      `a batch of ${header.sizeInBytes} bytes is larger than the topic's max.message.bytes (${maxBatchBytes} bytes): send smaller batches, or raise it`,
+      `A batch of ${header.sizeInBytes} bytes is larger than the topic's max.message.bytes (${maxBatchBytes} bytes). Send smaller batches, or raise the limit.`,
       { sizeInBytes: header.sizeInBytes, maxBatchBytes },
     );
   }
@@ -75,7 +75,7 @@ export function validateBatch(buffer: Buffer, at = 0, limits: BatchLimits = {}):
   if (crc !== header.crc) {
     throw new BarnabasError(
       'CORRUPT_MESSAGE',
-      `the batch at byte ${at} fails its CRC: its bytes have changed since it was built`,
+      `The batch at byte ${at} failed its CRC check: it was corrupted after it was built`,
       {
         at,
         baseOffset: header.baseOffset,
@@ -97,16 +97,21 @@ export function validateProducerBatch(header: BatchHeader, { mayCommit = false }
   // With strictly increasing deltas, which decoding checks, this makes them 0 to recordCount - 1.
   if (lastOffsetDelta !== recordCount - 1) throw invalid(`its last offset delta must be ${recordCount - 1}`);
   if (header.isControl && !(mayCommit && header.isTransactional)) {
-    throw invalid('only the server writes control batches, but for the end of a transaction that its leader commits');
+    throw invalid(
+      'only the server writes control batches, except for the marker that ends a leader-committed transaction',
+    );
   }
   if (header.hasDeleteHorizon) throw invalid('only compaction sets a delete horizon');
   if (header.timestampType === 'LogAppendTime') {
-    throw new BarnabasError('INVALID_TIMESTAMP', 'a producer sends CreateTime; the topic decides on LogAppendTime');
+    throw new BarnabasError(
+      'INVALID_TIMESTAMP',
+      'A producer must send CreateTime timestamps. LogAppendTime is a topic setting.',
+    );
   }
   if (producerId === -1) {
     if (header.isTransactional) throw invalid('a transactional batch needs a producer id');
   } else if (producerEpoch < 0 || baseSequence < 0) {
-    throw invalid('a producer id comes with an epoch and a base sequence of 0 or more');
+    throw invalid('a batch with a producer id needs a non-negative epoch and base sequence');
   }
 }
 
@@ -183,17 +188,17 @@ function readSize(buffer: Buffer, at: number): number {
   if (available > layout.MAGIC_AT) {
     const magic = buffer.readInt8(at + layout.MAGIC_AT);
     if (magic === 0 || magic === 1) {
-      throw refused('UNSUPPORTED_FOR_MESSAGE_FORMAT', 'it is a message set of before Kafka 0.11', at, magic);
+      throw refused('UNSUPPORTED_FOR_MESSAGE_FORMAT', 'it uses the message format from before Kafka 0.11', at, magic);
     }
-    if (magic !== layout.MAGIC) throw refused('CORRUPT_MESSAGE', `its magic is not ${layout.MAGIC}`, at, magic);
+    if (magic !== layout.MAGIC) throw refused('CORRUPT_MESSAGE', `its magic byte is not ${layout.MAGIC}`, at, magic);
   }
-  if (available < layout.RECORDS_AT) throw refused('CORRUPT_MESSAGE', 'its header is cut short', at, available);
+  if (available < layout.RECORDS_AT) throw refused('CORRUPT_MESSAGE', 'its header is truncated', at, available);
   const batchLength = buffer.readInt32BE(at + layout.BATCH_LENGTH_AT);
   const sizeInBytes = batchLength + layout.LENGTH_OVERHEAD_BYTES;
   if (sizeInBytes < layout.RECORDS_AT) {
     throw refused('CORRUPT_MESSAGE', 'its length is too small for a header', at, batchLength);
   }
-  if (sizeInBytes > available) throw refused('CORRUPT_MESSAGE', 'it is cut short', at, batchLength);
+  if (sizeInBytes > available) throw refused('CORRUPT_MESSAGE', 'it is truncated', at, batchLength);
   return sizeInBytes;
 }
 
@@ -220,27 +225,27 @@ function checkCount(header: BatchHeader, at: number): void {
   const { recordCount, lastOffsetDelta, compression } = header;
   const payloadBytes = header.sizeInBytes - layout.RECORDS_AT;
   if (recordCount < 0 || recordCount > lastOffsetDelta + 1) {
-    throw refused('CORRUPT_MESSAGE', 'its record count does not fit its offsets', at, recordCount);
+    throw refused('CORRUPT_MESSAGE', 'its record count does not match its offsets', at, recordCount);
   }
   const fewestBytes = compression === 'none' ? recordCount * layout.SMALLEST_RECORD_BYTES : Math.min(recordCount, 1);
   if (payloadBytes < fewestBytes) {
     throw refused('CORRUPT_MESSAGE', 'its record count is more than its bytes can hold', at, recordCount);
   }
   if (recordCount === 0 && payloadBytes !== 0) {
-    throw refused('CORRUPT_MESSAGE', 'it has no records but bytes behind its header', at, payloadBytes);
+    throw refused('CORRUPT_MESSAGE', 'it has no records, but has bytes after its header', at, payloadBytes);
   }
 }
 
 function unknownCompression(code: number, at: number): BarnabasError {
-  return refused('UNSUPPORTED_COMPRESSION_TYPE', `its compression type ${code} is not known`, at, code);
+  return refused('UNSUPPORTED_COMPRESSION_TYPE', `its compression type ${code} is unknown`, at, code);
 }
 
 function refused(name: ErrorName, why: string, at: number, value: number): BarnabasError {
-  return new BarnabasError(name, `the batch at byte ${at} is refused: ${why}`, { at, value });
+  return new BarnabasError(name, `Invalid batch at byte ${at}: ${why}`, { at, value });
 }
 
 function invalid(why: string): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `a producer may not send this batch: ${why}`);
+  return new BarnabasError('INVALID_RECORD', `Invalid producer batch: ${why}`);
 }
 
 const INT16_MAX = 0x7fff;
@@ -258,14 +263,18 @@ export interface LeaderAssignment {
  */
 export function patchBatch(buffer: Buffer, at: number, assignment: LeaderAssignment): void {
   const { baseOffset, partitionLeaderEpoch } = assignment;
-  assert(Number.isSafeInteger(baseOffset) && baseOffset >= 0, 'a base offset is a safe integer from 0', { baseOffset });
+  assert(Number.isSafeInteger(baseOffset) && baseOffset >= 0, 'a base offset is a non-negative safe integer', {
+    baseOffset,
+  });
   layout.writeInt64(buffer, baseOffset, at + layout.BASE_OFFSET_AT);
   buffer.writeInt32BE(partitionLeaderEpoch, at + layout.PARTITION_LEADER_EPOCH_AT);
 }
 
 /** Switches the batch to LogAppendTime, which gives all its records the timestamp `timestampMs`. */
 export function setLogAppendTime(buffer: Buffer, at: number, timestampMs: number): void {
-  assert(Number.isSafeInteger(timestampMs) && timestampMs >= 0, 'a log append time is a time', { timestampMs });
+  assert(Number.isSafeInteger(timestampMs) && timestampMs >= 0, 'a log append time is a non-negative safe integer', {
+    timestampMs,
+  });
   const attributes = buffer.readUInt16BE(at + layout.ATTRIBUTES_AT);
   buffer.writeUInt16BE(attributes | layout.LOG_APPEND_TIME_BIT, at + layout.ATTRIBUTES_AT);
   layout.writeInt64(buffer, timestampMs, at + layout.MAX_TIMESTAMP_AT);

@@ -196,7 +196,7 @@ describe.each(COMPRESSION_TYPES)('malformed records in a valid %s batch', (compr
     const body = encode({});
     body[0] = ((body[0] as number) + 2) | 0;
     const overlong = Buffer.concat([body.subarray(0, 2), Buffer.from([0x80, 0x00]), body.subarray(3)]);
-    expect(() => decodeRecords(around([overlong], compression))).toThrow(/longer than its value needs/);
+    expect(() => decodeRecords(around([overlong], compression))).toThrow(/not minimally encoded/);
   });
 });
 

@@ -82,7 +82,7 @@ export class RecordReader {
     const maxBytes = options.maxDecompressedBytes ?? DEFAULT_MAX_DECOMPRESSED_BYTES;
     const content = decompress(compression, batch.subarray(at + RECORDS_AT, end), maxBytes);
     if (recordCount * SMALLEST_RECORD_BYTES > content.length) {
-      throw new BarnabasError('CORRUPT_MESSAGE', 'a batch counts more records than its bytes can hold', {
+      throw new BarnabasError('CORRUPT_MESSAGE', 'A batch declares more records than its bytes can hold', {
         recordCount,
         bytes: content.length,
       });
@@ -150,7 +150,7 @@ export class RecordReader {
 
   #offset(delta: number): number {
     if (delta <= this.#lastDelta || delta > this.header.lastOffsetDelta) {
-      throw invalid('offsets must grow and end at the last offset of the batch', this.#varints.position);
+      throw invalid('offsets must increase and end at the last offset of the batch', this.#varints.position);
     }
     this.#lastDelta = delta;
     return this.header.baseOffset + delta;
@@ -159,17 +159,18 @@ export class RecordReader {
   /** Where the record ends whose length comes next. */
   #recordEnd(): number {
     const varints = this.#varints;
-    if (this.#remaining <= 0) throw invalid('there is no record left', varints.position);
+    if (this.#remaining <= 0) throw invalid('the batch has no more records', varints.position);
     const length = varints.readVarint();
     const end = varints.position + length;
-    if (length < SMALLEST_RECORD_BYTES - 1 || end > varints.end) throw invalid('its length is wrong', varints.position);
+    if (length < SMALLEST_RECORD_BYTES - 1 || end > varints.end)
+      throw invalid('its length is invalid', varints.position);
     varints.position++; // attributes: no bit is in use
     return end;
   }
 
   #endRecord(end: number): void {
     const { position } = this.#varints;
-    if (position !== end) throw invalid('it is not as long as it says', position);
+    if (position !== end) throw invalid('it does not match its declared length', position);
     this.#remaining--;
   }
 
@@ -186,7 +187,7 @@ export class RecordReader {
     const length = varints.readVarint();
     if (length === -1) return -1;
     const start = varints.position;
-    if (length < 0 || length > end - start) throw invalid('a length in it is wrong', start);
+    if (length < 0 || length > end - start) throw invalid('one of its fields has an invalid length', start);
     varints.position = start + length;
     return length;
   }
@@ -196,7 +197,7 @@ export class RecordReader {
     const count = varints.readVarint();
     if (count === 0) return NO_HEADERS;
     if (count < 0 || count > (end - varints.position) / SMALLEST_HEADER_BYTES) {
-      throw invalid('it counts more headers than its bytes can hold', varints.position);
+      throw invalid('it declares more headers than its bytes can hold', varints.position);
     }
     const headers = new Array<RecordHeader>(count);
     for (let index = 0; index < count; index++) {
@@ -209,12 +210,12 @@ export class RecordReader {
     const varints = this.#varints;
     const length = varints.readVarint();
     const start = varints.position;
-    if (length < 0 || length > end - start) throw invalid('the length of a header name is wrong', start);
+    if (length < 0 || length > end - start) throw invalid('the length of a header name is invalid', start);
     varints.position = start + length;
     return this.#bytes.toString('utf8', start, start + length);
   }
 }
 
 function invalid(why: string, position: number): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `a record before byte ${position} is refused: ${why}`, { position });
+  return new BarnabasError('INVALID_RECORD', `Invalid record before byte ${position}: ${why}`, { position });
 }

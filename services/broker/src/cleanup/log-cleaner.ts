@@ -37,8 +37,8 @@ export class LogCleaner {
       select: () => this.#select(),
       run: (partition, job) => this.#clean(partition, job),
       failure: {
-        message: 'Compaction failed for a partition',
-        action: 'check the disk; it is retried after log.cleaner.backoff.ms',
+        message: 'Failed to compact partition',
+        action: 'check the disk; compaction is retried after log.cleaner.backoff.ms',
       },
     });
   }
@@ -80,7 +80,7 @@ export class LogCleaner {
         pace: (bytes) => this.#pacer.take(bytes).then(job.progressed),
         isOver: () => this.task.isOver,
       });
-      logger.debug('Compacted a log', { topic: partition.topic, partition: partition.partition, ...result });
+      logger.debug('Compacted log', { topic: partition.topic, partition: partition.partition, ...result });
     }
     const blockedBy = this.#obstacle(partition, log);
     return blockedBy === undefined ? 'done' : { blockedBy };
@@ -95,7 +95,7 @@ export class LogCleaner {
     const { tier, config } = log;
     const isGivenUp = config.remoteLogDeleteOnDisable === true && config.remoteStorageEnable !== true;
     if (tier?.isUsed !== true || isGivenUp) return undefined;
-    return `records below offset ${tier.localStartOffset} are only in tiered storage and cannot be compacted, so tombstones stay too: delete them with remote.storage.enable=false and remote.log.delete.on.disable=true`;
+    return `records below offset ${tier.localStartOffset} exist only in tiered storage and cannot be compacted, so tombstones are retained too; to delete those records, set remote.storage.enable=false and remote.log.delete.on.disable=true`;
   }
 }
 

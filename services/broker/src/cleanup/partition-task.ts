@@ -101,7 +101,7 @@ export class PartitionTask {
     const found = new Map([...this.#troubles].filter(([, { failures }]) => failures >= STALL_FAILURES));
     for (const [partition, { progressMs: sinceMs }] of this.#running) {
       if (now - sinceMs < STALL_MS || found.has(partition)) continue;
-      found.set(partition, { sinceMs, failures: 0, reason: 'it is waiting for the disk or the remote store' });
+      found.set(partition, { sinceMs, failures: 0, reason: 'waiting for the disk or for remote storage' });
     }
     return [...found].map(([{ topic, partition }, { sinceMs, reason }]) => {
       return { task: this.options.name, topic, partition, stalledMs: Math.round(now - sinceMs), reason };
@@ -115,7 +115,10 @@ export class PartitionTask {
       for (const partition of this.#troubles.keys()) if (!selected.has(partition)) this.#troubles.delete(partition);
       for (const partition of selected) if (!this.#running.has(partition)) this.#queue.add(partition);
     } catch (error) {
-      logger.warn(`Failed to list the partitions for ${name}`, { action: 'check the disk; it is retried', error });
+      logger.warn(`Failed to list the partitions for ${name}`, {
+        action: 'check the disk; the operation is retried',
+        error,
+      });
     }
     this.#startNext();
   }

@@ -21,7 +21,7 @@ export function retentionTask(options: RetentionOptions): PartitionTask {
     const result = await log.applyRetention({ now: clock.now(), highWatermark, isFollower: !isLeader });
     if (isLeader) logs.reportLogStart(partition, log);
     if (result.deletedSegments > 0) {
-      logger.debug('Retention deleted segments', { topic, partition: partition.partition, ...result });
+      logger.debug('Deleted segments that exceeded retention', { topic, partition: partition.partition, ...result });
     }
     return 'done';
   };
@@ -31,8 +31,8 @@ export function retentionTask(options: RetentionOptions): PartitionTask {
     select: () => logs.select(() => true),
     run,
     failure: {
-      message: 'Retention failed for a partition',
-      action: 'check the disk; it is retried after log.retention.check.interval.ms',
+      message: 'Failed to apply retention to partition',
+      action: 'check the disk; retention is retried after log.retention.check.interval.ms',
     },
   });
 }

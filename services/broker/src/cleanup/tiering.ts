@@ -57,15 +57,15 @@ export class Tiering {
       select: () => this.#select(),
       run: (partition, job) => this.#run(partition, job),
       failure: {
-        message: 'Segments could not be moved to the remote store',
-        action: 'check the remote store; it is retried after remote.log.manager.task.interval.ms',
+        message: 'Failed to move segments to remote storage',
+        action: 'check remote storage; the copy is retried after remote.log.manager.task.interval.ms',
       },
     });
     if (options.remote === undefined) return;
     options.metrics.sampled(
       {
         name: 'barnabas_remote_copy_lag_bytes',
-        help: 'Bytes of closed segments led here that the remote store lacks (RemoteCopyLagBytes).',
+        help: 'Bytes of closed segments that this leader has not yet copied to remote storage (RemoteCopyLagBytes).',
       },
       () => this.#lagBytes(),
     );
@@ -94,8 +94,8 @@ export class Tiering {
   #removeObjects(log: TopicPartition): void {
     this.options.remote?.deleteAll(log).catch((error: unknown) => {
       this.#deleted.add(log);
-      this.options.logger.warn('Failed to remove the objects of a deleted topic from the remote store', {
-        action: `check the remote store. This is retried until the broker stops; after that, delete the objects whose names contain ${log.topicId}`,
+      this.options.logger.warn('Failed to remove the objects of a deleted topic from remote storage', {
+        action: `check remote storage; removal is retried until the broker stops, after which you must delete the objects whose names contain ${log.topicId}`,
         topic: log.topic,
         partition: log.partition,
         error,
@@ -154,7 +154,11 @@ export class Tiering {
       // Run even if uploads fail: segments already in remote storage can still be removed locally, or expire.
       const dropped = await tier.applyLocalRetention({ now: clock.now(), highWatermark: partition.highWatermark });
       if (dropped.droppedSegments > 0) {
-        logger.debug('Local retention removed segments', { topic, partition: partition.partition, ...dropped });
+        logger.debug('Deleted local segments that exceeded local retention', {
+          topic,
+          partition: partition.partition,
+          ...dropped,
+        });
       }
       if (isLeader) await tier.deleteExpired();
     }

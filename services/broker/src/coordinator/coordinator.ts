@@ -185,7 +185,7 @@ export abstract class Coordinator<S extends Runner> {
     if (leader === NO_LEADER) {
       return new BarnabasError(
         'COORDINATOR_NOT_AVAILABLE',
-        `partition ${partition} of ${this.base.topic.name} has no leader now: wait and retry`,
+        `The coordinator is not available because partition ${partition} of ${this.base.topic.name} has no leader. Wait and retry.`,
         { partition },
       );
     }
@@ -193,7 +193,7 @@ export abstract class Coordinator<S extends Runner> {
     if (leader === this.base.nodeId) return loading();
     return new BarnabasError(
       'NOT_COORDINATOR',
-      `broker ${leader} is the coordinator (it leads partition ${partition} in epoch ${leaderEpoch}): ask it`,
+      `The coordinator is broker ${leader}, which leads partition ${partition} in epoch ${leaderEpoch}. Send the request there.`,
       { partition, leader, leaderEpoch },
     );
   }
@@ -235,8 +235,8 @@ export abstract class Coordinator<S extends Runner> {
     return new BarnabasError(
       'NOT_COORDINATOR',
       leader === NO_LEADER
-        ? 'this broker is not the coordinator any more, and there is no other yet: retry'
-        : `broker ${leader} is the coordinator from epoch ${leaderEpoch} on: ask it`,
+        ? 'This broker is no longer the coordinator, and no new coordinator has been elected yet. Retry the call.'
+        : `The coordinator is broker ${leader} as of epoch ${leaderEpoch}. Send the request there.`,
       { partition, leader, leaderEpoch },
     );
   }
@@ -283,7 +283,7 @@ export abstract class Coordinator<S extends Runner> {
     const ms = clock.monotonic() - shard.since;
     this.tookToLoad(ms);
     const { size } = runner;
-    logger.debug(`Has loaded ${this.what}`, { partition, leaderEpoch, size, end: log.logEndOffset, ms });
+    logger.debug(`Loaded ${this.what} from partition`, { partition, leaderEpoch, size, end: log.logEndOffset, ms });
     this.#loaded.push({ size, ms });
   }
 
@@ -293,7 +293,11 @@ export abstract class Coordinator<S extends Runner> {
     if (loaded.length === 0) return;
     const size = loaded.reduce((sum, one) => sum + one.size, 0);
     const longestMs = Math.round(Math.max(...loaded.map(({ ms }) => ms)));
-    this.base.logger.info(`Coordinates ${this.what}`, { partitions: loaded.length, [this.what]: size, longestMs });
+    this.base.logger.info(`Became coordinator for ${this.what}`, {
+      partitions: loaded.length,
+      [this.what]: size,
+      longestMs,
+    });
   }
 
   /** Called from within the log's turn, before the corresponding metadata change reaches the shards. */
@@ -320,12 +324,12 @@ export abstract class Coordinator<S extends Runner> {
     const cause = toBarnabasError(error);
     shard.failure = new BarnabasError(
       'COORDINATOR_NOT_AVAILABLE',
-      `the coordinator could not read its log: ${cause.message}`,
+      `The coordinator failed to read its log: ${cause.message}`,
       { partition: shard.partition },
       { cause },
     );
-    this.base.logger.warn(`The log of a coordinator of ${this.what} could not be read`, {
-      action: 'look at what it says; it is tried again',
+    this.base.logger.warn(`Failed to read the coordinator log for ${this.what}`, {
+      action: 'check the error; loading is retried',
       partition: shard.partition,
       leaderEpoch: shard.leaderEpoch,
       attempt: shard.attempt,
@@ -352,5 +356,5 @@ export abstract class Coordinator<S extends Runner> {
 }
 
 function loading(): BarnabasError {
-  return new BarnabasError('COORDINATOR_LOAD_IN_PROGRESS', 'the coordinator is reading its log: wait and retry');
+  return new BarnabasError('COORDINATOR_LOAD_IN_PROGRESS', 'The coordinator is loading its state. Wait and retry.');
 }

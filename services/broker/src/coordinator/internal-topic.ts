@@ -48,7 +48,7 @@ export class InternalTopic {
     for (let asked = false; ; asked = true) {
       const { image } = this;
       if (image !== undefined) return image;
-      if (asked) throw this.#notAvailable('its creation has not reached this broker yet');
+      if (asked) throw this.#notAvailable("it is not in this broker's metadata yet");
       this.#making ??= this.#make().finally(() => (this.#making = undefined));
       await this.#making;
     }
@@ -71,15 +71,15 @@ export class InternalTopic {
     }
     const { result, metadataOffset, created } = answer;
     if (result === undefined || result.error !== undefined) {
-      throw this.#notAvailable(result?.error === undefined ? 'no answer' : errorFromProto(result.error).message);
+      throw this.#notAvailable(result?.error === undefined ? 'no response' : errorFromProto(result.error).message);
     }
     if (created) {
       const { replicationFactor: replicas } = result;
-      logger.info(`${name} was made`, { partitions: result.partitions, replicationFactor: replicas });
+      logger.info(`Created internal topic ${name}`, { partitions: result.partitions, replicationFactor: replicas });
       // A single-broker cluster is a trial or a standalone server, and is unreplicated by design.
       if (replicas < replicationFactor && source.image.brokers.size > 1) {
-        logger.warn(`${name} has fewer replicas than configured, because too few brokers are available`, {
-          action: `start more brokers and raise it with barnabas reassign, or lower ${replicationKey}`,
+        logger.warn(`Internal topic ${name} has fewer replicas than configured because too few brokers are available`, {
+          action: `start more brokers and add replicas with "barnabas reassign", or lower ${replicationKey}`,
           replicationFactor: replicas,
           wanted: replicationFactor,
         });
@@ -89,6 +89,9 @@ export class InternalTopic {
   }
 
   #notAvailable(why: string): BarnabasError {
-    return new BarnabasError('COORDINATOR_NOT_AVAILABLE', `there is no ${this.name} yet: ${why}; retry`);
+    return new BarnabasError(
+      'COORDINATOR_NOT_AVAILABLE',
+      `Internal topic ${this.name} is not available yet (${why}). Retry the call.`,
+    );
   }
 }

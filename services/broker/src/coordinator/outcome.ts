@@ -14,9 +14,9 @@ export function notWritten(refusal: BarnabasError): BarnabasError {
   const { errorName, facts, message } = refusal;
   if (errorName === 'RECORD_LIST_TOO_LARGE') return refusal;
   if (errorName === 'NOT_LEADER_OR_FOLLOWER') {
-    return new BarnabasError('NOT_COORDINATOR', `the coordinator has moved: ${message}`, facts);
+    return new BarnabasError('NOT_COORDINATOR', `The coordinator has moved: ${message}`, facts);
   }
-  return new BarnabasError('COORDINATOR_NOT_AVAILABLE', `the coordinator cannot write: ${message}`, facts, {
+  return new BarnabasError('COORDINATOR_NOT_AVAILABLE', `The coordinator cannot write to its log: ${message}`, facts, {
     cause: refusal,
   });
 }
@@ -25,7 +25,7 @@ export function notWritten(refusal: BarnabasError): BarnabasError {
 export function undecided(): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
-    'the coordinator has written it, and it was not committed within offsets.commit.timeout.ms: it may be yet, ask again',
+    "The coordinator's write was not committed within offsets.commit.timeout.ms, but may still be committed. Retry the call.",
   );
 }
 
@@ -33,11 +33,11 @@ export function undecided(): BarnabasError {
 export function notCommitted(): BarnabasError {
   return new BarnabasError(
     'COORDINATOR_NOT_AVAILABLE',
-    'what the coordinator knows was not committed within offsets.commit.timeout.ms: retry',
+    "The coordinator's state was not committed within offsets.commit.timeout.ms. Retry the call.",
   );
 }
 
 /** Settles the request inside the broker; no client receives this error. */
 export function callerGone(): BarnabasError {
-  return new BarnabasError('NETWORK_EXCEPTION', 'the caller of a heartbeat that waited is gone');
+  return new BarnabasError('NETWORK_EXCEPTION', 'The client disconnected while its heartbeat was held');
 }

@@ -46,7 +46,7 @@ export function encodeDecision<R>(records: readonly R[], options: EncodeOptions<
     if (!(error instanceof BarnabasError) || error.errorName !== 'MESSAGE_TOO_LARGE') throw error;
     throw new BarnabasError(
       'RECORD_LIST_TOO_LARGE',
-      `what the coordinator would have to remember of this does not fit max.message.bytes of ${codec.topic} (${maxBatchBytes}): name fewer topics, or raise it`,
+      `The coordinator state for this request exceeds max.message.bytes of ${codec.topic} (${maxBatchBytes}). Use fewer topics, or raise the limit.`,
       { maxBatchBytes },
       { cause: error },
     );
@@ -69,7 +69,7 @@ function* decodeBatch<R>(bytes: Buffer, at: number, codec: RecordCodec<R>): Gene
   if (reader.header.isControl) return;
   for (let left = reader.header.recordCount; left > 0; left--) {
     const { key, value } = reader.read();
-    if (key === null) throw new BarnabasError('CORRUPT_MESSAGE', `a record of ${codec.topic} has no key`);
+    if (key === null) throw new BarnabasError('CORRUPT_MESSAGE', `A record in ${codec.topic} has no key`);
     yield codec.decode({ key, value });
   }
   reader.finish();

@@ -48,7 +48,7 @@ export class ReplicaCoordinatorLog implements CoordinatorLog {
     const token = new AppendToken();
     const deadline = clock.monotonic() + timeoutMs;
     driver.produce(partition, { batches: batch, handedOver: false, acks: 'all', deadline, token });
-    assert(token.isDecided, 'an append of a coordinator is decided in its turn', { partition: partition.partition });
+    assert(token.isDecided, "a coordinator's append is decided synchronously", { partition: partition.partition });
     return token.refusal;
   }
 
@@ -88,9 +88,12 @@ class AppendToken implements ProduceToken {
 }
 
 function notReady(): BarnabasError {
-  return new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'the log of the coordinator is being opened: retry');
+  return new BarnabasError('COORDINATOR_NOT_AVAILABLE', "The coordinator's log is being opened. Retry the call.");
 }
 
 function saturated(): BarnabasError {
-  return new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'too much of the coordinator waits for the disk: retry');
+  return new BarnabasError(
+    'COORDINATOR_NOT_AVAILABLE',
+    'The coordinator has too many writes waiting for the disk. Retry the call.',
+  );
 }

@@ -34,7 +34,7 @@ export class AppendQueue<Token> {
 
   push(produce: PendingProduce<Token>): void {
     const last = this.#appends.last();
-    assert(last === undefined || last.endOffset < produce.endOffset, 'P4: appends come in the order of their offsets', {
+    assert(last === undefined || last.endOffset < produce.endOffset, 'P4: appends are queued in offset order', {
       last: last?.endOffset,
       next: produce.endOffset,
     });
@@ -63,7 +63,7 @@ export class AppendQueue<Token> {
     for (;;) {
       const produce = this.#appends.peek();
       if (produce === undefined || produce.endOffset > highWatermark) break;
-      assert(this.#appends.headSequence < this.#stableSequence, 'P1: what is committed is stable on the leader', {
+      assert(this.#appends.headSequence < this.#stableSequence, 'P1: committed records are stable on the leader', {
         endOffset: produce.endOffset,
         highWatermark,
       });

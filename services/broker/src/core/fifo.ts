@@ -33,7 +33,7 @@ export class Fifo<T> {
 
   /** Returns the entry with this sequence number, or undefined past the tail. It must not have been removed. */
   at(sequence: number): T | undefined {
-    assert(sequence >= this.#headSequence, 'an entry that has left cannot be looked up', { sequence });
+    assert(sequence >= this.#headSequence, 'a removed entry cannot be looked up', { sequence });
     return this.#slots[this.#dead + sequence - this.#headSequence];
   }
 

@@ -75,10 +75,14 @@ export class InSyncSet {
 
   propose(proposal: IsrProposal): void {
     assert(this.#pending === undefined, 'P9: one ISR change at a time', { partitionEpoch: this.#partitionEpoch });
-    assert(proposal.partitionEpoch === this.#partitionEpoch, 'P9: a change builds on what is committed', {
-      base: proposal.partitionEpoch,
-      committed: this.#partitionEpoch,
-    });
+    assert(
+      proposal.partitionEpoch === this.#partitionEpoch,
+      'P9: an ISR change is based on the committed partition epoch',
+      {
+        base: proposal.partitionEpoch,
+        committed: this.#partitionEpoch,
+      },
+    );
     const admitted = proposal.isr.map(({ brokerId }) => brokerId).filter((id) => !this.#committed.includes(id));
     this.#setPending({ proposal, uncertain: false, admitted });
   }

@@ -234,7 +234,7 @@ export class Partition<Token = unknown> {
       this.#assignment = { ...before, config: assignment.config };
       return { isNewEpoch: false, over: NO_SINKS };
     }
-    assert(assignment.leaderEpoch >= before.leaderEpoch, 'leader epochs only grow', {
+    assert(assignment.leaderEpoch >= before.leaderEpoch, 'leader epochs never decrease', {
       topic: this.topic,
       partition: this.partition,
       from: before.leaderEpoch,
@@ -266,7 +266,7 @@ export class Partition<Token = unknown> {
 
   /** Marks the log as being opened or reopened. Its offsets are unknown until that completes. */
   opening(): void {
-    assert(this.#log.kind !== 'opening' && this.#log.kind !== 'removed', 'a log is opened once', {
+    assert(this.#log.kind !== 'opening' && this.#log.kind !== 'removed', 'a log is opened only once', {
       log: this.#log.kind,
     });
     this.#log = OPENING;
@@ -279,7 +279,7 @@ export class Partition<Token = unknown> {
   }
 
   opened(log: OpenedLog): void {
-    assert(this.#log.kind === 'opening', 'only a log being opened can be open', { log: this.#log.kind });
+    assert(this.#log.kind === 'opening', 'a log becomes open only from the opening state', { log: this.#log.kind });
     this.#log = ONLINE;
     this.#isLogFailed = false;
     this.#isUnconfirmed = true;
@@ -330,7 +330,7 @@ export class Partition<Token = unknown> {
   }
 
   appended(produce: PendingProduce<Token>): void {
-    assert(produce.baseOffset === this.#logEndOffset, 'an append begins where the log ended', {
+    assert(produce.baseOffset === this.#logEndOffset, 'an append starts at the log end offset', {
       topic: this.topic,
       partition: this.partition,
       baseOffset: produce.baseOffset,
@@ -342,7 +342,10 @@ export class Partition<Token = unknown> {
 
   /** A leader's batches have been appended here. */
   replicated(endOffset: number): void {
-    assert(endOffset >= this.#logEndOffset, 'an append makes a log longer', { endOffset, from: this.#logEndOffset });
+    assert(endOffset >= this.#logEndOffset, 'an append never decreases the log end offset', {
+      endOffset,
+      from: this.#logEndOffset,
+    });
     this.#logEndOffset = endOffset;
   }
 
@@ -351,7 +354,7 @@ export class Partition<Token = unknown> {
   }
 
   logStartMoved(logStartOffset: number): void {
-    assert(logStartOffset >= this.#logStartOffset, 'the log start offset only grows', { to: logStartOffset });
+    assert(logStartOffset >= this.#logStartOffset, 'the log start offset never decreases', { to: logStartOffset });
     this.#logStartOffset = logStartOffset;
     // A follower advances its log start up to its stable end, even past the high watermark it last received.
     if (!this.isLeader && this.#highWatermark < logStartOffset) this.#highWatermark = logStartOffset;
@@ -370,18 +373,19 @@ export class Partition<Token = unknown> {
   /** Runs after every event, so diagnostics are built only when a check fails. */
   checkInvariants(): void {
     const { kind } = this.#log;
-    if (this.isLeader && !this.#isrIsSound()) this.#broken('P3: the ISR is a subset of the replicas with the leader');
+    if (this.isLeader && !this.#isrIsSound())
+      this.#broken('P3: the ISR is a subset of the replicas and contains the leader');
     if (this.appends.length > 0 && !(this.isLeader && kind === 'online')) {
       this.#broken('P6: appends wait only at an online leader');
     }
     if (this.waitingForLog.length > 0 && !(this.isLeader && kind === 'opening')) {
-      this.#broken('P6: entries wait for a log only while it is opened');
+      this.#broken('P6: entries wait for a log only while it is opening');
     }
     if ((this.#leading !== undefined) !== this.isLeader || (this.isLeader && this.#following !== undefined)) {
-      this.#broken('P11: a partition leads or follows, as its assignment says');
+      this.#broken("P11: a partition's role matches its assignment");
     }
     if (this.#following?.phase === 'fetching' && kind !== 'online') {
-      this.#broken('P10: a follower fetches only with its log online');
+      this.#broken('P10: a follower fetches only while its log is online');
     }
     if (kind === 'online') this.#checkOffsets();
     this.#leading?.checkInvariants(this.replicas);
@@ -430,10 +434,10 @@ export class Partition<Token = unknown> {
     if (!inOrder) this.#broken('P1: log start <= high watermark <= stable end <= log end');
     const firstEndOffset = this.appends.firstEndOffset;
     if (firstEndOffset !== undefined && firstEndOffset <= highWatermark) {
-      this.#broken('P4: no append waits for what has been committed');
+      this.#broken('P4: no append waits for an offset that is already committed');
     }
     if (this.#checkedEpoch === this.leaderEpoch && highWatermark < this.#checkedHighWatermark) {
-      this.#broken('P2: the high watermark never falls within a leader epoch');
+      this.#broken('P2: the high watermark never decreases within a leader epoch');
     }
     this.#checkedEpoch = this.leaderEpoch;
     this.#checkedHighWatermark = highWatermark;

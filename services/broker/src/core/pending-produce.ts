@@ -101,7 +101,7 @@ export class PendingProduce<Token> implements Deadlined {
   /** Transfers ownership of the batches, so that this entry no longer retains them. May be called only once. */
   takeBatches(): Uint8Array {
     const batches = this.#batches;
-    assert(batches !== undefined, 'the batches of an entry are taken once');
+    assert(batches !== undefined, 'the batches of an entry are taken only once');
     this.#batches = undefined;
     return batches;
   }
@@ -118,7 +118,7 @@ export class PendingProduce<Token> implements Deadlined {
   }
 
   markAnswered(): void {
-    assert(!this.#answered, 'P5: an entry is answered once', { baseOffset: this.baseOffset });
+    assert(!this.#answered, 'P5: an entry gets only one response', { baseOffset: this.baseOffset });
     this.#answered = true;
     this.#batches = undefined;
   }

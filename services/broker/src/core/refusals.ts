@@ -17,7 +17,7 @@ function nameOf({ topic, partition }: PartitionName): string {
 export function unknownPartition(at: PartitionName): BarnabasError {
   return refusal(
     'UNKNOWN_TOPIC_OR_PARTITION',
-    `${nameOf(at)} does not exist: check the name, create the topic, or refresh metadata`,
+    `${nameOf(at)} does not exist. Check the name, create the topic, or refresh metadata.`,
     { topic: at.topic, partition: at.partition },
   );
 }
@@ -26,7 +26,7 @@ export function unknownPartition(at: PartitionName): BarnabasError {
 export function anotherTopic({ topic, topicId }: { topic: string; topicId: string }, asked: string): BarnabasError {
   return refusal(
     'INCONSISTENT_TOPIC_ID',
-    `topic ${topic} has id ${topicId} here, and not ${asked}: it was deleted and created again. Refresh metadata, and retry`,
+    `Topic ${topic} was deleted and recreated, so its id is ${topicId}, not ${asked}. Refresh metadata and retry.`,
     { topic, topicId, asked },
   );
 }
@@ -34,7 +34,7 @@ export function anotherTopic({ topic, topicId }: { topic: string; topicId: strin
 export function notLeader(at: PartitionName, leader: number, leaderEpoch: number): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `broker ${leader} leads ${nameOf(at)} in epoch ${leaderEpoch}: refresh metadata and ask it`,
+    `The leader of ${nameOf(at)} is broker ${leader} in epoch ${leaderEpoch}. Refresh metadata and retry.`,
     { topic: at.topic, partition: at.partition, leader, leaderEpoch },
   );
 }
@@ -43,29 +43,29 @@ export function notLeader(at: PartitionName, leader: number, leaderEpoch: number
 export function perhapsNotLeader(at: PartitionName, offset: number): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `the log of ${nameOf(at)} does not have here what was read up to offset ${offset}, and this broker cannot tell whether it still leads: refresh metadata, and retry`,
+    `This broker's log of ${nameOf(at)} does not match the records read up to offset ${offset}, and the broker cannot confirm that it is still the leader. Refresh metadata and retry.`,
     { topic: at.topic, partition: at.partition, offset },
   );
 }
 
 /** The offline reason for a replica that has lost records which no other replica has. */
 export function lostReason({ fromOffset, toOffset }: LostOffsets): string {
-  const end = toOffset === undefined ? 'on' : `to ${toOffset}`;
+  const end = toOffset === undefined ? 'onward' : `to ${toOffset}`;
   const what = fromOffset === undefined ? 'records' : `records from offset ${fromOffset} ${end}`;
-  return `${what} are lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean")`;
+  return `${what} were lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean")`;
 }
 
 /** The error with which a stale leader steps down after a restart. */
 export function outdatedLeader(at: PartitionName, followerId: number): BarnabasError {
   return refusal(
     'KAFKA_STORAGE_ERROR',
-    `broker ${followerId} has a more recent log of ${nameOf(at)} and takes over; this replica rejoins automatically`,
+    `broker ${followerId} has a more recent log of ${nameOf(at)} and is taking over; this replica rejoins automatically`,
     { topic: at.topic, partition: at.partition, kind: 'behind' },
   );
 }
 
 export function noLeader(at: PartitionName): BarnabasError {
-  return refusal('LEADER_NOT_AVAILABLE', `${nameOf(at)} has no leader now: wait and retry`, {
+  return refusal('LEADER_NOT_AVAILABLE', `${nameOf(at)} has no leader. Wait and retry.`, {
     topic: at.topic,
     partition: at.partition,
   });
@@ -76,7 +76,7 @@ export function fencedLeaderEpoch(at: LedPartition, asked: number): BarnabasErro
   const { topic, partition, leader, leaderEpoch } = at;
   return refusal(
     'FENCED_LEADER_EPOCH',
-    `leader epoch ${asked} of ${nameOf(at)} is over, ${leaderEpoch} has begun: refresh metadata`,
+    `Stale leader epoch ${asked} for ${nameOf(at)}; the current epoch is ${leaderEpoch}. Refresh metadata.`,
     { topic, partition, asked, leader, leaderEpoch },
   );
 }
@@ -84,20 +84,20 @@ export function fencedLeaderEpoch(at: LedPartition, asked: number): BarnabasErro
 export function unknownLeaderEpoch(at: PartitionName, asked: number, current: number): BarnabasError {
   return refusal(
     'UNKNOWN_LEADER_EPOCH',
-    `this broker has not heard of leader epoch ${asked} of ${nameOf(at)} yet, it knows ${current}: retry`,
+    `Leader epoch ${asked} of ${nameOf(at)} is newer than this broker's epoch ${current}. Retry the call.`,
     { topic: at.topic, partition: at.partition, asked, current },
   );
 }
 
 export function offline(at: PartitionName, reason: string): BarnabasError {
-  return refusal('KAFKA_STORAGE_ERROR', `the log of ${nameOf(at)} is offline: ${reason}`, {
+  return refusal('KAFKA_STORAGE_ERROR', `The log of ${nameOf(at)} is offline: ${reason}`, {
     topic: at.topic,
     partition: at.partition,
   });
 }
 
 export const MAKE_ROOM =
-  'lower a retention, delete records ("barnabas topics delete-records") or topics, or enlarge the disk; writes then go on by themselves';
+  'Lower retention, delete records ("barnabas topics delete-records") or topics, or enlarge the disk. Writes then resume automatically.';
 
 /** Nothing was written. Reads and deletions still work. */
 export function diskFull(
@@ -107,7 +107,7 @@ export function diskFull(
   const kept = Math.ceil(reserveBytes / 1024 / 1024);
   return refusal(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(at)} takes no records: the disk of ${directory} on broker ${brokerId} is full (its last ${kept} MiB are held back for deletions): ${MAKE_ROOM}`,
+    `Cannot write to ${nameOf(at)}: the disk of ${directory} on broker ${brokerId} is full (the last ${kept} MiB are reserved for deletions). ${MAKE_ROOM}`,
     { topic: at.topic, partition: at.partition, brokerId, directory, kind: 'no-space' },
   );
 }
@@ -115,14 +115,14 @@ export function diskFull(
 export function isMirror(at: PartitionName): BarnabasError {
   return refusal(
     'POLICY_VIOLATION',
-    `${nameOf(at)} mirrors a topic of another cluster and takes no records of producers: write there, or promote it ("barnabas mirrors promote")`,
+    `${nameOf(at)} is a read-only mirror of a topic in another cluster. Produce to the source topic, or promote the mirror ("barnabas mirrors promote").`,
     { topic: at.topic, partition: at.partition },
   );
 }
 
 /** For records that arrive from the source after the topic was promoted. */
 export function isNoMirror(at: PartitionName): BarnabasError {
-  return refusal('INVALID_REQUEST', `${nameOf(at)} is no mirror any more`, {
+  return refusal('INVALID_REQUEST', `${nameOf(at)} is no longer a mirror`, {
     topic: at.topic,
     partition: at.partition,
   });
@@ -131,7 +131,7 @@ export function isNoMirror(at: PartitionName): BarnabasError {
 export function notEnoughReplicas(at: PartitionName, isr: number, required: number): BarnabasError {
   return refusal(
     'NOT_ENOUGH_REPLICAS',
-    `${nameOf(at)} has ${isr} in-sync replicas, min.insync.replicas is ${required}: nothing was written, retry`,
+    `The number of in-sync replicas of ${nameOf(at)} is ${isr}, but min.insync.replicas is ${required}. Nothing was written. Retry the call.`,
     { topic: at.topic, partition: at.partition, isr, required },
   );
 }
@@ -139,7 +139,7 @@ export function notEnoughReplicas(at: PartitionName, isr: number, required: numb
 export function notEnoughReplicasAfterAppend(at: PartitionName, isr: number, required: number): BarnabasError {
   return refusal(
     'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
-    `${nameOf(at)} was written, but only ${isr} in-sync replicas are left of the ${required} of min.insync.replicas`,
+    `The records were written to ${nameOf(at)}, but the number of in-sync replicas fell to ${isr}, below min.insync.replicas (${required})`,
     { topic: at.topic, partition: at.partition, isr, required },
   );
 }
@@ -147,7 +147,7 @@ export function notEnoughReplicasAfterAppend(at: PartitionName, isr: number, req
 export function timedOut(at: PartitionName): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',
-    `${nameOf(at)} did not reach the acks asked for in time: the records may be there, retry with an idempotent producer`,
+    `Timed out waiting for the required acks for ${nameOf(at)}. The records may have been written. Retry with an idempotent producer.`,
     { topic: at.topic, partition: at.partition },
   );
 }
@@ -155,7 +155,7 @@ export function timedOut(at: PartitionName): BarnabasError {
 export function unknownTopicId({ topicId, partition }: { topicId: string; partition: number }): BarnabasError {
   return refusal(
     'UNKNOWN_TOPIC_ID',
-    `this broker holds no replica of partition ${partition} of topic id ${topicId}: metadata is on its way, retry`,
+    `This broker has no replica of partition ${partition} of topic id ${topicId}. Metadata may still be propagating. Retry the call.`,
     { topicId, partition },
   );
 }
@@ -163,13 +163,13 @@ export function unknownTopicId({ topicId, partition }: { topicId: string; partit
 export function notReplica(at: PartitionName, brokerId: number): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `broker ${brokerId} holds no replica of ${nameOf(at)} as this leader knows: metadata is on its way, retry`,
+    `Broker ${brokerId} is not a replica of ${nameOf(at)} in this leader's metadata, which may still be propagating. Retry the call.`,
     { topic: at.topic, partition: at.partition, brokerId },
   );
 }
 
 export function replicaNotReady(at: PartitionName, why: string): BarnabasError {
-  return refusal('REPLICA_NOT_AVAILABLE', `${nameOf(at)} cannot be followed now: ${why}, retry`, {
+  return refusal('REPLICA_NOT_AVAILABLE', `Cannot replicate ${nameOf(at)} at present: ${why}. Retry the call.`, {
     topic: at.topic,
     partition: at.partition,
   });
@@ -178,7 +178,7 @@ export function replicaNotReady(at: PartitionName, why: string): BarnabasError {
 export function replicaTruncates(at: PartitionName): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `this replica of ${nameOf(at)} is being brought in line with its leader: ask the leader`,
+    `This replica of ${nameOf(at)} is being reconciled with its leader. Send the request to the leader.`,
     { topic: at.topic, partition: at.partition },
   );
 }
@@ -186,7 +186,7 @@ export function replicaTruncates(at: PartitionName): BarnabasError {
 export function staleFollower(brokerId: number, brokerEpoch: number, known: number): BarnabasError {
   return refusal(
     'STALE_BROKER_EPOCH',
-    `broker ${brokerId} speaks under broker epoch ${brokerEpoch}, and has spoken under ${known} since`,
+    `Stale epoch ${brokerEpoch} for broker ${brokerId}; the current epoch is ${known}`,
     { brokerId, brokerEpoch, known },
   );
 }
@@ -202,10 +202,10 @@ export function notServed(at: LedPartition): BarnabasError {
  */
 export function undecided(at: LedPartition): BarnabasError {
   const { topic, partition, leader, leaderEpoch } = at;
-  const who = leader === -1 ? 'the partition has no leader now' : `broker ${leader} leads in epoch ${leaderEpoch}`;
+  const who = leader === -1 ? 'the partition has no leader' : `broker ${leader} is the leader in epoch ${leaderEpoch}`;
   return refusal(
     'REQUEST_TIMED_OUT',
-    `this broker wrote to ${nameOf(at)} and ceased to lead before it was committed (${who}): the records may be kept, retry with an idempotent producer`,
+    `This broker lost leadership of ${nameOf(at)} before the write was committed (${who}). The records may have been kept. Retry with an idempotent producer.`,
     { topic, partition, leader, leaderEpoch },
   );
 }
@@ -214,7 +214,7 @@ export function undecided(at: LedPartition): BarnabasError {
 export function removedUndecided(at: PartitionName): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',
-    `this broker wrote to ${nameOf(at)}, and its replica was removed before that was committed: if the partition still exists, the records may be kept, retry with an idempotent producer`,
+    `This broker's replica of ${nameOf(at)} was removed before the write was committed. If the partition still exists, the records may have been kept. Retry with an idempotent producer.`,
     { topic: at.topic, partition: at.partition },
   );
 }
@@ -227,7 +227,7 @@ export function leadershipOver(at: LedPartition): BarnabasError {
 export function offsetNotAvailable(at: PartitionName): BarnabasError {
   return refusal(
     'OFFSET_NOT_AVAILABLE',
-    `the new leader of ${nameOf(at)} is finding out what is committed: wait and retry`,
+    `The new leader of ${nameOf(at)} has not established its high watermark yet. Wait and retry.`,
     { topic: at.topic, partition: at.partition },
   );
 }
@@ -235,7 +235,7 @@ export function offsetNotAvailable(at: PartitionName): BarnabasError {
 export function notDeletedEverywhere(at: PartitionName, beforeOffset: number): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',
-    `records of ${nameOf(at)} below ${beforeOffset} are gone from its leader, and not from all replicas yet: ask again`,
+    `Records of ${nameOf(at)} below offset ${beforeOffset} were deleted on the leader, but not yet on all replicas. Retry the call.`,
     { topic: at.topic, partition: at.partition, beforeOffset },
   );
 }
@@ -243,7 +243,7 @@ export function notDeletedEverywhere(at: PartitionName, beforeOffset: number): B
 export function notReachedHere(at: PartitionName, offset: number, highWatermark: number): BarnabasError {
   return refusal(
     'OFFSET_NOT_AVAILABLE',
-    `this replica of ${nameOf(at)} knows of offsets up to ${highWatermark}, not ${offset}: read from the leader`,
+    `Offset ${offset} is beyond the high watermark ${highWatermark} of this replica of ${nameOf(at)}. Read from the leader.`,
     { topic: at.topic, partition: at.partition, offset, highWatermark },
   );
 }

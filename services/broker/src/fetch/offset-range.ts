@@ -42,7 +42,7 @@ export async function checkInLog(partition: LogOfPartition, offset: number, when
 function outOfRange({ topic, partition, logStartOffset, logEndOffset }: LogOfPartition, offset: number): BarnabasError {
   return new BarnabasError(
     'OFFSET_OUT_OF_RANGE',
-    `offset ${offset} of ${topic}-${partition} is outside of the log, which has ${logStartOffset} to ${logEndOffset}`,
+    `Offset ${offset} is out of range for ${topic}-${partition}, whose log spans offsets ${logStartOffset} to ${logEndOffset}`,
     { topic, partition, offset, logStartOffset, logEndOffset },
   );
 }

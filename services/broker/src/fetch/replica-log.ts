@@ -121,7 +121,7 @@ export class ReplicaLog implements LogReads {
 
 /** Lookups that a leader may serve before its high watermark has reached the start of its epoch. */
 const WITHOUT_WATERMARK: ReadonlySet<string> = new Set(['earliest', 'earliestLocal', 'endOfEpoch']);
-const NO_SPEC = 'an entry says what it asks for: earliest, latest, timestamp_ms or another spec';
+const NO_SPEC = 'Each entry must specify an offset to look up: earliest, latest, timestamp_ms or another spec';
 const NOTHING: TimestampAndOffset = { offset: -1, timestamp: -1, leaderEpoch: -1 };
 
 async function find(

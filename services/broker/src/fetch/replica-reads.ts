@@ -216,7 +216,7 @@ export class ReplicaReads implements PartitionReads {
 
   #read(subscription: Subscription): void {
     const { log, position: offset, limit: maxOffset } = subscription;
-    assert(log !== undefined, 'a subscription that is ready has its log open');
+    assert(log !== undefined, 'the log of a ready subscription is open');
     const maxBytes = Math.min(subscription.maxBytes, this.#credit - this.#reserved);
     subscription.state = 'reading';
     this.#reads += 1;
@@ -355,7 +355,7 @@ function diverged(
   const { topic } = partition;
   return new BarnabasError(
     'OFFSET_OUT_OF_RANGE',
-    `${topic}-${partition.partition} has been truncated: what was read up to offset ${position} in leader epoch ${lastFetchedEpoch} is gone from offset ${endOffset} on, at the latest`,
+    `${topic}-${partition.partition} was truncated. The consumer read up to offset ${position} in leader epoch ${lastFetchedEpoch}, but the log diverges at or before offset ${endOffset}.`,
     { topic, partition: partition.partition, position, lastFetchedEpoch, endOffset },
   );
 }

@@ -52,7 +52,7 @@ test('an assignor of the operator’s own stands beside the built-in ones, in th
 test.each<[string, unknown, RegExp]>([
   ['exports nothing', {}, /does not export an assignor/],
   ['has no name', { assignor: { assign: () => new Map() } }, /does not export an assignor/],
-  ['has the name of another', { assignor: { ...uniformAssignor } }, /there is an assignor uniform already/],
+  ['has the name of another', { assignor: { ...uniformAssignor } }, /uniform already exists/],
 ])('a module that %s is refused', async (_what, module, why) => {
   const loading = loadAssignors(['uniform', '/mine.cjs'], logger, load(module));
   await expect(loading).rejects.toThrow(why);
@@ -77,5 +77,5 @@ test.each<[string, () => unknown]>([
 ])('one that %s leaves the group to uniform, and the log says so', async (_what, assign) => {
   const [assignor] = await loadAssignors(['/mine.cjs'], logger, load({ assignor: { name: 'mine', assign } }));
   expect(assignor?.assign(INPUT)).toEqual(uniformAssignor.assign(INPUT));
-  expect(logged).toEqual([expect.stringContaining('assigned by uniform instead')]);
+  expect(logged).toEqual([expect.stringContaining('using the uniform assignor')]);
 });

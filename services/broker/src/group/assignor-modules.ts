@@ -28,7 +28,8 @@ export async function loadAssignors(
   const assignors = new Map<string, Assignor>();
   for (const name of names) {
     const assignor = BUILT_IN.get(name) ?? guarded(await ownAssignor(name, load), logger);
-    if (assignors.has(assignor.name)) throw invalid(name, `there is an assignor ${assignor.name} already: rename it`);
+    if (assignors.has(assignor.name))
+      throw invalid(name, `an assignor named ${assignor.name} already exists. Rename it.`);
     assignors.set(assignor.name, assignor);
   }
   return [...assignors.values()];
@@ -39,10 +40,13 @@ async function ownAssignor(name: string, load?: LoadModule): Promise<Assignor> {
   try {
     found = await exportOfModule(name, 'assignor', load);
   } catch (error) {
-    throw invalid(name, `${path.resolve(name)} cannot be loaded: ${String(error)}`);
+    throw invalid(name, `cannot load ${path.resolve(name)}: ${String(error)}`);
   }
   if (isAssignor(found)) return found;
-  throw invalid(name, `${path.resolve(name)} does not export an assignor: { name: 'its name', assign(input) { … } }`);
+  throw invalid(
+    name,
+    `${path.resolve(name)} does not export an assignor of the form { name: 'NAME', assign(input) { … } }`,
+  );
 }
 
 function isAssignor(value: unknown): value is Assignor {
@@ -60,10 +64,10 @@ function guarded(own: Assignor, logger: Logger): Assignor {
         checkAssignment(input, assignment);
         return assignment;
       } catch (error) {
-        logger.error('an assignor has failed, and a group is assigned by uniform instead', {
+        logger.error('Custom assignor failed; using the uniform assignor for the group', {
           assignor: own.name,
           members: input.members.length,
-          action: 'correct the module that group.consumer.assignors names, and restart the brokers',
+          action: 'fix the module named in group.consumer.assignors, and restart the brokers',
           error,
         });
         return uniformAssignor.assign(input);

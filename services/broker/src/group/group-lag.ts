@@ -64,7 +64,7 @@ export function sampleGroupLag(metrics: Metrics, parts: GroupLagParts): void {
   metrics.sampledEach?.(
     {
       name: 'barnabas_group_lag_records',
-      help: 'Records that a group has not consumed, summed over the partitions of a topic; at its coordinator, as of the scrape before (ConsumerLag, records-lag-max).',
+      help: 'Records that a group has not consumed, summed over the partitions of a topic. Reported by its coordinator, as of the previous scrape (ConsumerLag, records-lag-max).',
       labels,
     },
     () => {
@@ -75,7 +75,7 @@ export function sampleGroupLag(metrics: Metrics, parts: GroupLagParts): void {
   metrics.sampledEach?.(
     {
       name: 'barnabas_group_lag_seconds',
-      help: 'Age of the oldest record that a group has not consumed in a topic; at its coordinator, as of the scrape before.',
+      help: 'Age of the oldest record that a group has not consumed in a topic. Reported by its coordinator, as of the previous scrape.',
       labels,
     },
     samples((lag) => lag.ms / 1_000),

@@ -11,20 +11,20 @@ import type { TopicPartitionId } from './core/index.js';
  */
 export function identified({ topic, topicId, partition }: v1.GroupPartition, image: MetadataImage): TopicPartitionId {
   if (!Number.isInteger(partition) || partition < 0) {
-    throw new BarnabasError('INVALID_REQUEST', `a partition is 0 or greater, not ${partition}`);
+    throw new BarnabasError('INVALID_REQUEST', `A partition must be at least 0, not ${partition}`);
   }
   if (topicId !== '') {
     if (topicId.length > MAX_TOPIC_ID_LENGTH || topicId.includes('/')) {
-      throw new BarnabasError('UNKNOWN_TOPIC_ID', 'that is not the id of a topic');
+      throw new BarnabasError('UNKNOWN_TOPIC_ID', 'The topic id is not valid');
     }
     return { topicId, partition };
   }
-  if (topic === '') throw new BarnabasError('INVALID_REQUEST', 'name the topic, or give its id');
+  if (topic === '') throw new BarnabasError('INVALID_REQUEST', 'A topic name or topic id is required');
   const found = image.topics.named(topic);
   if (found !== undefined) return { topicId: found.id, partition };
   throw new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
-    `topic ${JSON.stringify(topic)} does not exist: check the name, or wait for its creation to reach this broker`,
+    `Topic ${JSON.stringify(topic)} does not exist. Check the name, or wait for a new topic to propagate to this broker.`,
     { topic },
   );
 }

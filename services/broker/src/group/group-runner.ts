@@ -247,7 +247,10 @@ export class GroupRunner implements Runner {
 
 /** This error is not retriable, because a retry would in turn displace the later request. */
 function askedAgain(): BarnabasError {
-  return new BarnabasError('REBALANCE_IN_PROGRESS', 'the member has asked again since, over another connection');
+  return new BarnabasError(
+    'REBALANCE_IN_PROGRESS',
+    'The request was superseded by a newer one from the same member on another connection',
+  );
 }
 
 /** Whether the response has an update for the member. It always does for a join or a leave. */

@@ -35,7 +35,7 @@ export function groupService(
     if (current !== undefined) return current;
     throw new BarnabasError(
       'BROKER_NOT_AVAILABLE',
-      'the broker is starting or stopping: wait and retry, or ask another',
+      'The broker is starting or shutting down. Wait and retry, or use another broker.',
     );
   };
   const handlers: Handlers<typeof ServedGroupService> = {

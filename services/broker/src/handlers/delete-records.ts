@@ -34,7 +34,7 @@ export async function deleteRecords(
   access: DeletionAccess,
 ): Promise<v1.DeleteRecordsResponse> {
   if (request.entries.length > MAX_ENTRIES) {
-    throw new BarnabasError('INVALID_REQUEST', `records of at most ${MAX_ENTRIES} partitions can be deleted at once`);
+    throw new BarnabasError('INVALID_REQUEST', `A request may delete records from at most ${MAX_ENTRIES} partitions`);
   }
   return { results: await Promise.all(request.entries.map((entry) => cut(entry, access))) };
 }
@@ -97,12 +97,12 @@ function checkedOffset(beforeOffset: number, { topic, partition, highWatermark }
   if (beforeOffset >= 0 && beforeOffset <= highWatermark) return beforeOffset;
   throw new BarnabasError(
     'OFFSET_OUT_OF_RANGE',
-    `records of ${topic}-${partition} can be deleted up to its high watermark ${highWatermark}, not to ${beforeOffset}`,
+    `Cannot delete records of ${topic}-${partition} before offset ${beforeOffset}: the high watermark is ${highWatermark}`,
     { topic, partition, beforeOffset, highWatermark },
   );
 }
 
 function internal(topic: string): BarnabasError {
-  const why = `topic ${topic} is internal: what is in it goes by compaction, and by the word of its coordinators`;
+  const why = `Cannot delete records from internal topic ${topic}. Only compaction and its coordinators remove them.`;
   return new BarnabasError('INVALID_TOPIC_EXCEPTION', why, { topic });
 }

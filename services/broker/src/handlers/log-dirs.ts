@@ -18,7 +18,8 @@ export interface LogDirsAccess {
 export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: LogDirsAccess): LocalLogDirs {
   const opened = (): LogManager => {
     const manager = logs();
-    if (manager === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'this broker is starting: retry');
+    if (manager === undefined)
+      throw new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker is starting. Retry the call.');
     return manager;
   };
   return {
@@ -42,7 +43,7 @@ export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: Log
     cleanup: () => ({ stalled: [...stalls()] }),
     move: ({ topic, partition, logDir }) => {
       const topicId = source.image.topics.named(topic)?.id;
-      if (topicId === undefined) throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`);
+      if (topicId === undefined) throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} does not exist`);
       opened().moveLog({ topic, topicId, partition }, logDir);
     },
   };

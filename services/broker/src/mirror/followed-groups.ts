@@ -30,7 +30,7 @@ export async function followEach(
 export function hasMembersHere(): BarnabasError {
   return new BarnabasError(
     'NON_EMPTY_GROUP',
-    'it has members here; leave it out of the groups of this link if that is to be so',
+    "The group has active members in this cluster. If that is intended, exclude it from the link's groups.",
   );
 }
 

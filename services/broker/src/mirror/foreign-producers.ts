@@ -19,8 +19,8 @@ export function producerNamespace(sourceClusterId: string, clusterId: string): n
   throw new BarnabasError(
     'INVALID_REQUEST',
     sourceClusterId === clusterId
-      ? 'the link leads to this cluster itself: give it the bootstrap.servers of another'
-      : 'the ids of the two clusters cannot be told apart in producer ids: one of them needs another id',
+      ? 'The link points to this cluster itself. Set its bootstrap.servers to another cluster.'
+      : 'The ids of the two clusters hash to the same producer id namespace. One of the clusters needs a different id.',
   );
 }
 

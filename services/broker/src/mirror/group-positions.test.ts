@@ -86,7 +86,7 @@ test('of one group that cannot be copied keep back no other, and it is named', a
   const failures = await follow();
   expect([...committed.keys()]).toEqual(['billing']);
   expect(failures).toHaveLength(2);
-  expect(failures.join()).toContain('committed offsets of group busy: it has members here');
+  expect(failures.join()).toContain('committed offsets of group busy: The group has active members');
 });
 
 test('that the source has deleted go, and no others', async () => {

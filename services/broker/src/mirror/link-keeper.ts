@@ -48,7 +48,7 @@ export class LinkKeeper {
   readonly #shares: SharePositions;
   #timer: Timer | undefined;
   #isStopped = false;
-  #problems: readonly string[] = ['the other cluster has not answered yet'];
+  #problems: readonly string[] = ['The source cluster has not responded yet'];
   /** Start time of the last refresh that synchronized all committed offsets. */
   #commitsAsOf: number | undefined;
 
@@ -83,8 +83,8 @@ export class LinkKeeper {
         if (this.#isStopped) return;
         const news = problems.filter((problem) => !this.#problems.includes(problem));
         if (news.length > 0) {
-          const action = 'see "barnabas mirrors describe"; what can be mirrored is';
-          logger.warn('A link to another cluster has problems', { action, link: this.source.link, problems: news });
+          const action = 'see "barnabas mirrors describe"; unaffected topics and groups are still mirrored';
+          logger.warn('Cluster link has problems', { action, link: this.source.link, problems: news });
         }
         this.#problems = problems.slice(0, MOST_PROBLEMS);
         this.#timer = timers.after(this.source.config['refresh.interval.ms'], () => this.#refresh());
@@ -97,7 +97,7 @@ export class LinkKeeper {
     const { clusterId, clock } = this.#parts;
     const { config } = source;
     if ((await source.clusterId()) === clusterId)
-      throw new BarnabasError('INVALID_REQUEST', 'the link leads to this cluster itself');
+      throw new BarnabasError('INVALID_REQUEST', 'The link points to this cluster itself');
     const beganAt = clock.monotonic();
     const isWanted = chosen(config.topics, config['topics.exclude']);
     const [topics, mirrors] = await Promise.all([source.admin.listTopics(), source.mirrors()]);
@@ -150,7 +150,7 @@ export class LinkKeeper {
     for (const { name, mirror } of this.#mirrors()) {
       if (mirror === undefined || mirror.topicId === '' || ids.has(mirror.topicId)) continue;
       problems.push(
-        `topic ${mirror.topic} is gone in the other cluster, or hidden from this link: its mirror ${name} stays as it is; promote or delete it`,
+        `Topic ${mirror.topic} was deleted in the source cluster, or is not visible to this link. Its mirror ${name} is no longer updated. Promote or delete it.`,
       );
     }
   }
@@ -170,7 +170,8 @@ export class LinkKeeper {
       if (clusters.includes(this.#parts.clusterId)) continue;
       const existing = image.topics.named(here);
       if (existing !== undefined) {
-        if (existing.mirror?.link !== link) problems.push(`topic ${here} exists here and is no mirror of this link`);
+        if (existing.mirror?.link !== link)
+          problems.push(`Topic ${here} already exists in this cluster and is not a mirror of this link`);
         continue;
       }
       const mirror = { link, topic: name, topicId, clusters };

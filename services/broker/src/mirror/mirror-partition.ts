@@ -147,8 +147,8 @@ export class MirrorPartition {
     if (this.#isStopped) return;
     const { logger, timers, partition } = this.#parts;
     if (this.#error?.message !== error.message) {
-      logger.warn('A mirror partition does not follow its source', {
-        action: 'nothing, if it passes; "barnabas mirrors describe" tells how it stands',
+      logger.warn('Failed to replicate mirror partition from its source', {
+        action: 'no action is needed unless this persists; "barnabas mirrors describe" shows the current state',
         topic: partition.topic,
         partition: partition.partition,
         link: this.source.link,
@@ -331,7 +331,7 @@ export class MirrorPartition {
   async #cut(cutOffset: number, epochs: readonly SourceEpochImage[], source?: v1.MirrorSource): Promise<never> {
     const sourceEpochs = epochs.length > 0 ? epochs : [UNKNOWN_EPOCH];
     await this.#tell({ cutOffset, sourceEpochs: sourceEpochs.map((epoch) => ({ ...epoch })), source });
-    throw new BarnabasError('FENCED_LEADER_EPOCH', `the source has other records from offset ${cutOffset} on`);
+    throw new BarnabasError('FENCED_LEADER_EPOCH', `The source log diverges at offset ${cutOffset}`);
   }
 
   /**
@@ -342,7 +342,8 @@ export class MirrorPartition {
     const { partition, mirror } = this.#parts;
     const theirs = (await this.source.mirrors()).topics.find(({ topicId }) => topicId === topic.topicId);
     const at = promotedMirrorOf(theirs, partition).partitions[partition.partition];
-    if (at === undefined) throw new BarnabasError('INVALID_REQUEST', 'the promoted mirror has fewer partitions');
+    if (at === undefined)
+      throw new BarnabasError('INVALID_REQUEST', 'The promoted mirror has fewer partitions than this topic');
     const source = sourceOf(mirror, topic, sourceClusterId);
     const promotion = await this.#endOfEpoch(topic, at.promotedLeaderEpoch - 1, log.logEndOffset);
     const common = commonEnd(log, at.sourceEpochs, promotion.offset);
@@ -420,12 +421,12 @@ function divergingOf({ facts }: BarnabasError): { leaderEpoch: number; offset: n
 function recreated(sourceTopic: string, topic: string): BarnabasError {
   return new BarnabasError(
     'INCONSISTENT_TOPIC_ID',
-    `topic ${sourceTopic} of the source was deleted and created again: delete its mirror ${topic} to copy the new one, or promote it to keep the old records`,
+    `Source topic ${sourceTopic} was deleted and recreated. Delete its mirror ${topic} to copy the new topic, or promote the mirror to keep the old records.`,
   );
 }
 
 function stopped(): BarnabasError {
-  return new BarnabasError('BROKER_NOT_AVAILABLE', 'the mirror partition is followed no more here');
+  return new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker no longer replicates the mirror partition');
 }
 
 class AppendToken implements ProduceToken {

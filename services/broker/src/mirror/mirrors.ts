@@ -86,7 +86,7 @@ export class Mirrors {
   status(link: string): LinkStatus {
     const unusable = this.#unusable.get(link);
     if (unusable !== undefined) return { sourceClusterId: '', problems: [unusable.error.message] };
-    return this.#keepers.get(link)?.status ?? { sourceClusterId: '', problems: ['its coordinator is changing'] };
+    return this.#keepers.get(link)?.status ?? { sourceClusterId: '', problems: ["The link's coordinator is changing"] };
   }
 
   /**
@@ -170,8 +170,8 @@ export class Mirrors {
       if (thrown instanceof InvariantError) throw thrown;
       const error = toBarnabasError(thrown);
       this.#unusable.set(link, { entries, error: errorToProto(error) });
-      const action = 'correct its configuration: "barnabas mirrors alter"';
-      environment.logger.error('A link to another cluster cannot be used', { action, link, error: error.message });
+      const action = 'fix its configuration with "barnabas mirrors alter"';
+      environment.logger.error('Cluster link is unusable', { action, link, error: error.message });
       return undefined;
     }
   }
@@ -268,8 +268,8 @@ export class Mirrors {
           onFault(error);
           return;
         }
-        environment.logger.warn('Transactions that a promotion left open are not ended yet', {
-          action: 'nothing, it is tried again; see whether enough replicas are in sync',
+        environment.logger.warn('Failed to end the transactions that a promotion left open', {
+          action: 'check that enough replicas are in sync; the operation is retried',
           topic: topic.name,
           partition: number,
           error: toBarnabasError(error).message,
@@ -283,5 +283,7 @@ export class Mirrors {
 }
 
 function notServing(): v1.Error {
-  return errorToProto(new BarnabasError('BROKER_NOT_AVAILABLE', 'this broker does not serve yet, or no more: retry'));
+  return errorToProto(
+    new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker is starting or shutting down. Retry the call.'),
+  );
 }

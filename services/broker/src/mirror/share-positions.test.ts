@@ -91,7 +91,7 @@ test('are those of the source, up to the end of the mirror, and written only whe
 test('of one group that cannot be copied keep back no other, and it is named', async () => {
   for (const id of ['busy', 'workers']) there.states.set(id, stateOf(id, 4));
   here.busy.add('busy');
-  expect(await follow()).toEqual([expect.stringContaining('share group busy: it has members here')]);
+  expect(await follow()).toEqual([expect.stringContaining('share group busy: The group has active members')]);
   expect([...here.states.keys()]).toEqual(['workers']);
 });
 

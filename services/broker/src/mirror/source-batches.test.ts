@@ -42,7 +42,7 @@ describe('what a source sends', () => {
   });
 
   test('is refused where a batch with records begins within the log', () => {
-    expect(() => continuationOf(batch(3, ['a', 'b', 'c']), 4, 0)).toThrow('begins at 3 and has records');
+    expect(() => continuationOf(batch(3, ['a', 'b', 'c']), 4, 0)).toThrow('batch that starts at offset 3');
   });
 
   test('may be missing for more offsets than one batch can span', () => {
@@ -84,6 +84,6 @@ describe('producer ids of a source', () => {
   });
 
   test('cannot be told apart in one cluster', () => {
-    expect(() => producerNamespace(west, west)).toThrow('leads to this cluster itself');
+    expect(() => producerNamespace(west, west)).toThrow('this cluster itself');
   });
 });

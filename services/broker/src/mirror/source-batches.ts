@@ -55,7 +55,7 @@ export function fillers(from: number, to: number): Buffer {
 function doesNotFit(baseOffset: number, logEndOffset: number): BarnabasError {
   return new BarnabasError(
     'OFFSET_OUT_OF_RANGE',
-    `a batch of the source begins at ${baseOffset} and has records, but the mirror ends within it, at ${logEndOffset}`,
+    `The mirror ends at offset ${logEndOffset}, inside a non-empty source batch that starts at offset ${baseOffset}`,
     { baseOffset, logEndOffset },
   );
 }

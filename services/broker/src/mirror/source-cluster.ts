@@ -133,7 +133,7 @@ export class SourceCluster {
 
 function noKafkaLink(): never {
   const why =
-    'this broker was made without a way to Apache Kafka: give createBroker the kafkaLink of @barnabas/kafka-source';
+    'This broker was created without support for Apache Kafka sources. Pass kafkaLink from @barnabas/kafka-source to createBroker.';
   throw new BarnabasError('INVALID_CONFIG', why);
 }
 
@@ -160,6 +160,6 @@ function secretIn(file: string): string {
     return readTextFile(file).trimEnd();
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    throw new BarnabasError('INVALID_CONFIG', `sasl.password.location cannot be read: ${why}`);
+    throw new BarnabasError('INVALID_CONFIG', `Cannot read sasl.password.location: ${why}`);
   }
 }

@@ -22,9 +22,9 @@ export function promotedMirrorOf(
   if (theirs === undefined || theirs.sourceTopicId !== topicId) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `the other cluster's topic was never a mirror of ${topic}: delete ${topic} here, and it is copied from its beginning`,
+      `The topic in the other cluster was never a mirror of ${topic}. Delete ${topic} in this cluster to copy that topic from the beginning.`,
     );
   }
   if (theirs.state === 'promoted') return theirs;
-  throw new BarnabasError('INVALID_REQUEST', `the mirror of ${topic} in the other cluster must be promoted first`);
+  throw new BarnabasError('INVALID_REQUEST', `The mirror of ${topic} in the other cluster must be promoted first`);
 }

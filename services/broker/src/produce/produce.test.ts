@@ -236,7 +236,7 @@ describe('Produce refuses an entry', () => {
       'NOT_LEADER_OR_FOLLOWER',
       'LEADER_NOT_AVAILABLE',
     ]);
-    expect(results[0]?.error?.message).toContain('broker 2 leads elsewhere-0');
+    expect(results[0]?.error?.message).toContain('leader of elsewhere-0 is broker 2');
   });
 
   it('of a client that knows a later leader, whatever it would say of the sequence', async () => {

@@ -96,7 +96,7 @@ export class ReplicaWriter implements WritePort, Writer {
     if (partition === undefined) {
       throw new BarnabasError(
         'INVALID_REQUEST',
-        'a broker is told the partition: name one, or ask a gateway, which picks it by the key',
+        'A produce request to a broker must specify the partition. Specify one, or use a gateway, which chooses it from the key.',
       );
     }
     const replica = this.parts.lookup.partition({ topic, partition });

@@ -40,8 +40,8 @@ test.each([
   ['registered', [framed(1), framed(2)], 'appended'],
   ['registered', [framed(9)], 'schema id 9, which is not registered'],
   ['subject', [framed(3)], 'schema id 3, which is not registered'],
-  ['subject', [Buffer.from('{"id":1}')], 'does not begin with the id of a schema'],
-  ['subject', [Buffer.alloc(0)], 'does not begin with the id of a schema'],
+  ['subject', [Buffer.from('{"id":1}')], 'does not start with a schema id'],
+  ['subject', [Buffer.alloc(0)], 'does not start with a schema id'],
 ] as const)('%s: %j', async (validation, values, expected) => {
   const gate = new SchemaGate({ registry, onFault: fail });
   const outcome = await passed(gate, partitionWith(validation), Buffer.concat([batch(framed(1)), batch(...values)]));

@@ -71,8 +71,8 @@ export class SchemaGate {
       throw refusal(
         topic,
         versions.length === 0
-          ? `the ${part} of a record has the schema id ${id}, which is not registered`
-          : `the ${part} of a record has the schema id ${id}, which ${subject} does not have`,
+          ? `the ${part} of a record has schema id ${id}, which is not registered`
+          : `the ${part} of a record has schema id ${id}, which is not registered under ${subject}`,
       );
     });
   }
@@ -81,14 +81,11 @@ export class SchemaGate {
 function idOf(bytes: Uint8Array, part: string, topic: string): number {
   const header = headerOf(bytes);
   if (header !== undefined) return header.id;
-  throw refusal(
-    topic,
-    `the ${part} of a record does not begin with the id of a schema: use a serializer that writes it`,
-  );
+  throw refusal(topic, `the ${part} of a record does not start with a schema id. Use a serializer that writes one.`);
 }
 
 function refusal(topic: string, why: string): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `topic ${topic} takes records with registered schemas only: ${why}`, {
+  return new BarnabasError('INVALID_RECORD', `Topic ${topic} accepts only records with registered schemas: ${why}`, {
     topic,
   });
 }

@@ -210,7 +210,7 @@ export class BatchSender implements Throttled {
     const first = goingOnAt(served.position, stored);
     if (first === undefined) {
       // Retention deleted the records before the follower fetched them.
-      served.ended(refusals.replicaNotReady(served.partition, 'its log begins elsewhere now'));
+      served.ended(refusals.replicaNotReady(served.partition, 'its log start offset has changed'));
       return false;
     }
     const batches = [first, ...others];

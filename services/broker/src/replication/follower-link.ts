@@ -171,7 +171,7 @@ export class FollowerLink implements ConnectionUser {
         return;
       }
       default:
-        throw new BarnabasError('INVALID_REQUEST', 'a leader has said nothing that this version knows');
+        throw new BarnabasError('INVALID_REQUEST', 'The leader sent a message of an unknown type');
     }
   }
 
@@ -252,6 +252,7 @@ export class FollowerLink implements ConnectionUser {
 }
 
 function markOf(mark: internal.LeaderMark | undefined): LeaderMark {
-  if (mark === undefined) throw new BarnabasError('INVALID_REQUEST', 'a leader has left out how far it is');
+  if (mark === undefined)
+    throw new BarnabasError('INVALID_REQUEST', "The leader's message is missing its log position");
   return mark;
 }

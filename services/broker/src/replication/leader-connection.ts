@@ -101,7 +101,7 @@ export class LeaderConnection {
   /** Called when this broker has registered again. A stream opened under the previous broker epoch is stale. */
   registeredAs(brokerEpoch: number): void {
     if (this.#open === undefined || this.#open.brokerEpoch === brokerEpoch) return;
-    this.#breakOff(new BarnabasError('STALE_BROKER_EPOCH', 'this broker has registered again'));
+    this.#breakOff(new BarnabasError('STALE_BROKER_EPOCH', 'This broker has registered again'));
   }
 
   /** Closes the stream once no partitions are followed from this leader. */
@@ -167,7 +167,10 @@ export class LeaderConnection {
 
   #greeted(open: Open, { leaderId }: internal.LeaderHello): void {
     if (open.isReady || leaderId !== this.leaderId) {
-      throw new BarnabasError('INVALID_REQUEST', `broker ${leaderId} says hello where ${this.leaderId} should`);
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        `Expected a hello from broker ${this.leaderId}, but received one from broker ${leaderId}`,
+      );
     }
     open.isReady = true;
     this.user.onReady();
@@ -209,7 +212,7 @@ export class LeaderConnection {
   }
 
   #note(error: BarnabasError | undefined): void {
-    this.options.logger.debug('The stream to a leader is over', {
+    this.options.logger.debug('Replication stream to leader ended', {
       leader: this.leaderId,
       partitions: this.user.partitions,
       failures: this.#failures,
@@ -223,7 +226,9 @@ export class LeaderConnection {
     this.#timer = timers.after(everyMs, () => {
       this.#timer = undefined;
       if (clock.monotonic() - this.#heardAt >= timeoutMs) {
-        this.#breakOff(new BarnabasError('NETWORK_EXCEPTION', `nothing was heard for ${timeoutMs} ms`));
+        this.#breakOff(
+          new BarnabasError('NETWORK_EXCEPTION', `No message was received from the leader for ${timeoutMs} ms`),
+        );
         return;
       }
       this.#pings += 1;

@@ -58,10 +58,10 @@ export class LeaderSession implements ServedEvents {
   /** Throws INVALID_REQUEST on a protocol violation. Any other error ends only the handle. */
   follow(request: internal.Follow): void {
     const { handle, topicId, partition: number } = request;
-    if (this.#handles.has(handle)) throw invalid(`handle ${handle} is in use on this stream`);
-    if (this.#handles.size >= MAX_HANDLES) throw invalid(`a stream follows at most ${MAX_HANDLES} partitions`);
+    if (this.#handles.has(handle)) throw invalid(`handle ${handle} is already in use on this stream`);
+    if (this.#handles.size >= MAX_HANDLES) throw invalid(`a stream may follow at most ${MAX_HANDLES} partitions`);
     if (request.logStartOffset < 0 || request.logEndOffset < request.logStartOffset) {
-      throw invalid(`a log does not go from ${request.logStartOffset} to ${request.logEndOffset}`);
+      throw invalid(`the log range ${request.logStartOffset} to ${request.logEndOffset} is not valid`);
     }
     const { driver } = this.options;
     const partition = driver.findById(topicId, number);
@@ -100,7 +100,9 @@ export class LeaderSession implements ServedEvents {
       if (served === undefined || served.state === 'opening') continue;
       const { partition } = served;
       if (stableEndOffset > partition.logEndOffset || stableEndOffset < logStartOffset) {
-        throw invalid(`an acknowledgement of ${stableEndOffset}, and the log ends at ${partition.logEndOffset}`);
+        throw invalid(
+          `acknowledged offset ${stableEndOffset} is not valid for a log that ends at ${partition.logEndOffset}`,
+        );
       }
       driver.acknowledged(partition, brokerId, served, { logEndOffset: stableEndOffset, logStartOffset, isFull });
     }
@@ -190,5 +192,5 @@ export class LeaderSession implements ServedEvents {
 }
 
 function invalid(what: string): BarnabasError {
-  return new BarnabasError('INVALID_REQUEST', `a replication stream is not to be used like this: ${what}`);
+  return new BarnabasError('INVALID_REQUEST', `Replication protocol violation: ${what}`);
 }

@@ -65,11 +65,14 @@ export class LeaderSide {
     if (hello.clusterId !== clusterId) {
       throw new BarnabasError(
         'INCONSISTENT_CLUSTER_ID',
-        `broker ${followerId} belongs to cluster ${hello.clusterId}, this one to ${clusterId}: check addresses`,
+        `Broker ${followerId} belongs to cluster ${hello.clusterId}, but this broker belongs to cluster ${clusterId}. Check the advertised addresses.`,
       );
     }
     if (hello.leaderId !== nodeId) {
-      throw new BarnabasError('INVALID_REQUEST', `this is broker ${nodeId}, not ${hello.leaderId}: check addresses`);
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        `This is broker ${nodeId}, not broker ${hello.leaderId}. Check the advertised addresses.`,
+      );
     }
     const known = knownEpoch(followerId) ?? -1;
     const before = this.#byFollower.get(followerId);
@@ -77,7 +80,7 @@ export class LeaderSide {
     if (before !== undefined && before.followerEpoch === followerEpoch && session <= before.session) throw stale(hello);
     // The entry outlives the stream, because an older stream may still arrive.
     this.#byFollower.set(followerId, { followerEpoch, session, end });
-    before?.end(new BarnabasError('NETWORK_EXCEPTION', 'the follower has opened another stream'));
+    before?.end(new BarnabasError('NETWORK_EXCEPTION', 'The follower opened a newer stream'));
   }
 }
 
@@ -124,7 +127,8 @@ class ServedStream {
       return;
     }
     const session = this.#session;
-    if (session === undefined) throw new BarnabasError('INVALID_REQUEST', 'a replication stream begins with a hello');
+    if (session === undefined)
+      throw new BarnabasError('INVALID_REQUEST', 'A replication stream must start with a hello');
     switch (part?.$case) {
       case 'follow':
         return session.follow(part.follow);
@@ -140,12 +144,13 @@ class ServedStream {
         this.#write(response({ $case: 'pong', pong: { number: part.ping.number } }));
         return;
       case undefined:
-        throw new BarnabasError('INVALID_REQUEST', 'a message of a replication stream says something');
+        throw new BarnabasError('INVALID_REQUEST', 'A message on the replication stream is empty');
     }
   }
 
   #begin(hello: internal.FollowerHello): void {
-    if (this.#session !== undefined) throw new BarnabasError('INVALID_REQUEST', 'a stream has one hello');
+    if (this.#session !== undefined)
+      throw new BarnabasError('INVALID_REQUEST', 'A replication stream must have only one hello');
     const { nodeId: leaderId, brokerEpoch } = this.options;
     const leaderBrokerEpoch = brokerEpoch();
     if (leaderBrokerEpoch === undefined) throw stopping();
@@ -192,11 +197,11 @@ class ServedStream {
 function stale({ followerId, followerEpoch, session }: internal.FollowerHello): BarnabasError {
   return new BarnabasError(
     'STALE_BROKER_EPOCH',
-    `broker ${followerId} has registered, or connected, again since broker epoch ${followerEpoch}, session ${session}`,
+    `Stale broker epoch ${followerEpoch} or session ${session}: broker ${followerId} has since registered or connected again`,
     { followerId, followerEpoch, session },
   );
 }
 
 function stopping(): BarnabasError {
-  return new BarnabasError('BROKER_NOT_AVAILABLE', 'this broker is starting or stopping: try again later');
+  return new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker is starting or shutting down. Retry later.');
 }

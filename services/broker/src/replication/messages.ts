@@ -59,7 +59,7 @@ export function positionFromProto({ answer }: internal.FollowPosition): FollowPo
       return { kind: 'restart', offset, ...(compactedTo !== undefined && { source: { compactedTo, remotePart } }) };
     }
     case undefined:
-      throw new BarnabasError('INVALID_REQUEST', 'the leader has answered with a position of no kind');
+      throw new BarnabasError('INVALID_REQUEST', 'The leader responded with a position of an unknown type');
   }
 }
 

@@ -51,7 +51,7 @@ test('records are refused before the disk is full, with where and what to do; co
   usable(0, 20);
   const refused = room.refusal(at(0), 1);
   expect(refused?.errorName).toBe('KAFKA_STORAGE_ERROR');
-  expect(refused?.message).toMatch(/t-0 takes no records: the disk of \/disk0 on broker 7 is full.*delete records/);
+  expect(refused?.message).toMatch(/Cannot write to t-0: the disk of \/disk0 on broker 7 is full.*delete records/);
   expect([room.isFull('/disk0'), room.isFull('/disk1')]).toEqual([true, false]);
   expect(room.refusal(at(1), MIB)).toBeUndefined();
   expect(room.refusal(at(0, '__consumer_offsets'), MIB)).toBeUndefined();
@@ -68,9 +68,9 @@ test('a full disk takes records again by itself, once there is room for more tha
   usable(0, 40);
   expect(room.refusal(at(0), 1)).toBeUndefined();
   expect(lines).toEqual([
-    'A disk is full: its partitions take no records until it has room again',
-    'A partition is offline',
-    'A disk has room again: its partitions take records',
+    'Disk is full; its partitions reject writes until space is freed',
+    'Partition is offline',
+    'Disk has free space again; its partitions accept writes',
   ]);
 });
 

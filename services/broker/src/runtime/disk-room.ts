@@ -135,7 +135,7 @@ export class DiskRoom {
   #fill(directory: string, room: Room): void {
     if (room.isFull) return;
     room.isFull = true;
-    this.options.logger.error('A disk is full: its partitions take no records until it has room again', {
+    this.options.logger.error('Disk is full; its partitions reject writes until space is freed', {
       action: refusals.MAKE_ROOM,
       directory,
       heldBackBytes: Math.round(room.reserveBytes),
@@ -145,15 +145,15 @@ export class DiskRoom {
   #free(directory: string, room: Room): void {
     room.isFull = false;
     this.#named.clear();
-    this.options.logger.info('A disk has room again: its partitions take records', { directory });
+    this.options.logger.info('Disk has free space again; its partitions accept writes', { directory });
   }
 
   #name({ topic, partition }: At, error: BarnabasError): void {
     const name = `${topic}-${partition}`;
     if (this.#named.size >= NAMED || this.#named.has(name)) return;
     this.#named.add(name);
-    const action = 'make room on its disk; it is read all the same';
-    this.options.logger.error('A partition is offline', { action, topic, partition, reason: error.message });
+    const action = 'free space on its disk; the partition is still readable';
+    this.options.logger.error('Partition is offline', { action, topic, partition, reason: error.message });
   }
 }
 

@@ -20,8 +20,8 @@ export async function whenInSync({ nodeId, source, timeoutMs, logger }: InSyncOp
   if (await source.waitFor((image) => replicasBehind(image, nodeId).next().done === true, timeoutMs)) return;
   const behind = [...replicasBehind(source.image, nodeId)];
   if (behind.length === 0) return;
-  logger.warn('The broker counts as ready though replicas of it are not in sync', {
-    action: 'wait with restarts of other brokers; look at the disk and at replication throttles',
+  logger.warn('Reporting the broker as ready although some of its replicas are not in sync', {
+    action: 'postpone restarts of other brokers; check the disk and the replication throttles',
     waitedMs: timeoutMs,
     replicas: behind.length,
     first: behind[0],

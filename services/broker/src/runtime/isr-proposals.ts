@@ -105,13 +105,14 @@ export class IsrProposals {
     try {
       const { signal } = this.#abort;
       const { results } = await controller.alterPartition(request, { timeoutMs, signal });
-      if (results.length !== sent.length) throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'an answer is missing');
+      if (results.length !== sent.length)
+        throw new BarnabasError('UNKNOWN_SERVER_ERROR', "The controller's response is missing a result");
       answers = results.map((result, index) => this.#answerOf(result, sent[index]?.[0]));
       this.#failures = 0;
     } catch (caught) {
       if (this.#abort.signal.aborted) return;
       this.#failures += 1;
-      logger.debug('In-sync sets could not be proposed', {
+      logger.debug('Failed to propose ISR changes', {
         partitions: sent.length,
         error: toBarnabasError(caught).message,
       });
@@ -130,7 +131,7 @@ export class IsrProposals {
       return { kind: 'committed', leader, leaderEpoch, isr, eligibleLeaderReplicas, partitionEpoch };
     }
     const error = errorFromProto(result.error);
-    this.options.logger.debug('A proposed in-sync set was not taken', {
+    this.options.logger.debug('Controller rejected an ISR change', {
       topic: partition?.topic,
       partition: partition?.partition,
       error: error.message,

@@ -99,7 +99,7 @@ function lineOf({ topicId, partition }: ReplicaPartition, { batches }: Input): s
 function late({ topic, partition }: ReplicaPartition): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',
-    `the keys of a condition could not be looked up in ${topic}-${partition} in time; nothing was written: wait and retry`,
+    `Timed out looking up the keys of a condition in ${topic}-${partition}. Nothing was written. Wait and retry.`,
     { topic, partition },
   );
 }

@@ -77,7 +77,7 @@ function unknownTopic(name: string): BarnabasError {
   if (problem !== undefined) return new BarnabasError('INVALID_TOPIC_EXCEPTION', problem);
   return new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
-    `topic ${name} does not exist: check the name or create the topic`,
+    `Topic ${name} does not exist. Check the name, or create the topic.`,
     { topic: name },
   );
 }

@@ -106,7 +106,7 @@ export class BrokerLifecycle {
   /** The current broker epoch. Throws BROKER_NOT_AVAILABLE while the broker is not registered. */
   get brokerEpoch(): number {
     if (this.#brokerEpoch !== undefined) return this.#brokerEpoch;
-    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'the broker is registering with the controller: retry');
+    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is registering with the controller. Retry the call.');
   }
 
   /** See WhenSure. */
@@ -148,7 +148,7 @@ export class BrokerLifecycle {
     if (await source.waitFor(isServing, Math.max(1, deadline - clock.monotonic()))) return;
     throw new BarnabasError(
       'BROKER_NOT_AVAILABLE',
-      'the controller has not unfenced this broker within initial.broker.registration.timeout.ms: look at the controllers',
+      'The controller did not unfence this broker within initial.broker.registration.timeout.ms. Check the controllers.',
     );
   }
 
@@ -211,7 +211,7 @@ export class BrokerLifecycle {
       } catch (caught) {
         const error = toBarnabasError(caught);
         if (this.#over || !mayPass(error) || clock.monotonic() >= deadline) throw error;
-        logger.debug('Registration is refused for now', { error: error.message });
+        logger.debug('Failed to register with the controller; retrying', { error: error.message });
         await this.#wait(IMPATIENT_MS);
       }
     }
@@ -280,15 +280,15 @@ export class BrokerLifecycle {
       }
       const error = toBarnabasError(caught);
       if (isUnknownThere(error)) {
-        logger.warn('The controller does not know this registration any more', {
+        logger.warn("Controller no longer recognizes this broker's registration", {
           action:
-            'nothing, the broker registers again; if it recurs, heartbeats come too late: look at load and network',
+            'no action is needed, because the broker registers again; if this recurs, check whether load or the network delays heartbeats',
           error: error.message,
         });
         this.#brokerEpoch = undefined;
         this.#unsure.push(...unsure);
       } else {
-        logger.debug('A heartbeat failed', { error: error.message });
+        logger.debug('Failed to send heartbeat', { error: error.message });
         resolveAll(unsure);
       }
       return false;

@@ -17,17 +17,17 @@ export function sampleLogs(metrics: Metrics, driver: Pick<ReplicaDriver, 'partit
     );
   sample(
     'barnabas_log_size_bytes',
-    `Bytes in the log of a partition, of the ${MAX_LOGS} largest here (Size).`,
+    `Size in bytes of a partition’s log, for the ${MAX_LOGS} largest logs on this broker (Size).`,
     (log) => log.sizeInBytes,
   );
   sample(
     'barnabas_log_end_offset',
-    `End of the log of a partition, of the ${MAX_LOGS} largest here (LogEndOffset).`,
+    `Log end offset of a partition, for the ${MAX_LOGS} largest logs on this broker (LogEndOffset).`,
     (log) => log.logEndOffset,
   );
   sample(
     'barnabas_log_start_offset',
-    `First offset in the log of a partition, of the ${MAX_LOGS} largest here (LogStartOffset).`,
+    `Log start offset of a partition, for the ${MAX_LOGS} largest logs on this broker (LogStartOffset).`,
     (log) => log.logStartOffset,
   );
 }

@@ -83,8 +83,8 @@ export class OfflineReports {
       for (const [partition] of sent) driver.offlineReported(partition, metadataOffset);
     } catch (error) {
       if (this.#abort.signal.aborted) return;
-      logger.warn('The controller could not be told of offline replicas', {
-        action: 'nothing, it is told again; if it recurs, look at the controllers',
+      logger.warn('Failed to report offline replicas to the controller', {
+        action: 'no action is needed, because the report is retried; if this recurs, check the controllers',
         replicas: sent.length,
         error: toBarnabasError(error).message,
       });

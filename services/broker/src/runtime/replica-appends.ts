@@ -81,8 +81,9 @@ export class ReplicaAppends {
         onFailed(partition, error);
         return;
       }
-      logger.warn('What a leader sent does not fit the log of its follower', {
-        action: 'nothing, the follower asks again; if it recurs, look at network and disk of the leader',
+      logger.warn("Failed to append the leader's batches to the follower's log", {
+        action:
+          "no action is needed, because the follower fetches them again; if this recurs, check the leader's network and disk",
         topic: partition.topic,
         partition: partition.partition,
         leader: partition.leader,

@@ -325,5 +325,5 @@ export class ReplicaDriver {
 }
 
 function notServing(): BarnabasError {
-  return new BarnabasError('BROKER_NOT_AVAILABLE', 'the broker is stopping: ask another node for metadata');
+  return new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is shutting down. Request metadata from another node.');
 }

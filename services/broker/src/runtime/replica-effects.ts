@@ -143,11 +143,9 @@ export class ReplicaEffects {
     const { topic, partition: number, leader } = partition;
     const isAtOnce = (attempt === 1 && corrupt) || partition.isLossAccepted;
     const pauseMs = isAtOnce ? 0 : growingPauseMs(REVIVAL, attempt);
-    const message = corrupt
-      ? 'A corrupt replica is fetched again from its leader'
-      : 'An offline replica is opened again';
+    const message = corrupt ? 'Refetching a corrupt replica from its leader' : 'Reopening an offline replica';
     logger.warn(message, {
-      action: 'nothing, unless it recurs: then replace the disk',
+      action: 'no action is needed; if this recurs, replace the disk',
       topic,
       partition: number,
       leader,
@@ -193,7 +191,7 @@ export class ReplicaEffects {
     const left = from.filter((id) => !isr.includes(id));
     const joined = isr.filter((id) => !from.includes(id));
     metrics.isrChanged(joined.length > 0, left.length > 0);
-    gathered.info('The in-sync replicas have changed', {
+    gathered.info('ISR changed', {
       topic,
       partition: partition.partition,
       leaderEpoch: partition.leaderEpoch,

@@ -90,7 +90,7 @@ export class ReplicaLogs {
 
   truncate(partition: ReplicaPartition, to: number): void {
     const { topic, partition: number, leader, leaderEpoch, logEndOffset } = partition;
-    this.options.gathered.info('A follower truncates its log to where it agrees with its leader', {
+    this.options.gathered.info('Truncating follower log to the point where it diverges from the leader', {
       topic,
       partition: number,
       leader,
@@ -108,8 +108,9 @@ export class ReplicaLogs {
     this.#reshape(partition, async (log) => {
       if (log.latestEpoch >= leaderEpoch || log.logEndOffset <= offset) return;
       const { topic, partition: number, logEndOffset } = log;
-      logger.warn('A mirror is cut: its source has other records from here on', {
-        action: 'nothing, if the source had an unclean election or this cluster follows it now; the records are gone',
+      logger.warn('Truncating mirror to the point where it diverges from its source', {
+        action:
+          'no action is needed if the source had an unclean election or this cluster has just started to follow it; the truncated records are lost',
         topic,
         partition: number,
         from: offset,
@@ -127,9 +128,9 @@ export class ReplicaLogs {
   restart(partition: ReplicaPartition, at: number, source?: CopySource): void {
     const { topic, partition: number, leader, leaderEpoch, logStartOffset, logEndOffset } = partition;
     if (logEndOffset > logStartOffset) {
-      this.options.logger.warn('A follower empties its log: it cannot continue it from the log of its leader', {
+      this.options.logger.warn("Resetting follower log because it cannot be continued from the leader's log", {
         action:
-          'none, if it was away for longer than retention.ms, local.retention.ms or delete.retention.ms; otherwise look for unclean elections and lost disks',
+          'no action is needed if the broker was down for longer than retention.ms, local.retention.ms or delete.retention.ms; otherwise check for unclean elections and lost disks',
         topic,
         partition: number,
         leader,
@@ -157,15 +158,15 @@ export class ReplicaLogs {
   /** Closes a log that cannot be used. Its files stay until other replicas are known to have the records in them. */
   takeOffline(partition: ReplicaPartition): void {
     const { log } = partition;
-    this.options.logger.error('A partition is offline', {
+    this.options.logger.error('Partition is offline', {
       action:
         partition.replicas.length > 1
-          ? 'look at its disk. The replica comes back by itself once others have all that it held; other partitions go on'
-          : 'look at its disk; restart the broker when it is sound. Other partitions go on',
+          ? 'check its disk; the replica recovers automatically once other replicas have all its records, and other partitions are unaffected'
+          : 'check its disk, and restart the broker once the disk is healthy; other partitions are unaffected',
       ...(log.kind === 'offline' && log.lost !== undefined
         ? {
             unlessReplaced:
-              'restore the directory from a copy, or accept the loss: barnabas leader-election --type unclean',
+              'restore the directory from a backup, or accept the loss with "barnabas leader-election --type unclean"',
           }
         : {}),
       topic: partition.topic,
@@ -180,8 +181,8 @@ export class ReplicaLogs {
     const { strayKeepMs: keepMs, logger } = this.options;
     if (isKept) {
       const { topic, topicId, partition: number } = partition;
-      logger.warn('A log is put aside: the cluster does not know its topic any more', {
-        action: `nothing, if it was deleted; else bring the metadata back within ${keepMs} ms`,
+      logger.warn('Moving a stray log aside because its topic is no longer in the cluster metadata', {
+        action: `no action is needed if the topic was deleted; otherwise restore the metadata within ${keepMs} ms`,
         topic,
         topicId,
         partition: number,
@@ -227,8 +228,8 @@ export class ReplicaLogs {
     try {
       await how(logs).call(logs, partition.topicId, partition.partition);
     } catch (error) {
-      logger.warn('The files of a partition could not be closed or removed', {
-        action: 'look at the disk; files of a deleted topic are removed at the next start',
+      logger.warn('Failed to close or remove the files of a partition', {
+        action: 'check the disk; the files of a deleted topic are removed at the next start',
         topic: partition.topic,
         partition: partition.partition,
         error,
@@ -255,7 +256,7 @@ function mustBeWhole(log: PartitionLog): void {
   if (log.config.flushMessages !== 1 || checkpointedHighWatermark <= logEndOffset) return;
   throw new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `its log ends at ${logEndOffset}, and everything below ${checkpointedHighWatermark} was committed: files are missing`,
+    `its log ends at offset ${logEndOffset}, but all offsets below ${checkpointedHighWatermark} were committed, so files are missing`,
     { corrupt: true, lostFrom: logEndOffset, lostTo: checkpointedHighWatermark },
   );
 }
@@ -269,6 +270,6 @@ function mustFit(log: PartitionLog, { leaderEpoch }: ReplicaPartition): void {
   if (log.latestEpoch <= leaderEpoch) return;
   throw new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `its batches bear leader epoch ${log.latestEpoch}, and there has been none above ${leaderEpoch}: the disk is damaged, or the directory is another cluster's`,
+    `its batches have leader epoch ${log.latestEpoch}, but the latest epoch is ${leaderEpoch}, so the disk is corrupt or the directory belongs to another cluster`,
   );
 }

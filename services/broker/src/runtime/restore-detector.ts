@@ -56,20 +56,17 @@ export class RestoreDetector {
       return true;
     }
     if (isMetadataOlder === true) {
-      logger.error(
-        'The metadata log is older than this broker: the controllers were restored from a copy or lost entries',
-        {
-          seenOffset: disk.mark?.metadata.metadataOffset,
-          action: 'restart all other brokers and gateways, repeat the lost changes, and run "barnabas verify-replicas"',
-        },
-      );
+      logger.error('Metadata log is behind this broker; the controllers were restored from a backup or lost entries', {
+        seenOffset: disk.mark?.metadata.metadataOffset,
+        action: 'restart all other brokers and gateways, repeat the lost changes, and run "barnabas verify-replicas"',
+      });
     }
     if (diskGeneration > this.generation) {
-      logger.error('The log directory is an older copy: its replicas no longer count as in sync', {
+      logger.error('Log directory is an outdated copy; its replicas are no longer considered in sync', {
         generation: this.generation,
         expectedGeneration: diskGeneration,
         action:
-          'none if other replicas are in sync; "barnabas topics describe --unavailable" lists those that wait for you',
+          'no action is needed if other replicas are in sync; "barnabas topics describe --unavailable" lists the partitions that need intervention',
       });
       await disk.replaceId(newId);
       return false;
@@ -117,6 +114,6 @@ export class RestoreDetector {
 export function metadataRolledBack(): BarnabasError {
   return new BarnabasError(
     'INVALID_REGISTRATION',
-    'the metadata log is older than what this broker has applied: the controllers were restored from a copy or lost entries. Restart all brokers and gateways',
+    'The metadata log is behind what this broker has applied, because the controllers were restored from a backup or lost entries. Restart all brokers and gateways.',
   );
 }

@@ -17,8 +17,8 @@ export async function putStrayLogsAside(
 ): Promise<void> {
   for (const { topic, topicId, partition, directory } of await logs.storedLogs()) {
     if (image.topics.partition(topicId, partition)?.replicas.includes(nodeId) === true) continue;
-    logger.warn('A log is put aside: the cluster does not know its partition here', {
-      action: `nothing, if it was deleted or moved; else bring the metadata back within barnabas.log.stray.delete.delay.ms (${keepMs} ms)`,
+    logger.warn('Moving a stray log aside because its partition is not assigned to this broker', {
+      action: `no action is needed if the partition was deleted or moved; otherwise restore the metadata within barnabas.log.stray.delete.delay.ms (${keepMs} ms)`,
       topic,
       topicId,
       partition,

@@ -55,7 +55,7 @@ test('producers are refused while the controller says that their tenant is full'
     image: () => ({ ...emptyImage, configs }),
   });
   meter.heard(['shop']);
-  expect(() => meter.check('shop.a')).toThrow(/tenant shop stores the 100 bytes that it may \(max.stored.bytes\)/);
+  expect(() => meter.check('shop.a')).toThrow(/shop has reached its storage limit of 100 bytes \(max.stored.bytes\)/);
   expect(() => meter.check('other')).not.toThrow();
   meter.heard([]);
   expect(() => meter.check('shop.a')).not.toThrow();

@@ -48,7 +48,11 @@ export class TenantMeter implements MetadataPublisher {
       help: 'Bytes of batches of a tenant’s topics sent to consumers.',
     });
     metrics.sampledEach?.(
-      { name: 'barnabas_tenant_size_bytes', help: 'Bytes in the logs of a tenant’s partitions led here.', labels },
+      {
+        name: 'barnabas_tenant_size_bytes',
+        help: 'Bytes in the logs of a tenant’s partitions that this broker leads.',
+        labels,
+      },
       () => [...this.#sizes()].map(([tenant, value]) => ({ labels: { tenant }, value })),
     );
   }
@@ -95,7 +99,7 @@ export class TenantMeter implements MetadataPublisher {
     const limit = tenant.settings['max.stored.bytes'];
     throw new BarnabasError(
       'POLICY_VIOLATION',
-      `tenant ${tenant.name} stores the ${limit ?? 0} bytes that it may (max.stored.bytes): delete records or topics, shorten their retention, or have the limit raised`,
+      `Tenant ${tenant.name} has reached its storage limit of ${limit ?? 0} bytes (max.stored.bytes). Delete records or topics, shorten their retention, or ask for a higher limit.`,
       { tenant: tenant.name },
     );
   }

@@ -69,7 +69,7 @@ export class DeadLetters {
       .catch((error: unknown) => {
         if (error instanceof InvariantError) this.options.onFault(error);
         if (!this.#isFailing && !this.#isStopped) {
-          this.options.logger.warn('Cannot write dead letters; retrying every second', {
+          this.options.logger.warn('Failed to write dead letters; retrying every second', {
             error,
             action: 'check that the dead letter topic exists and accepts writes',
           });

@@ -18,7 +18,7 @@ export function reportGivenUp(all: readonly GivenUp[], { logger, metrics, image 
     metrics.gaveUp(cause, isDropped, offsets.length);
     const facts = { groupId, topic: image().topics.withId(topicId)?.name ?? topicId, partition, cause, reason };
     if (!isDropped) {
-      logger.debug('Share group moves records to its dead letter topic', { ...facts, offsets: offsets.join() });
+      logger.debug('Moving share group records to the dead letter topic', { ...facts, offsets: offsets.join() });
       continue;
     }
     logger.warn(`Share group dropped records: ${CAUSES[cause]}`, {

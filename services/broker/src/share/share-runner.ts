@@ -203,7 +203,7 @@ export class ShareRunner implements Runner {
   evict(groupId: string, memberId: string): void {
     const member = this.shard.group(groupId)?.members.get(memberId);
     if (member === undefined) return;
-    const text = `consumer ${memberId} has been replaced by a later stream`;
+    const text = `Consumer ${memberId} was replaced by a newer stream`;
     this.#consumers.get(member)?.end(new BarnabasError('FENCED_MEMBER_EPOCH', text));
   }
 
@@ -590,8 +590,5 @@ export class ShareRunner implements Runner {
 }
 
 function topicGone(): BarnabasError {
-  return new BarnabasError(
-    'UNKNOWN_TOPIC_ID',
-    'a topic that this consumer works on was deleted: open the stream again',
-  );
+  return new BarnabasError('UNKNOWN_TOPIC_ID', 'A subscribed topic was deleted. Reopen the stream.');
 }

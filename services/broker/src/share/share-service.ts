@@ -31,7 +31,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
     if (coordinator !== undefined) return coordinator;
     throw new BarnabasError(
       'BROKER_NOT_AVAILABLE',
-      'the broker is starting or stopping: wait and retry, or ask another',
+      'The broker is starting or shutting down. Wait and retry, or use another broker.',
     );
   };
   return {
@@ -111,10 +111,13 @@ function checkedStart({ topic, partition, startOffset }: v1.ShareGroupOffset, { 
   const topicId = topicIdOf(topic, image);
   const count = image.topics.withId(topicId)?.partitions.length ?? 0;
   if (partition < 0 || partition >= count) {
-    throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `${topic} has ${count} partitions, and no ${partition}`);
+    throw new BarnabasError(
+      'UNKNOWN_TOPIC_OR_PARTITION',
+      `Topic ${topic} has no partition ${partition} (its partition count is ${count})`,
+    );
   }
   if (startOffset < FORGET) {
-    throw new BarnabasError('INVALID_REQUEST', `an offset is 0 or greater, or ${FORGET}, not ${startOffset}`);
+    throw new BarnabasError('INVALID_REQUEST', `An offset must be non-negative or ${FORGET}, not ${startOffset}`);
   }
   return { topicId, partition, startOffset };
 }

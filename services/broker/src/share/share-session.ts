@@ -106,7 +106,10 @@ export class ShareSession implements ShareConsumer {
       return;
     }
     if (request?.$case !== 'acknowledge' || this.#running === undefined) {
-      throw new BarnabasError('INVALID_REQUEST', 'a consumer says `start` once, and then acknowledges');
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        'A consumer must send `start` exactly once, before any acknowledgement',
+      );
     }
     this.#open += 1;
     this.#acknowledge(request.acknowledge, this.#running)
@@ -157,7 +160,7 @@ export class ShareSession implements ShareConsumer {
   async #acknowledge(request: v1.ShareAcknowledge, { groupId, runner, member }: Running): Promise<void> {
     const { correlationId, topic, partition, offsets, type, reason } = request;
     if (offsets.length > MAX_OFFSETS) {
-      throw new BarnabasError('INVALID_REQUEST', `a message may acknowledge ${MAX_OFFSETS} records`);
+      throw new BarnabasError('INVALID_REQUEST', `A message may acknowledge at most ${MAX_OFFSETS} records`);
     }
     const topicId = topicIdOf(topic, this.parts.coordinator.image);
     const refusedOffsets = [
@@ -191,13 +194,16 @@ export class ShareSession implements ShareConsumer {
 
 function checkedDemand({ records }: v1.ShareDemand, { demand }: ShareMember): number {
   if (records >= 0 && demand !== Infinity) return records;
-  throw new BarnabasError('INVALID_REQUEST', 'a consumer that has started with `on_demand` asks for 0 records or more');
+  throw new BarnabasError(
+    'INVALID_REQUEST',
+    'Only a consumer that started with `on_demand` may request records, and the count must not be negative',
+  );
 }
 
 function notHeld(): BarnabasError {
   return new BarnabasError(
     'INVALID_RECORD_STATE',
-    'these records do not belong to this consumer any more: their lock has ended, and others may have them',
+    'This consumer no longer holds these records. Their locks expired, and they may have been delivered to other consumers.',
   );
 }
 

@@ -66,7 +66,7 @@ async function endPartition(
 ): Promise<boolean> {
   const partition = driver.findById(topicId, number);
   if (partition === undefined) {
-    throw new BarnabasError('NOT_LEADER_OR_FOLLOWER', `this broker has no replica of ${topicId}-${number}`);
+    throw new BarnabasError('NOT_LEADER_OR_FOLLOWER', `This broker has no replica of ${topicId}-${number}`);
   }
   // The partition now mirrors another cluster. Either that log has the outcome, or the records were truncated.
   if (partition.isMirror) return false;

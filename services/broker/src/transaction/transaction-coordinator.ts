@@ -64,7 +64,7 @@ export function checkPreparedVersion(features: ReadonlyMap<string, number>): voi
   if ((features.get(TRANSACTION_VERSION) ?? 0) >= PREPARED_TRANSACTION_VERSION) return;
   throw new BarnabasError(
     'UNSUPPORTED_VERSION',
-    `transactions cannot be prepared yet: once every node is of this release, run barnabas features upgrade --feature ${TRANSACTION_VERSION}=${PREPARED_TRANSACTION_VERSION}`,
+    `Prepared transactions are not enabled. Upgrade all nodes to this release, then run "barnabas features upgrade --feature ${TRANSACTION_VERSION}=${PREPARED_TRANSACTION_VERSION}".`,
   );
 }
 
@@ -82,6 +82,6 @@ function checkVersion(features: ReadonlyMap<string, number>): void {
   if ((features.get(TRANSACTION_VERSION) ?? 0) > 0) return;
   throw new BarnabasError(
     'UNSUPPORTED_VERSION',
-    `transactions are not switched on: once every node is of this release, run barnabas features upgrade --feature ${TRANSACTION_VERSION}=2`,
+    `Transactions are not enabled. Upgrade all nodes to this release, then run "barnabas features upgrade --feature ${TRANSACTION_VERSION}=2".`,
   );
 }

@@ -116,7 +116,7 @@ export class TransactionGate {
     if (!registers || leadersMayCommit(this.options.image().features)) return undefined;
     return new BarnabasError(
       'UNSUPPORTED_VERSION',
-      'leaders commit transactions of several batches only from transaction.version 5 on: send without registers_partitions',
+      'Leaders can commit multi-batch transactions only with transaction.version 5 or later. Send the request without registers_partitions.',
     );
   }
 
@@ -124,11 +124,11 @@ export class TransactionGate {
     if (!mayCommitDirectly(this.options.image().features)) {
       return new BarnabasError(
         'UNSUPPORTED_VERSION',
-        'a batch in a transaction needs the transactional flag: only from transaction.version 4 on may it be a transaction of its own',
+        'A batch in a transaction must have the transactional flag. Single-batch transactions without it require transaction.version 4 or later.',
       );
     }
     if (sizeInBytes === batches.length) return undefined;
-    return new BarnabasError('INVALID_REQUEST', 'without the transactional flag a transaction is a single batch');
+    return new BarnabasError('INVALID_REQUEST', 'A transaction without the transactional flag must be a single batch');
   }
 
   /** Marks the producer as verified in this epoch after its transaction has ended. The coordinator records that too. */

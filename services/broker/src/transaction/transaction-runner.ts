@@ -122,7 +122,7 @@ export class TransactionRunner implements Runner {
       else if (!(await this.#settled(request.transactionalId, deadline - clock.monotonic()))) {
         throw new BarnabasError(
           'CONCURRENT_TRANSACTIONS',
-          `the transaction of ${request.transactionalId} before this one is being ended: retry`,
+          `The previous transaction of ${request.transactionalId} is still being completed. Retry the call.`,
         );
       }
     }

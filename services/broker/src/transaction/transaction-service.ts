@@ -48,7 +48,7 @@ export function transactionServices(
     if (current !== undefined) return current;
     throw new BarnabasError(
       'BROKER_NOT_AVAILABLE',
-      'the broker is starting or stopping: wait and retry, or ask another',
+      'The broker is starting or shutting down. Wait and retry, or use another broker.',
     );
   };
   const clients: Handlers<typeof v1.TransactionServiceDefinition> = {
@@ -256,7 +256,7 @@ async function abort(
   if (producer === undefined || producer.transactionStart < 0) {
     throw new BarnabasError(
       'INVALID_TXN_STATE',
-      `producer ${producerId} has nothing open in ${at.topic}-${at.partition}`,
+      `Producer ${producerId} has no open transaction in ${at.topic}-${at.partition}`,
     );
   }
   const producerEpoch = Math.min(USED_UP_EPOCH, producer.producerEpoch + 1);

@@ -10,11 +10,12 @@ export function checkRegistration(image: MetadataImage, request: internal.Regist
   if (request.clusterId !== '' && request.clusterId !== image.clusterId) {
     throw new BarnabasError(
       'INCONSISTENT_CLUSTER_ID',
-      `broker ${request.brokerId} belongs to cluster ${request.clusterId}, this is ${image.clusterId}: check controller.quorum.voters and log.dir`,
+      `Broker ${request.brokerId} belongs to cluster ${request.clusterId}, but this is cluster ${image.clusterId}. Check controller.quorum.voters and log.dir.`,
     );
   }
   const problem = registrationProblem(request);
-  if (problem !== undefined) throw new BarnabasError('INVALID_REGISTRATION', `broker ${request.brokerId}: ${problem}`);
+  if (problem !== undefined)
+    throw new BarnabasError('INVALID_REGISTRATION', `Cannot register broker ${request.brokerId}: ${problem}`);
   checkFeatures(image, request);
 }
 
@@ -25,7 +26,7 @@ function checkFeatures(image: MetadataImage, request: internal.RegisterBrokerReq
     if (supportsLevel(supported, name, level)) continue;
     throw new BarnabasError(
       'UNSUPPORTED_VERSION',
-      `broker ${request.brokerId} does not support ${name} ${level}, which this cluster is at: upgrade the broker`,
+      `Broker ${request.brokerId} does not support ${name} ${level}, which this cluster uses. Upgrade the broker.`,
       { brokerId: request.brokerId, feature: name, level },
     );
   }
@@ -39,14 +40,15 @@ function registrationProblem(request: internal.RegisterBrokerRequest): string | 
   if (machine.length > MAX_NAME_LENGTH) return `its machine must have at most ${MAX_NAME_LENGTH} characters`;
   if (features.length > MAX_FEATURES) return `it must announce at most ${MAX_FEATURES} features`;
   const inverted = features.find(({ minLevel, maxLevel }) => minLevel < 0 || maxLevel < minLevel);
-  if (inverted !== undefined) return `its range of feature ${inverted.name} is empty`;
+  if (inverted !== undefined) return `its supported range for feature ${inverted.name} is empty`;
   if (features.some(({ name }) => name === '' || name.length > MAX_NAME_LENGTH)) return 'its features must have names';
   if (flushIntervalMessages < 0) return 'its log.flush.interval.messages must not be negative';
   if (endpoints.length === 0) return 'it must have an endpoint';
   if (endpoints.length > MAX_ENDPOINTS) return `it must have at most ${MAX_ENDPOINTS} endpoints`;
-  if (new Set(endpoints.map(({ name }) => name)).size < endpoints.length) return 'its endpoints must differ in name';
+  if (new Set(endpoints.map(({ name }) => name)).size < endpoints.length)
+    return 'its endpoints must have distinct names';
   const bad = endpoints.find((endpoint) => !isReachable(endpoint));
-  return bad === undefined ? undefined : `its endpoint ${bad.name}://${bad.host}:${bad.port} cannot be reached`;
+  return bad === undefined ? undefined : `its endpoint ${bad.name}://${bad.host}:${bad.port} is not a usable address`;
 }
 
 function isReachable({ name, host, port }: internal.Endpoint): boolean {

@@ -73,12 +73,12 @@ export class ClusterControl {
   registered(image: MetadataImage, brokerId: number, brokerEpoch: number): BrokerImage {
     const broker = image.brokers.get(brokerId);
     if (broker === undefined) {
-      throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `broker ${brokerId} is not registered: register first`);
+      throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered. Register it first.`);
     }
     if (broker.epoch !== brokerEpoch) {
       throw new BarnabasError(
         'STALE_BROKER_EPOCH',
-        `broker ${brokerId} has registered again since: its epoch is ${broker.epoch}, not ${brokerEpoch}`,
+        `Stale epoch ${brokerEpoch} for broker ${brokerId}; the current epoch is ${broker.epoch}`,
         { brokerId, brokerEpoch, current: broker.epoch },
       );
     }
@@ -141,7 +141,7 @@ export class ClusterControl {
       const where = existing.machine === undefined ? '' : ` on machine ${existing.machine}`;
       throw new BarnabasError(
         'DUPLICATE_BROKER_REGISTRATION',
-        `broker ${existing.id} is already running at ${describe(existing.endpoints)}${where}: give this one another node.id, or stop the other and wait ${this.settings.sessionTimeoutMs} ms`,
+        `Broker ${existing.id} is already running at ${describe(existing.endpoints)}${where}. Give this broker a different node.id, or stop the other one and wait ${this.settings.sessionTimeoutMs} ms.`,
         { brokerId: existing.id },
       );
     }

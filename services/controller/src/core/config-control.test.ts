@@ -51,7 +51,7 @@ test('lists take elements and give them up, starting from their default', () => 
   expect(configs('topic', 'clicks')).toEqual({ 'cleanup.policy': '' });
   expect(alter(change(topic, ['retention.ms', APPEND, '1']))[0]).toMatchObject({
     code: ErrorCode.INVALID_CONFIG,
-    message: expect.stringMatching(/is no list: use SET/),
+    message: expect.stringMatching(/is not a list\. Use SET/),
   });
 });
 
@@ -211,7 +211,7 @@ test.each([
     'an unknown kind of change',
     change(topic, ['retention.ms', 9 as v1.AlterConfigOpType, '1']),
     ErrorCode.INVALID_REQUEST,
-    /kind of change is not known/,
+    /Unknown operation type/,
   ],
 ])('%s is refused', (_name, resource, code, message) => {
   const { image } = core;

@@ -42,7 +42,7 @@ export function alterConfigs(
   if (request.resources.length > MAX_CONFIG_RESOURCES_PER_REQUEST) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `at most ${MAX_CONFIG_RESOURCES_PER_REQUEST} resources can be changed in one request`,
+      `A request may change at most ${MAX_CONFIG_RESOURCES_PER_REQUEST} resources`,
     );
   }
   const plan = new Plan(image);
@@ -51,7 +51,7 @@ export function alterConfigs(
   const results = request.resources.map(({ resource, ops }): v1.IncrementalAlterConfigsResult => {
     try {
       if ((counts.get(idOf(resource)) ?? 0) > 1) {
-        throw new BarnabasError('INVALID_REQUEST', 'the request names this resource more than once');
+        throw new BarnabasError('INVALID_REQUEST', 'The request names this resource more than once');
       }
       const changed = existing(plan.image, resource);
       const before = plan.image;
@@ -98,7 +98,7 @@ export function initialTopicConfig(
 function checkTiering(entries: ReadonlyMap<string, string>): void {
   if (entries.get('remote.storage.enable') !== 'true' || entries.get('cleanup.policy')?.includes('compact') !== true)
     return;
-  throw new BarnabasError('INVALID_CONFIG', 'remote.storage.enable needs cleanup.policy=delete');
+  throw new BarnabasError('INVALID_CONFIG', 'remote.storage.enable requires cleanup.policy=delete');
 }
 
 function idOf(resource: v1.ConfigResource | undefined): string {
@@ -109,51 +109,54 @@ function existing(image: MetadataImage, resource: v1.ConfigResource | undefined)
   switch (resource?.type) {
     case v1.ConfigResourceType.TOPIC:
       if (image.topics.named(resource.name) !== undefined) return { type: 'topic', name: resource.name };
-      throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${JSON.stringify(resource.name)} does not exist`);
+      throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${JSON.stringify(resource.name)} does not exist`);
     case v1.ConfigResourceType.BROKER:
       if (isKnownBroker(image, resource.name)) return { type: 'broker', name: resource.name };
-      throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `there is no broker ${JSON.stringify(resource.name)}`);
+      throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `Broker ${JSON.stringify(resource.name)} is not registered`);
     case v1.ConfigResourceType.ACL:
-      checkVersion(image, USERS_METADATA_VERSION, 'users and access rules');
+      checkVersion(image, USERS_METADATA_VERSION, 'Users and ACLs');
       if (resource.name === '') return { type: 'acl', name: '' };
-      throw new BarnabasError('INVALID_REQUEST', 'access rules have no name: their key says what they are for');
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        'The ACL resource must not have a name, because each key identifies its own resource',
+      );
     case v1.ConfigResourceType.USER:
-      checkVersion(image, USERS_METADATA_VERSION, 'users and access rules');
+      checkVersion(image, USERS_METADATA_VERSION, 'Users and ACLs');
       if (isUserName(resource.name)) return { type: 'user', name: resource.name };
-      throw new BarnabasError('INVALID_REQUEST', 'a user has a name of 1 to 255 characters, without colons and commas');
+      throw new BarnabasError('INVALID_REQUEST', 'A user name must have 1 to 255 characters and no colons or commas');
     case v1.ConfigResourceType.MIRROR:
-      checkVersion(image, MIRRORS_METADATA_VERSION, 'links to other clusters');
+      checkVersion(image, MIRRORS_METADATA_VERSION, 'Cluster links');
       if (/^[a-zA-Z0-9._-]{1,100}$/.test(resource.name)) return { type: 'mirror', name: resource.name };
-      throw new BarnabasError('INVALID_REQUEST', "a link has a name of 1 to 100 letters, digits, '.', '_' and '-'");
+      throw new BarnabasError('INVALID_REQUEST', "A link name must have 1 to 100 letters, digits, '.', '_' or '-'");
     case v1.ConfigResourceType.CLIENT_QUOTA:
       checkVersion(image, QUOTAS_METADATA_VERSION, 'quotas');
       parseQuotaPath(resource.name);
       return { type: 'quota', name: resource.name };
     case v1.ConfigResourceType.CLIENT_METRICS:
-      checkVersion(image, CLIENT_METRICS_METADATA_VERSION, 'subscriptions to clients’ metrics');
+      checkVersion(image, CLIENT_METRICS_METADATA_VERSION, 'Client metrics subscriptions');
       if (/^[a-zA-Z0-9._-]{1,100}$/.test(resource.name)) return { type: 'client-metrics', name: resource.name };
       throw new BarnabasError(
         'INVALID_REQUEST',
-        "a subscription to clients' metrics has a name of 1 to 100 letters, digits, '.', '_' and '-'",
+        "The name of a client metrics subscription must have 1 to 100 letters, digits, '.', '_' or '-'",
       );
     case v1.ConfigResourceType.GROUP:
-      checkVersion(image, CLIENT_METRICS_METADATA_VERSION, 'settings of consumer groups');
+      checkVersion(image, CLIENT_METRICS_METADATA_VERSION, 'Consumer group configurations');
       if (resource.name !== '' && resource.name.length <= MAX_GROUP_ID_LENGTH)
         return { type: 'group', name: resource.name };
-      throw new BarnabasError('INVALID_REQUEST', `a group id has 1 to ${MAX_GROUP_ID_LENGTH} characters`);
+      throw new BarnabasError('INVALID_REQUEST', `A group id must have 1 to ${MAX_GROUP_ID_LENGTH} characters`);
     case v1.ConfigResourceType.TENANT:
       checkVersion(image, TENANTS_METADATA_VERSION, 'tenants');
       if (/^[a-zA-Z0-9][a-zA-Z0-9._-]{0,98}$/.test(resource.name)) return { type: 'tenant', name: resource.name };
       throw new BarnabasError(
         'INVALID_REQUEST',
-        "a tenant has a name of 1 to 99 letters, digits, '.', '_' and '-', the first a letter or digit",
+        "A tenant name must have 1 to 99 letters, digits, '.', '_' or '-', and must start with a letter or digit",
       );
     case v1.ConfigResourceType.UNSPECIFIED:
     case undefined:
     default:
       throw new BarnabasError(
         'INVALID_REQUEST',
-        'the type of a configuration resource must be TOPIC, BROKER, USER, ACL, MIRROR, CLIENT_QUOTA, CLIENT_METRICS, GROUP or TENANT',
+        'The type of a configuration resource must be TOPIC, BROKER, USER, ACL, MIRROR, CLIENT_QUOTA, CLIENT_METRICS, GROUP or TENANT',
       );
   }
 }
@@ -176,7 +179,7 @@ function checkVersion(image: MetadataImage, needed: number, what: string): void 
   if ((image.features.get(METADATA_VERSION) ?? 0) >= needed) return;
   throw new BarnabasError(
     'UNSUPPORTED_VERSION',
-    `${what} need metadata.version ${needed}: once every node is of this release, raise it with UpdateFeatures`,
+    `${what} require metadata.version ${needed}. Upgrade all nodes to this release, then raise it with UpdateFeatures.`,
   );
 }
 
@@ -198,7 +201,7 @@ function recordsFor(
   const seen = new Set<string>();
   const records: internal.MetadataRecord[] = [];
   for (const op of ops) {
-    if (seen.has(op.key)) throw new BarnabasError('INVALID_REQUEST', `the request changes ${op.key} more than once`);
+    if (seen.has(op.key)) throw new BarnabasError('INVALID_REQUEST', `The request changes ${op.key} more than once`);
     seen.add(op.key);
     if (resource.type === 'quota') checkQuotaKey(parseQuotaPath(resource.name), op.key);
     const value = valueAfter(resource.type, op, current.get(op.key));
@@ -232,7 +235,7 @@ function valueAfter(
       return checkedValue(kind, op.key, left.join(','));
     }
     default:
-      throw new BarnabasError('INVALID_REQUEST', `${op.key}: the kind of change is not known`);
+      throw new BarnabasError('INVALID_REQUEST', `Unknown operation type for configuration key ${op.key}`);
   }
 }
 
@@ -241,7 +244,7 @@ function checkedValue(kind: ConfigResource['type'], key: string, value: string):
   if (value.length > MAX_CONFIG_VALUE_LENGTH) {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `configuration key ${key} must have at most ${MAX_CONFIG_VALUE_LENGTH} characters`,
+      `The value of configuration key ${key} must have at most ${MAX_CONFIG_VALUE_LENGTH} characters`,
     );
   }
   return checkedConfigValue(kind, key, value);
@@ -252,7 +255,7 @@ function listOf(kind: ConfigResource['type'], key: string, current: string | und
   if (type !== 'LIST') {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `configuration key ${key} is no list: use SET instead of APPEND or SUBTRACT`,
+      `Configuration key ${key} is not a list. Use SET instead of APPEND or SUBTRACT.`,
     );
   }
   return split(current ?? defaultValue ?? '');

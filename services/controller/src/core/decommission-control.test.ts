@@ -52,7 +52,7 @@ test('every replica moves to another broker, and then the broker can be forgotte
   const held = [4, 5].map((id) => replicas.filter((replica) => replica === id).length);
   expect(Math.abs((held[0] ?? 0) - (held[1] ?? 0))).toBeLessThanOrEqual(1);
 
-  expect(() => unregister(1)).toThrow(/runs: stop it first/);
+  expect(() => unregister(1)).toThrow(/is still running/);
   lose(1);
   unregister(1);
   expect(core.image.brokers.has(1)).toBe(false);
@@ -64,8 +64,8 @@ test('a replica that no other broker may take is stuck, with the reason, and mov
   const { remainingPartitions, stuck } = decommission(1);
   expect(remainingPartitions).toBe(2);
   expect(stuck.map(({ topic, partition, error }) => [topic, partition, error?.message])).toEqual([
-    ['a', 0, expect.stringMatching(/no other broker may take the replica on broker 1/)],
-    ['a', 1, expect.stringMatching(/no other broker may take the replica on broker 1/)],
+    ['a', 0, expect.stringMatching(/Cannot move the replica off broker 1/)],
+    ['a', 1, expect.stringMatching(/Cannot move the replica off broker 1/)],
   ]);
   core.join(4);
   expect(decommission(1)).toEqual({ remainingPartitions: 2, stuck: [] });
@@ -118,7 +118,7 @@ test('a broker that holds replicas, runs or is unknown is not forgotten', () => 
   expect(() => decommission(9)).toThrow(expect.objectContaining({ errorName: 'BROKER_ID_NOT_REGISTERED' }));
   expect(() => takeBack(9)).toThrow(expect.objectContaining({ errorName: 'BROKER_ID_NOT_REGISTERED' }));
   lose(1);
-  expect(() => unregister(1)).toThrow(/holds replicas of 1 partitions: decommission it first/);
+  expect(() => unregister(1)).toThrow(/holds 1 replica\. Decommission it first/);
   // Fenced by its own wish, it is still there.
   core.heartbeat(2, { wantFence: true });
   expect(() => unregister(2)).toThrow(/runs/);

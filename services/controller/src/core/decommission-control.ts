@@ -77,13 +77,16 @@ export function unregisterBroker(
 ): Decision<void> {
   const broker = existing(image, brokerId);
   if (isUp(broker) || sessions.isAlive(broker, nowMs)) {
-    throw new BarnabasError('INVALID_REQUEST', `broker ${brokerId} runs: stop it first, and wait until it is fenced`);
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `Broker ${brokerId} is still running. Stop it first, and wait until it is fenced.`,
+    );
   }
   const replicas = replicasOn(image, brokerId);
   if (replicas > 0) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `broker ${brokerId} holds replicas of ${replicas} partitions: decommission it first`,
+      `Broker ${brokerId} still holds ${replicas} ${replicas === 1 ? 'replica' : 'replicas'}. Decommission it first.`,
     );
   }
   const plan = new Plan(image);
@@ -134,7 +137,7 @@ function leavingOf(partition: PartitionImage, brokerId: number, { standings }: P
 function nowhere(brokerId: number, target: readonly number[]): BarnabasError {
   return new BarnabasError(
     'INVALID_REPLICA_ASSIGNMENT',
-    `no other broker may take the replica on broker ${brokerId}: beside brokers ${[...target].sort((a, b) => a - b).join(', ')} none serves that is not being decommissioned: add a broker, or lower the replication factor`,
+    `Cannot move the replica off broker ${brokerId}: apart from brokers ${[...target].sort((a, b) => a - b).join(', ')}, every broker is unavailable or being decommissioned. Add a broker, or lower the replication factor.`,
   );
 }
 
@@ -149,7 +152,7 @@ function replicasOn(image: MetadataImage, brokerId: number): number {
 function existing(image: MetadataImage, brokerId: number): BrokerImage {
   const broker = image.brokers.get(brokerId);
   if (broker !== undefined) return broker;
-  throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `there is no broker ${brokerId}`);
+  throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered`);
 }
 
 function decommissioning({ id, epoch }: BrokerImage, value: boolean): internal.MetadataRecord {

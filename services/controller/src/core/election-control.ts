@@ -60,36 +60,36 @@ function electionOf(type: v1.ElectionType): Election {
     case v1.ElectionType.UNCLEAN:
       return electUnclean;
     default:
-      throw new BarnabasError('INVALID_REQUEST', 'the type of an election must be PREFERRED or UNCLEAN');
+      throw new BarnabasError('INVALID_REQUEST', 'The election type must be PREFERRED or UNCLEAN');
   }
 }
 
 function electPreferred(elections: PartitionElections, at: PartitionAt): internal.MetadataRecord {
   const { replicas, leader } = at.partition;
   const [preferred = NO_LEADER] = replicas;
-  if (leader === preferred) throw notNeeded(`broker ${leader}, the preferred leader, leads`);
+  if (leader === preferred) throw notNeeded(`the preferred leader, broker ${leader}, is already the leader`);
   const record = elections.canTakeOver(at) ? elections.change(at, { election: 'preferred' }) : undefined;
   if (record !== undefined) return record;
   throw new BarnabasError(
     'PREFERRED_LEADER_NOT_AVAILABLE',
-    `broker ${preferred}, the preferred leader, does not serve, is not in sync, or has no room on its disk: wait for it`,
+    `The preferred leader, broker ${preferred}, is unavailable, is not in sync, or has a full disk. Wait for it to recover.`,
   );
 }
 
 function electUnclean(elections: PartitionElections, at: PartitionAt): internal.MetadataRecord {
   const { replicas, leader, offlineReplicas } = at.partition;
   // An offline leader has lost records and is the leader in name only.
-  if (leader !== NO_LEADER && !offlineReplicas.includes(leader)) throw notNeeded(`broker ${leader} leads`);
+  if (leader !== NO_LEADER && !offlineReplicas.includes(leader)) throw notNeeded(`broker ${leader} is the leader`);
   const record = elections.change(at, { election: 'unclean' });
   if (record !== undefined) return record;
   throw new BarnabasError(
     'ELIGIBLE_LEADERS_NOT_AVAILABLE',
-    `none of brokers ${replicas.join(', ')} serves and can use its replica: start one of them`,
+    `None of brokers ${replicas.join(', ')} is available with a usable replica. Start one of them.`,
   );
 }
 
 function notNeeded(why: string): BarnabasError {
-  return new BarnabasError('ELECTION_NOT_NEEDED', `no election is needed: ${why}`);
+  return new BarnabasError('ELECTION_NOT_NEEDED', `No election is needed: ${why}`);
 }
 
 /** Maximum leaderships moved per decision, so that a returning broker does not take its whole load at once. */

@@ -73,13 +73,13 @@ function checkShape(updates: readonly v1.FeatureUpdate[]): void {
   const names = new Set(updates.map(({ name }) => name));
   const problem =
     updates.length === 0
-      ? 'name a feature and its level'
+      ? 'The request must name a feature and its level'
       : updates.length > MAX_FEATURES
-        ? `at most ${MAX_FEATURES} features can be changed in one request`
+        ? `A request may change at most ${MAX_FEATURES} features`
         : names.size < updates.length
-          ? 'the request names a feature more than once'
+          ? 'The request names a feature more than once'
           : updates.some(({ level }) => !Number.isInteger(level) || level < 0)
-            ? 'the level of a feature must not be negative'
+            ? 'A feature level must not be negative'
             : undefined;
   if (problem !== undefined) throw new BarnabasError('INVALID_REQUEST', problem);
 }
@@ -88,13 +88,15 @@ function checkDirection(image: MetadataImage, { name, level, allowDowngrade }: v
   const current = image.features.get(name) ?? 0;
   if (level > current) return;
   if (!allowDowngrade) {
-    throw failed(`${name} is at ${current}: a lower level must be allowed by the request (allow_downgrade)`);
+    throw failed(`${name} is at level ${current}. Set allow_downgrade to lower it.`);
   }
   if (name === STORAGE_VERSION) {
-    throw failed(`${name} cannot go down: brokers may have stored records in a way that earlier releases cannot read`);
+    throw failed(
+      `Cannot downgrade ${name}: brokers may have stored records in a format that earlier releases cannot read`,
+    );
   }
   if (name === STREAMS_VERSION) {
-    throw failed(`${name} cannot go down: groups may have records that earlier releases cannot read`);
+    throw failed(`Cannot downgrade ${name}: groups may have records that earlier releases cannot read`);
   }
   if (name !== METADATA_VERSION) return;
   const obstacle =
@@ -103,31 +105,31 @@ function checkDirection(image: MetadataImage, { name, level, allowDowngrade }: v
     usersIn(image, level) ??
     (level < REPLICATION_METADATA_VERSION ? replicationIn(image) : undefined);
   if (obstacle === undefined) return;
-  throw failed(`${name} ${level} has no words for what the metadata log says: ${obstacle}`);
+  throw failed(`${name} ${level} cannot represent the current metadata: ${obstacle}`);
 }
 
 function callersIn({ configs }: MetadataImage, level: number): string | undefined {
-  if (level < TENANTS_METADATA_VERSION && configs.tenants.size > 0) return 'there are tenants: delete them first';
+  if (level < TENANTS_METADATA_VERSION && configs.tenants.size > 0) return 'tenants exist. Delete them first.';
   if (level < CLIENT_METRICS_METADATA_VERSION && configs.clientMetrics.size > 0)
-    return 'there are subscriptions to clients’ metrics: delete their keys first';
+    return 'client metrics subscriptions exist. Delete their keys first.';
   if (level < CLIENT_METRICS_METADATA_VERSION && configs.groups.size > 0)
-    return 'there are settings of consumer groups: delete them first';
-  if (level < QUOTAS_METADATA_VERSION && configs.quotas.size > 0) return 'there are quotas: delete them first';
+    return 'consumer group configurations exist. Delete them first.';
+  if (level < QUOTAS_METADATA_VERSION && configs.quotas.size > 0) return 'quotas exist. Delete them first.';
   return undefined;
 }
 
 function mirrorsIn({ configs, topics }: MetadataImage, level: number): string | undefined {
   if (level >= MIRRORS_METADATA_VERSION) return undefined;
-  if (configs.mirrors.size > 0) return 'there are links to other clusters: remove them first';
+  if (configs.mirrors.size > 0) return 'cluster links exist. Remove them first.';
   const topic = [...topics.values()].find(({ mirror }) => mirror !== undefined);
   return topic === undefined ? undefined : `topic ${topic.name} is or was a mirror`;
 }
 
 function usersIn({ configs }: MetadataImage, level: number): string | undefined {
   if (level >= USERS_METADATA_VERSION) return undefined;
-  if (configs.acls.size > 0) return 'there are access rules: remove them first';
+  if (configs.acls.size > 0) return 'ACLs exist. Remove them first.';
   if (configs.users.size === 0) return undefined;
-  return `there are ${configs.users.size} users: remove them first`;
+  return `users exist (${configs.users.size}). Remove them first.`;
 }
 
 /** Returns the reason, if any, that prevents a downgrade to a level without replication. */
@@ -137,7 +139,7 @@ function replicationIn(image: MetadataImage): string | undefined {
   }
   for (const { name, partitions } of image.topics.values()) {
     if (partitions.some((partition) => !isPlain(partition))) {
-      return `topic ${name} has more than one replica, or a state that goes with it`;
+      return `topic ${name} has more than one replica, or other replication state`;
     }
   }
   return undefined;
@@ -153,7 +155,7 @@ function isPlain(partition: PartitionImage): boolean {
 function checkControllers(controllers: readonly ControllerFeatures[], name: string, level: number): void {
   for (const { id, supported } of controllers) {
     if (supported === undefined) {
-      throw failed(`controller ${id} did not say what it supports: start it, or remove it from the quorum`);
+      throw failed(`Controller ${id} did not report its supported features. Start it, or remove it from the quorum.`);
     }
     if (!supportsLevel(supported, name, level)) throw failed(unsupported(`controller ${id}`, supported, name, level));
   }
@@ -172,8 +174,9 @@ function unsupported(
   level: number,
 ): string {
   const range = supported.get(name);
-  const what = range === undefined ? 'does not know it' : `supports ${range.minLevel} to ${range.maxLevel}`;
-  return `${name} cannot be at ${level}: ${who} ${what}: upgrade it, or unregister it if it is gone`;
+  const what =
+    range === undefined ? 'does not support this feature' : `supports levels ${range.minLevel} to ${range.maxLevel}`;
+  return `Cannot set ${name} to ${level}: ${who} ${what}. Upgrade the node, or unregister it if it no longer exists.`;
 }
 
 function failed(text: string): BarnabasError {

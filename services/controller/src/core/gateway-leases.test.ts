@@ -46,5 +46,5 @@ test('answers are partial for a lease after a time in which no gateway was heard
 
 test('a heartbeat without an address is refused', () => {
   const request = { set: 'one', incarnationId: 'a', address: undefined, leaving: false };
-  expect(() => leases.heard(request, 0)).toThrow('its host and its port');
+  expect(() => leases.heard(request, 0)).toThrow('host and port');
 });

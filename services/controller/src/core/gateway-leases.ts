@@ -26,7 +26,7 @@ export class GatewayLeases {
   heard(request: internal.GatewayHeartbeatRequest, nowMs: number): internal.GatewayHeartbeatResponse {
     const { set, incarnationId, address, leaving } = request;
     if (incarnationId === '' || address === undefined || address.host === '' || address.port < 1) {
-      throw new BarnabasError('INVALID_REQUEST', 'a gateway names its incarnation, its host and its port');
+      throw new BarnabasError('INVALID_REQUEST', 'A gateway must specify its incarnation, host and port');
     }
     // If all gateways were silent, this controller may have been inactive, stalled or partitioned.
     if (nowMs - this.#heardAtMs > GATEWAY_LEASE_MS / 2) this.#listensSinceMs = nowMs;

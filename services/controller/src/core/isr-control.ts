@@ -46,7 +46,7 @@ export function alterPartitions(
   const errors = entries.map((entry): v1.Error | undefined => {
     try {
       if ((named.get(keyOf(entry)) ?? 0) > 1) {
-        throw new BarnabasError('INVALID_REQUEST', 'the request names this partition more than once');
+        throw new BarnabasError('INVALID_REQUEST', 'The request names this partition more than once');
       }
       const at = existing(image, entry);
       checkEntry(image, broker, entry, at.partition);
@@ -130,11 +130,11 @@ function timesNamed(entries: readonly Named[]): ReadonlyMap<string, number> {
 function existing(image: MetadataImage, { topicId, partition: number }: Named): PartitionAt {
   const topic = image.topics.withId(topicId);
   if (topic === undefined) {
-    throw new BarnabasError('UNKNOWN_TOPIC_ID', `there is no topic with id ${JSON.stringify(topicId)}`);
+    throw new BarnabasError('UNKNOWN_TOPIC_ID', `Topic id ${JSON.stringify(topicId)} does not exist`);
   }
   const partition = topic.partitions[number];
   if (partition === undefined) {
-    throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${topic.name} has no partition ${number}`);
+    throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic.name} has no partition ${number}`);
   }
   return { topic, number, partition };
 }
@@ -147,22 +147,28 @@ function checkEntry(
 ): void {
   const { leaderEpoch, partitionEpoch } = entry;
   if (leaderEpoch > partition.leaderEpoch || partitionEpoch > partition.partitionEpoch) {
-    throw new BarnabasError('NOT_CONTROLLER', 'this controller has not heard of that epoch: ask the active one');
+    throw new BarnabasError(
+      'NOT_CONTROLLER',
+      "The epoch is newer than this controller's metadata. Send the request to the active controller.",
+    );
   }
   if (leaderEpoch < partition.leaderEpoch) {
     throw new BarnabasError(
       'FENCED_LEADER_EPOCH',
-      `the leader epoch is ${partition.leaderEpoch}, with broker ${partition.leader} as leader, not ${leaderEpoch}`,
+      `Stale leader epoch ${leaderEpoch}; the current epoch is ${partition.leaderEpoch}, and the leader is broker ${partition.leader}`,
     );
   }
   if (sender.id !== partition.leader) {
-    throw new BarnabasError('INVALID_REQUEST', `broker ${sender.id} does not lead: broker ${partition.leader} does`);
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `Broker ${sender.id} is not the leader; the leader is broker ${partition.leader}`,
+    );
   }
   checkMembers(sender, entry.isr, partition);
   if (partitionEpoch < partition.partitionEpoch) {
     throw new BarnabasError(
       'INVALID_UPDATE_VERSION',
-      `the partition epoch is ${partition.partitionEpoch}, not ${partitionEpoch}: decide again on the state in this answer`,
+      `Stale partition epoch ${partitionEpoch}; the current epoch is ${partition.partitionEpoch}. Retry based on the state in this response.`,
     );
   }
   for (const member of entry.isr) checkEligible(image, member, partition);
@@ -170,11 +176,15 @@ function checkEntry(
 
 function checkMembers(sender: BrokerImage, isr: readonly internal.IsrMember[], { replicas }: PartitionImage): void {
   const ids = new Set(isr.map(({ brokerId }) => brokerId));
-  if (ids.size < isr.length) throw new BarnabasError('INVALID_REQUEST', 'the ISR names a broker twice');
-  if (!ids.has(sender.id)) throw new BarnabasError('INVALID_REQUEST', 'the ISR must contain the leader that asks');
+  if (ids.size < isr.length) throw new BarnabasError('INVALID_REQUEST', 'The ISR contains a duplicate broker');
+  if (!ids.has(sender.id))
+    throw new BarnabasError('INVALID_REQUEST', 'The ISR must contain the leader that proposes it');
   const stranger = isr.find(({ brokerId }) => !replicas.includes(brokerId));
   if (stranger === undefined) return;
-  throw new BarnabasError('INVALID_REQUEST', `broker ${stranger.brokerId} of the ISR has no replica of the partition`);
+  throw new BarnabasError(
+    'INVALID_REQUEST',
+    `Broker ${stranger.brokerId} in the ISR is not a replica of the partition`,
+  );
 }
 
 /** Throws INELIGIBLE_REPLICA. */
@@ -182,7 +192,10 @@ function checkEligible(image: MetadataImage, member: internal.IsrMember, partiti
   const broker = image.brokers.get(member.brokerId);
   const why = ineligibility(broker, member, partition);
   if (why !== undefined) {
-    throw new BarnabasError('INELIGIBLE_REPLICA', `broker ${member.brokerId} may not be in the ISR: it ${why}`);
+    throw new BarnabasError(
+      'INELIGIBLE_REPLICA',
+      `Broker ${member.brokerId} is not eligible for the ISR because it ${why}`,
+    );
   }
 }
 
@@ -199,7 +212,7 @@ function ineligibility(
     return `has registered again: its broker epoch is ${broker.epoch}, not ${member.brokerEpoch}`;
   }
   // Existing members that are shutting down stay while they are needed. The partition change decides that.
-  if (!serves(broker) && !partition.isr.includes(broker.id)) return 'shuts down';
+  if (!serves(broker) && !partition.isr.includes(broker.id)) return 'is shutting down';
   return undefined;
 }
 
@@ -222,5 +235,8 @@ function resultOf(
 const NOWHERE = { leader: -1, leaderEpoch: -1, partitionEpoch: -1 };
 
 function newLeader(leader: number, epoch: number): BarnabasError {
-  return new BarnabasError('NEW_LEADER_ELECTED', `done; broker ${leader} leads from leader epoch ${epoch} on`);
+  return new BarnabasError(
+    'NEW_LEADER_ELECTED',
+    `The change was applied, and broker ${leader} is the leader as of leader epoch ${epoch}`,
+  );
 }

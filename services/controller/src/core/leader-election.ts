@@ -31,7 +31,7 @@ export function checkReplicationServed(image: MetadataImage): void {
   if (isReplicationServed(image)) return;
   throw new BarnabasError(
     'UNSUPPORTED_VERSION',
-    `replication needs metadata.version ${REPLICATION_METADATA_VERSION}: raise it with UpdateFeatures`,
+    `Replication requires metadata.version ${REPLICATION_METADATA_VERSION}. Raise it with UpdateFeatures.`,
   );
 }
 

@@ -39,7 +39,7 @@ function alter(action: v1.MirrorAction, ...topics: string[]): readonly (string |
 const topic = (name: string) => core.image.topics.named(name);
 
 test('a link needs an address, and stays while it has mirrors', () => {
-  expect(configure('east', { topics: 'a.*' })?.message).toMatch('needs bootstrap.servers');
+  expect(configure('east', { topics: 'a.*' })?.message).toMatch('requires bootstrap.servers');
   expect(configure('east', { 'bootstrap.servers': 'east:1', topics: 'a(' })?.code).toBe(ErrorCode.INVALID_CONFIG);
   expect(configure('east', { 'bootstrap.servers': 'east' })?.code).toBe(ErrorCode.INVALID_CONFIG);
   expect(configure('east', { 'bootstrap.servers': 'a.east:1, [::1]:2' })).toBeUndefined();
@@ -47,7 +47,7 @@ test('a link needs an address, and stays while it has mirrors', () => {
   expect(configure('west', { 'bootstrap.servers': undefined })?.message).toMatch('still mirrors topic orders');
   alter(MirrorAction.PROMOTE);
   expect(configure('west', { 'bootstrap.servers': undefined })).toBeUndefined();
-  expect(() => alter(MirrorAction.PROMOTE)).toThrow('there is no link "west"');
+  expect(() => alter(MirrorAction.PROMOTE)).toThrow('Link "west" does not exist');
 });
 
 test('who may write changes with the leader epoch of every partition', () => {
@@ -93,10 +93,10 @@ test('what the leader learns is kept for its successors, and a cut begins a lead
   });
   expect(() => tell(0)).toThrow('in epoch 1');
   alter(MirrorAction.PROMOTE);
-  expect(() => tell(2)).toThrow('is no mirror now');
+  expect(() => tell(2)).toThrow('is not currently a mirror');
 });
 
 test('a lower metadata.version has no words for mirrors', () => {
   const lower = { updates: [{ name: 'metadata.version', level: 3, allowDowngrade: true }], validateOnly: false };
-  expect(() => updateFeatures(core.image, lower, [])).toThrow('links to other clusters');
+  expect(() => updateFeatures(core.image, lower, [])).toThrow('cluster links');
 });

@@ -39,7 +39,7 @@ export function checkMirrorsVersion(image: MetadataImage): void {
   if ((image.features.get(METADATA_VERSION) ?? 0) >= MIRRORS_METADATA_VERSION) return;
   throw new BarnabasError(
     'UNSUPPORTED_VERSION',
-    `mirrors need metadata.version ${MIRRORS_METADATA_VERSION}: once every node is of this release, raise it with UpdateFeatures`,
+    `Mirrors require metadata.version ${MIRRORS_METADATA_VERSION}. Upgrade all nodes to this release, then raise it with UpdateFeatures.`,
   );
 }
 
@@ -48,16 +48,19 @@ export function checkLink(image: MetadataImage, name: string, entries: ReadonlyM
   if (entries.size === 0) {
     const topic = [...image.topics.values()].find((one) => isMirror(one) && one.mirror?.link === name);
     if (topic === undefined) return;
-    throw invalid(`link ${name} still mirrors topic ${topic.name}: promote its topics or delete them first`);
+    throw invalid(`Link ${name} still mirrors topic ${topic.name}. Promote or delete its topics first.`);
   }
   if (entries.has('bootstrap.servers')) return;
-  throw new BarnabasError('INVALID_CONFIG', `link ${name} needs bootstrap.servers: where the other cluster is`);
+  throw new BarnabasError(
+    'INVALID_CONFIG',
+    `Link ${name} requires bootstrap.servers, the addresses of the source cluster`,
+  );
 }
 
 /** Throws RESOURCE_NOT_FOUND. */
 export function checkLinkOf(image: MetadataImage, link: string): void {
   if (image.configs.mirrors.has(link)) return;
-  throw new BarnabasError('RESOURCE_NOT_FOUND', `there is no link ${JSON.stringify(link)}`, { link });
+  throw new BarnabasError('RESOURCE_NOT_FOUND', `Link ${JSON.stringify(link)} does not exist`, { link });
 }
 
 export function alterMirrors(
@@ -66,17 +69,17 @@ export function alterMirrors(
 ): Decision<v1.AlterMirrorsResult[]> {
   checkMirrorsVersion(image);
   const change = CHANGES[action];
-  if (change === undefined) throw invalid('the action must be PROMOTE, PAUSE, RESUME or FOLLOW');
+  if (change === undefined) throw invalid('The action must be PROMOTE, PAUSE, RESUME or FOLLOW');
   checkLinkOf(image, link);
-  if (topics.length === 0 && change === follow) throw invalid('name the topics that are to follow');
+  if (topics.length === 0 && change === follow) throw invalid('FOLLOW requires at least one topic');
   const plan = new Plan(image);
   const names = topics.length > 0 ? topics : topicsOf(image, link, change);
   const results = names.map((name, index): v1.AlterMirrorsResult => {
     try {
-      if (names.indexOf(name) !== index) throw invalid(`the request names topic ${name} more than once`);
+      if (names.indexOf(name) !== index) throw invalid(`The request names topic ${name} more than once`);
       const topic = image.topics.named(name);
       if (topic === undefined) {
-        throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${JSON.stringify(name)} does not exist`);
+        throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${JSON.stringify(name)} does not exist`);
       }
       plan.add(change(topic, link, image));
       return { topic: name, error: undefined };
@@ -127,14 +130,14 @@ function resume(topic: TopicImage, link: string): internal.MetadataRecord[] {
 /** The partition leaders find where the logs diverge, because only they can query the source cluster. */
 function follow(topic: TopicImage, link: string, image: MetadataImage): internal.MetadataRecord[] {
   if (isInternalTopic(topic.name)) {
-    throw new BarnabasError('INVALID_TOPIC_EXCEPTION', `topic ${topic.name} is internal: it is never a mirror`);
+    throw new BarnabasError('INVALID_TOPIC_EXCEPTION', `Internal topic ${topic.name} cannot be a mirror`);
   }
-  if (isMirror(topic)) throw invalid(`topic ${topic.name} is a mirror already, of link ${topic.mirror?.link ?? ''}`);
+  if (isMirror(topic)) throw invalid(`Topic ${topic.name} is already a mirror of link ${topic.mirror?.link ?? ''}`);
   const prefix = mirrorConfig.parseValue(
     'topic.prefix',
     image.configs.of({ type: 'mirror', name: link }).get('topic.prefix') ?? '',
   );
-  if (!topic.name.startsWith(prefix)) throw invalid(`topics of link ${link} begin with ${prefix}`);
+  if (!topic.name.startsWith(prefix)) throw invalid(`The topic names of link ${link} must start with ${prefix}`);
   const source = { link, topic: topic.name.slice(prefix.length), topicId: '', clusters: [] };
   return [
     stateRecord(topic, { ...source, state: 'mirroring' }),
@@ -143,9 +146,9 @@ function follow(topic: TopicImage, link: string, image: MetadataImage): internal
 }
 
 function mirrorOf({ name, mirror }: TopicImage, link: string): MirrorTopicImage {
-  if (mirror === undefined || mirror.link !== link) throw invalid(`topic ${name} is no mirror of link ${link}`);
+  if (mirror === undefined || mirror.link !== link) throw invalid(`Topic ${name} is not a mirror of link ${link}`);
   if (mirror.state !== 'promoted') return mirror;
-  throw invalid(`topic ${name} is promoted: it takes records of producers, and follows again only with FOLLOW`);
+  throw invalid(`Topic ${name} has been promoted and accepts writes. Use FOLLOW to make it a mirror again.`);
 }
 
 function stateRecord({ id }: TopicImage, mirror: MirrorTopicImage): internal.MetadataRecord {
@@ -171,17 +174,17 @@ export function alterMirrorPartition(
 ): Decision<void> {
   const { topicId, partition: number, leaderEpoch, sourceEpochs, cutOffset, logEndOffset, source } = request;
   const topic = image.topics.withId(topicId);
-  if (topic === undefined) throw new BarnabasError('UNKNOWN_TOPIC_ID', `there is no topic with id ${topicId}`);
+  if (topic === undefined) throw new BarnabasError('UNKNOWN_TOPIC_ID', `Topic id ${topicId} does not exist`);
   const partition = topic.partitions[number];
   if (partition === undefined) {
-    throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${topic.name} has no partition ${number}`);
+    throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic.name} has no partition ${number}`);
   }
   if (partition.leader !== leader.id || partition.leaderEpoch !== leaderEpoch) {
-    const text = `broker ${partition.leader} leads ${topic.name}-${number} in epoch ${partition.leaderEpoch}`;
+    const text = `The leader of ${topic.name}-${number} is broker ${partition.leader} in epoch ${partition.leaderEpoch}`;
     throw new BarnabasError('FENCED_LEADER_EPOCH', text);
   }
   const { mirror } = topic;
-  if (mirror === undefined || !isMirror(topic)) throw invalid(`topic ${topic.name} is no mirror now`);
+  if (mirror === undefined || !isMirror(topic)) throw invalid(`Topic ${topic.name} is not currently a mirror`);
   const plan = new Plan(image);
   if (source !== undefined && mirror.topicId === '') {
     const { topicId: sourceId, clusters } = source;

@@ -10,8 +10,9 @@ export function partitionNamed(image: MetadataImage, name: string, number: numbe
   const topic = image.topics.named(name);
   const partition = topic?.partitions[number];
   if (topic !== undefined && partition !== undefined) return { topic, number, partition };
-  const what = topic === undefined ? `topic ${JSON.stringify(name)}` : `partition ${number} of topic ${name}`;
-  throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `${what} does not exist`);
+  const what =
+    topic === undefined ? `Topic ${JSON.stringify(name)} does not exist` : `Topic ${name} has no partition ${number}`;
+  throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', what);
 }
 
 /**
@@ -33,7 +34,7 @@ export function checkPartitionCount(count: number): void {
   if (count <= MAX_PARTITIONS_PER_REQUEST) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `the request names ${count} partitions, at most ${MAX_PARTITIONS_PER_REQUEST} are allowed: use several`,
+    `A request may name at most ${MAX_PARTITIONS_PER_REQUEST} partitions, not ${count}. Split it into several requests.`,
   );
 }
 

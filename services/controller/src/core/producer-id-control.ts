@@ -19,7 +19,7 @@ export function allocateProducerIds(
   const firstProducerId = image.nextProducerId;
   const nextProducerId = firstProducerId + PRODUCER_ID_BLOCK_SIZE;
   if (!Number.isSafeInteger(nextProducerId)) {
-    throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'all producer ids of this cluster have been handed out');
+    throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'This cluster has exhausted its producer ids');
   }
   const plan = new Plan(image);
   plan.add([{ record: { $case: 'producerIds', producerIds: { brokerId, brokerEpoch, nextProducerId } } }]);

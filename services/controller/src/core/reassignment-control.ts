@@ -41,7 +41,7 @@ export function alterReassignments(
     const { topic, partition, replicas } = entry;
     try {
       if ((times.get(keyOf(entry)) ?? 0) > 1) {
-        throw new BarnabasError('INVALID_REQUEST', 'the request names this partition more than once');
+        throw new BarnabasError('INVALID_REQUEST', 'The request names this partition more than once');
       }
       const at = partitionNamed(image, topic, partition);
       const record =
@@ -91,7 +91,7 @@ export function cancellation(elections: PartitionElections, at: PartitionAt): in
   if (!isReassigning(at.partition)) {
     throw new BarnabasError(
       'NO_REASSIGNMENT_IN_PROGRESS',
-      `partition ${at.number} of topic ${at.topic.name} is not being reassigned`,
+      `Partition ${at.number} of topic ${at.topic.name} is not being reassigned`,
     );
   }
   const replicas = originalOf(at.partition);
@@ -124,7 +124,7 @@ function reassignment(
   if (keepFactor && target.length !== factor) {
     throw new BarnabasError(
       'INVALID_REPLICATION_FACTOR',
-      `the replication factor is ${factor} and may not be changed by this request: name as many brokers, not ${target.length}`,
+      `This request may not change the replication factor from ${factor} to ${target.length}. Specify the same number of brokers as before.`,
     );
   }
   return beginReassignment(elections, at, target);
@@ -139,7 +139,7 @@ function checkTarget(image: MetadataImage, partition: PartitionImage, target: re
     if (serves(broker) || partition.replicas.includes(id)) continue;
     throw new BarnabasError(
       'INVALID_REPLICA_ASSIGNMENT',
-      `broker ${id} does not serve at the moment: choose another, or wait for it`,
+      `Broker ${id} is not available. Choose another broker, or wait for it.`,
     );
   }
 }
@@ -166,7 +166,7 @@ function electionFor(
   if (canLead && elections.rulesOf(topic).isUncleanAllowed()) return { election: 'unclean' };
   throw new BarnabasError(
     'INVALID_REPLICA_ASSIGNMENT',
-    `none of brokers ${replicas.join(', ')}, which would be left with partition ${number} of topic ${topic.name}, is known to hold all of it: wait until one of them is in sync`,
+    `Partition ${number} of topic ${topic.name} would be left on brokers ${replicas.join(', ')}, none of which is known to have all its records. Wait until one of them is in sync.`,
   );
 }
 

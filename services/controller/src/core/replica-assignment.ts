@@ -45,7 +45,7 @@ export function partitionRecords(
     if (leader === undefined) {
       throw new BarnabasError(
         'INVALID_REPLICA_ASSIGNMENT',
-        `none of brokers ${replicas.join(', ')} serves at the moment: partition ${first + index} would have no leader`,
+        `None of brokers ${replicas.join(', ')} is available, so partition ${first + index} would have no leader`,
       );
     }
     const place = { replicas, isr, leader, leaderEpoch: 0, partitionEpoch: 0 };
@@ -59,13 +59,13 @@ export function checkReplicationFactor(image: MetadataImage, replicationFactor: 
   if (!Number.isInteger(replicationFactor) || replicationFactor < 1) {
     throw new BarnabasError(
       'INVALID_REPLICATION_FACTOR',
-      `the replication factor must be at least 1, not ${replicationFactor}`,
+      `The replication factor must be at least 1, not ${replicationFactor}`,
     );
   }
   if (replicationFactor > 1 && !isReplicationServed(image)) {
     throw new BarnabasError(
       'INVALID_REPLICATION_FACTOR',
-      `replication factor ${replicationFactor} needs metadata.version ${REPLICATION_METADATA_VERSION}: raise it with UpdateFeatures, or use 1`,
+      `Replication factor ${replicationFactor} requires metadata.version ${REPLICATION_METADATA_VERSION}. Raise it with UpdateFeatures, or use a replication factor of 1.`,
     );
   }
 }
@@ -82,19 +82,19 @@ function chooseReplicas({ image, partitions, replicationFactor, existing, random
   if (brokers.length === 0 && image.brokers.size > 0) {
     throw new BarnabasError(
       'INVALID_REPLICATION_FACTOR',
-      'no broker takes new replicas: each is being decommissioned, or has cordoned.log.dirs=*',
+      'No broker accepts new replicas: each one is being decommissioned or has cordoned.log.dirs=*',
     );
   }
   if (!brokers.some(({ serving }) => serving)) {
     throw new BarnabasError(
       'INVALID_REPLICATION_FACTOR',
-      `none of the ${brokers.length} brokers that may take replicas serves at the moment: wait for one to start, then retry`,
+      `None of the brokers that accept replicas (${brokers.length}) is available. Wait for one to start, then retry.`,
     );
   }
   if (replicationFactor > brokers.length) {
     throw new BarnabasError(
       'INVALID_REPLICATION_FACTOR',
-      `replication factor ${replicationFactor} is larger than the number of brokers that may take replicas, ${brokers.length}`,
+      `Replication factor ${replicationFactor} exceeds the number of brokers that accept replicas (${brokers.length}). Lower it, or start more brokers.`,
     );
   }
   return placeReplicas({ brokers, partitions, replicationFactor, existing, random });
@@ -106,7 +106,7 @@ function checkByHand({ image, byHand, existing }: AssignmentRequest): readonly (
   if (lists.some(({ length }) => length === 0 || length !== size)) {
     throw new BarnabasError(
       'INVALID_REPLICA_ASSIGNMENT',
-      'all partitions of a topic must have the same number of replicas, at least 1',
+      'All partitions of a topic must have the same number of replicas, and at least 1',
     );
   }
   checkReplicationFactor(image, size);
@@ -120,7 +120,10 @@ function checkByHand({ image, byHand, existing }: AssignmentRequest): readonly (
 /** Throws INVALID_REPLICA_ASSIGNMENT. */
 export function checkDistinct(replicas: readonly number[]): void {
   if (new Set(replicas).size < replicas.length) {
-    throw new BarnabasError('INVALID_REPLICA_ASSIGNMENT', `replicas ${replicas.join(', ')} name a broker twice`);
+    throw new BarnabasError(
+      'INVALID_REPLICA_ASSIGNMENT',
+      `The replica list ${replicas.join(', ')} contains a duplicate broker`,
+    );
   }
 }
 
@@ -128,18 +131,18 @@ export function checkDistinct(replicas: readonly number[]): void {
 export function checkMayTakeReplicas(image: MetadataImage, id: number): BrokerImage {
   const broker = image.brokers.get(id);
   if (broker === undefined) {
-    throw new BarnabasError('INVALID_REPLICA_ASSIGNMENT', `broker ${id} is not registered`);
+    throw new BarnabasError('INVALID_REPLICA_ASSIGNMENT', `Broker ${id} is not registered`);
   }
   if (broker.decommissioning) {
     throw new BarnabasError(
       'INVALID_REPLICA_ASSIGNMENT',
-      `broker ${id} is being decommissioned: choose another, or take its decommissioning back`,
+      `Broker ${id} is being decommissioned. Choose another broker, or cancel the decommissioning.`,
     );
   }
   if (isCordoned(image, id)) {
     throw new BarnabasError(
       'INVALID_REPLICA_ASSIGNMENT',
-      `broker ${id} takes no new replicas (cordoned.log.dirs=*): choose another, or delete that key`,
+      `Broker ${id} accepts no new replicas (cordoned.log.dirs=*). Choose another broker, or delete that key.`,
     );
   }
   return broker;

@@ -33,11 +33,11 @@ test('topics and partitions of a tenant are limited, and those of others are not
   core.createTopic('shop.old', { partitions: 2 });
   expect(set('shop', { 'max.topics': '2', 'max.partitions': '5' })).toBeUndefined();
   expect(core.createTopic('shop.new', { partitions: 4 }).error).toEqual(
-    refused(ErrorCode.POLICY_VIOLATION, /tenant shop may have 5 partitions \(max.partitions\), and would have 6/),
+    refused(ErrorCode.POLICY_VIOLATION, /shop would have 6 partitions.* 5 \(max.partitions\)/),
   );
   expect(core.createTopic('shop.new', { partitions: 2 }).error).toBeUndefined();
   expect(core.createTopic('shop.third').error).toEqual(
-    refused(ErrorCode.POLICY_VIOLATION, /may have 2 topics \(max.topics\), and would have 3/),
+    refused(ErrorCode.POLICY_VIOLATION, /would have 3 topics.* 2 \(max.topics\)/),
   );
   const grow = (totalCount: number) => {
     const request = { topics: [{ name: 'shop.new', totalCount, assignments: [] }], validateOnly: false, timeoutMs: 0 };
@@ -93,5 +93,5 @@ test('what leaders tell is added up, without those that do not serve', () => {
   ]);
   core.heartbeat(2, { wantFence: true });
   expect(usage.full(core.image)).toEqual([]);
-  expect(() => describeTenants(core.image, { names: ['bank'] }, usage)).toThrow(/there is no tenant "bank"/);
+  expect(() => describeTenants(core.image, { names: ['bank'] }, usage)).toThrow(/Tenant "bank" does not exist/);
 });

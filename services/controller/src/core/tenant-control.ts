@@ -22,12 +22,14 @@ export function checkTenant(
   for (const other of Tenants.of(configs).all) {
     if (other.name === name) continue;
     if (prefix.startsWith(other.prefix) || other.prefix.startsWith(prefix)) {
-      throw invalid(`the prefix ${prefix} overlaps with ${other.prefix}, that of tenant ${other.name}: choose another`);
+      throw invalid(
+        `Prefix ${prefix} overlaps with prefix ${other.prefix} of tenant ${other.name}. Choose a different prefix.`,
+      );
     }
     const shared = settings.users.find((user) => other.settings.users.includes(user));
     if (shared === undefined) continue;
     throw invalid(
-      `user ${shared} belongs to tenant ${other.name}, and can belong to one alone: take it out there first`,
+      `User ${shared} already belongs to tenant ${other.name}, and a user can belong to only one. Remove the user from that tenant first.`,
     );
   }
 }
@@ -55,7 +57,7 @@ function refuseAbove(
   if (limit === null || more === 0 || has + more <= limit) return;
   throw new BarnabasError(
     'POLICY_VIOLATION',
-    `tenant ${name} may have ${limit} ${key.slice('max.'.length)} (${key}), and would have ${has + more}: delete some, or have the limit raised`,
+    `Tenant ${name} would have ${has + more} ${key.slice('max.'.length)}, which exceeds its limit of ${limit} (${key}). Delete some, or ask for a higher limit.`,
     { tenant: name, limit },
   );
 }
@@ -82,7 +84,9 @@ export function describeTenants(
   const { all } = Tenants.of(image.configs);
   const missing = names.find((name) => !all.some((tenant) => tenant.name === name));
   if (missing !== undefined) {
-    throw new BarnabasError('RESOURCE_NOT_FOUND', `there is no tenant ${JSON.stringify(missing)}`, { tenant: missing });
+    throw new BarnabasError('RESOURCE_NOT_FOUND', `Tenant ${JSON.stringify(missing)} does not exist`, {
+      tenant: missing,
+    });
   }
   return all
     .filter(({ name }) => names.length === 0 || names.includes(name))

@@ -73,7 +73,7 @@ export class Timeline {
 }
 
 function replay(base: MetadataImage, batch: Batch): CommittedBatch {
-  assert(batch.baseOffset === base.offset, 'batches follow each other', { base: base.offset, got: batch.baseOffset });
+  assert(batch.baseOffset === base.offset, 'batches are contiguous', { base: base.offset, got: batch.baseOffset });
   assert(batch.endOffset === base.offset + batch.records.length, 'a batch has as many offsets as records', {
     baseOffset: batch.baseOffset,
     endOffset: batch.endOffset,

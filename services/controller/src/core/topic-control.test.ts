@@ -104,11 +104,11 @@ test('a broker whose directories are all cordoned gets no new replicas', () => {
   core.createTopic('b', { partitions: 10, replicationFactor: 2 });
   const placed = core.image.topics.named('b')?.partitions.flatMap(({ replicas }) => replicas);
   expect([...new Set(placed)].sort()).toEqual([1, 3]);
-  expect(core.createTopic('c', { assignments: [{ replicas: [2] }] }).error?.message).toMatch(/takes no new replicas/);
+  expect(core.createTopic('c', { assignments: [{ replicas: [2] }] }).error?.message).toMatch(/accepts no new replicas/);
   core.write({
     record: { $case: 'config', config: { ...resource, resourceName: '', key: 'cordoned.log.dirs', value: '*' } },
   });
-  expect(core.createTopic('c').error?.message).toMatch(/^no broker takes new replicas/);
+  expect(core.createTopic('c').error?.message).toMatch(/^No broker accepts new replicas/);
 });
 
 test.each([
@@ -139,7 +139,7 @@ test.each([
 
 test('errors name what to do', () => {
   expect(core.createTopic('a', { replicationFactor: 3 }).error?.message).toMatch(
-    /3 is larger than the number of brokers that may take replicas, 1/,
+    /3 exceeds the number of brokers that accept replicas \(1\)/,
   );
   expect(core.createTopic('a', { configs: { retention_ms: '1' } }).error?.message).toMatch(
     /nearest known key is retention.ms/,
@@ -210,7 +210,7 @@ test('without a broker that serves there is nowhere to put a topic', () => {
   empty.register(empty.registration(1));
   expect(empty.createTopic('a').error).toMatchObject({
     code: ErrorCode.INVALID_REPLICATION_FACTOR,
-    message: expect.stringMatching(/none of the 1 brokers that may take replicas serves/),
+    message: expect.stringMatching(/None of the brokers that accept replicas \(1\) is available/),
   });
 });
 
@@ -329,7 +329,7 @@ test('producer ids end where numbers do', () => {
   const broker = core.cluster.registered(core.image, 1, core.image.brokers.get(1)?.epoch ?? -1);
   const nextProducerId = Number.MAX_SAFE_INTEGER - 500;
   core.write({ record: { $case: 'producerIds', producerIds: { brokerId: 1, brokerEpoch: 1, nextProducerId } } });
-  expect(() => allocateProducerIds(core.image, broker)).toThrow(/have been handed out/);
+  expect(() => allocateProducerIds(core.image, broker)).toThrow(/exhausted its producer ids/);
 });
 
 test('deciding changes nothing; replaying the records alone gives what was decided', () => {

@@ -97,7 +97,7 @@ export class TopicControl {
 
   deleteTopics(image: MetadataImage, names: readonly string[]): Decision<v1.DeleteTopicsResult[]> {
     if (!this.settings.deleteTopics) {
-      throw new BarnabasError('TOPIC_DELETION_DISABLED', 'topics cannot be deleted: delete.topic.enable is false');
+      throw new BarnabasError('TOPIC_DELETION_DISABLED', 'Cannot delete topics because delete.topic.enable is false');
     }
     const plan = new Plan(image);
     const repeated = repeatedNames(names.map((name) => ({ name })));
@@ -168,7 +168,7 @@ export class TopicControl {
     if (topic.partitions !== undefined || topic.replicationFactor !== undefined) {
       throw new BarnabasError(
         'INVALID_REQUEST',
-        'replica assignments say how many partitions and replicas there are: leave the counts out',
+        'A replica assignment determines the partition count and the replication factor. Omit both.',
       );
     }
     return checkedCount(topic.assignments.length);
@@ -180,7 +180,7 @@ export class TopicControl {
     if (totalCount <= today) {
       throw new BarnabasError(
         'INVALID_PARTITIONS',
-        `topic ${name} has ${today} partitions: the new count must be greater, not ${totalCount}`,
+        `The new partition count of topic ${name} must be greater than the current count of ${today}, not ${totalCount}`,
       );
     }
     checkedCount(totalCount);
@@ -190,7 +190,7 @@ export class TopicControl {
     if (assignments.length !== 0 && assignments.length !== added) {
       throw new BarnabasError(
         'INVALID_REPLICA_ASSIGNMENT',
-        `${added} partitions are added to topic ${name}, but replicas are assigned for ${assignments.length}`,
+        `The number of replica assignments (${assignments.length}) differs from the number of partitions added to topic ${name} (${added})`,
       );
     }
     // Use the targets of ongoing reassignments, so that replicas being removed do not count.
@@ -213,7 +213,7 @@ export class TopicControl {
     if (this.settings.autoCreateTopics) return;
     throw new BarnabasError(
       'UNKNOWN_TOPIC_OR_PARTITION',
-      `topic ${JSON.stringify(name)} does not exist and auto.create.topics.enable is false: create it`,
+      `Topic ${JSON.stringify(name)} does not exist, and auto.create.topics.enable is false. Create the topic.`,
     );
   }
 }
@@ -232,7 +232,7 @@ class PartitionBudget {
     if (count <= this.#left) return;
     throw new BarnabasError(
       'POLICY_VIOLATION',
-      `one request may create ${MAX_NEW_PARTITIONS_PER_REQUEST} partitions at most: use several`,
+      `A request may create at most ${MAX_NEW_PARTITIONS_PER_REQUEST} partitions. Split it into several requests.`,
     );
   }
 
@@ -256,7 +256,7 @@ function checkedCount(count: number): number {
   if (Number.isInteger(count) && count >= 1 && count <= MAX_PARTITIONS_PER_TOPIC) return count;
   throw new BarnabasError(
     'INVALID_PARTITIONS',
-    `a topic must have from 1 to ${MAX_PARTITIONS_PER_TOPIC} partitions, not ${count}`,
+    `A topic must have from 1 to ${MAX_PARTITIONS_PER_TOPIC} partitions, not ${count}`,
   );
 }
 
@@ -264,14 +264,14 @@ function checkNewName(image: MetadataImage, name: string): void {
   const problem = topicNameProblem(name);
   if (problem !== undefined) throw new BarnabasError('INVALID_TOPIC_EXCEPTION', problem);
   if (image.topics.named(name) !== undefined) {
-    throw new BarnabasError('TOPIC_ALREADY_EXISTS', `topic ${name} exists already`, { topic: name });
+    throw new BarnabasError('TOPIC_ALREADY_EXISTS', `Topic ${name} already exists`, { topic: name });
   }
   const key = collisionKey(name);
   const other = key === undefined ? undefined : image.topics.namesByCollisionKey.get(key);
   if (other !== undefined) {
     throw new BarnabasError(
       'INVALID_TOPIC_EXCEPTION',
-      `topic ${name} collides with topic ${other}: in metric names '.' and '_' are the same`,
+      `Topic ${name} collides with topic ${other}, because '.' and '_' are equivalent in metric names`,
     );
   }
 }
@@ -280,22 +280,19 @@ function refuseInternal(name: string): void {
   if (!isInternalTopic(name)) return;
   throw new BarnabasError(
     'INVALID_TOPIC_EXCEPTION',
-    `topic ${name} is internal: brokers make it when they need it, and clients cannot change it`,
+    `Topic ${name} is internal. Brokers create it when needed, and clients cannot change it.`,
     { topic: name },
   );
 }
 
 function notInternal(name: string): BarnabasError {
-  return new BarnabasError(
-    'INVALID_TOPIC_EXCEPTION',
-    `topic ${JSON.stringify(name)} is not one of the internal topics`,
-  );
+  return new BarnabasError('INVALID_TOPIC_EXCEPTION', `Topic ${JSON.stringify(name)} is not an internal topic`);
 }
 
 function existingTopic(image: MetadataImage, name: string): TopicImage {
   const topic = image.topics.named(name);
   if (topic !== undefined) return topic;
-  throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${JSON.stringify(name)} does not exist`);
+  throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${JSON.stringify(name)} does not exist`);
 }
 
 function created({ name, id: topicId, partitions }: TopicImage): v1.CreateTopicsResult {
@@ -311,5 +308,5 @@ function repeatedNames(topics: readonly { readonly name: string }[]): ReadonlySe
 
 function refuseRepeated(name: string, repeated: ReadonlySet<string>): void {
   if (!repeated.has(name)) return;
-  throw new BarnabasError('INVALID_REQUEST', `the request names topic ${JSON.stringify(name)} more than once`);
+  throw new BarnabasError('INVALID_REQUEST', `The request names topic ${JSON.stringify(name)} more than once`);
 }

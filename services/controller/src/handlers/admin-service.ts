@@ -107,7 +107,10 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
 }
 
 function notHere(method: string): BarnabasError {
-  return new BarnabasError('UNSUPPORTED_VERSION', `controllers do not answer ${method}: ask a broker or a gateway`);
+  return new BarnabasError(
+    'UNSUPPORTED_VERSION',
+    `Controllers do not serve ${method}. Send the request to a broker or a gateway.`,
+  );
 }
 
 function describeConfig(
@@ -120,7 +123,7 @@ function describeConfig(
     if (image.topics.named(name) !== undefined) {
       return { resource, entries: describeTopicConfig(image, name, keys), error: undefined };
     }
-    const text = `topic ${JSON.stringify(name)} does not exist`;
+    const text = `Topic ${JSON.stringify(name)} does not exist`;
     return refused(resource, new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', text));
   }
   if (type === v1.ConfigResourceType.BROKER) {
@@ -130,7 +133,7 @@ function describeConfig(
     const own = { type: type === v1.ConfigResourceType.GROUP ? ('group' as const) : ('client-metrics' as const), name };
     return { resource, entries: describeOwnConfig(image, own, keys), error: undefined };
   }
-  const text = 'the type of a configuration resource must be TOPIC, BROKER, GROUP or CLIENT_METRICS';
+  const text = 'The type of a configuration resource must be TOPIC, BROKER, GROUP or CLIENT_METRICS';
   return refused(resource, new BarnabasError('INVALID_REQUEST', text));
 }
 

@@ -85,7 +85,7 @@ function endpointOf({ host, port }: v1.AddVoterRequest): string | undefined {
   const endpoint = formatAddress({ host, port });
   const address = parseAddress(endpoint);
   if (address === undefined || address.host === '' || address.port === 0) {
-    throw new BarnabasError('INVALID_REQUEST', `${endpoint} is no address of a controller: give host and port`);
+    throw new BarnabasError('INVALID_REQUEST', `Invalid controller address ${endpoint}: expected a host and a port`);
   }
   return endpoint;
 }

@@ -87,7 +87,7 @@ test('a damaged entry is named; the dump goes on behind it, and the image ends b
   expect(JSON.stringify(items)).toContain('group-39');
   expect(items.at(-1)).toEqual({ kind: 'unfinished', index: entries.length });
   const stored = await readStoredMetadata(store, DIRECTORY);
-  expect(stored?.problem).toBe(`entry ${index} of the log is damaged: the entry fails its checksum`);
+  expect(stored?.problem).toBe(`entry ${index} of the log is corrupt: the entry fails its checksum`);
   expect(stored?.image.configs.groups.size).toBe(19);
 });
 

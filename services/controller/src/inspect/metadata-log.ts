@@ -72,7 +72,7 @@ function* dumped(part: StoredPart): Generator<DumpedMetadata> {
 function* dumpedPiece(piece: Buffer): Generator<DumpedMetadata> {
   const chunk = attempt(() => internal.MetadataSnapshotChunk.decode(piece));
   if (chunk instanceof Error)
-    yield { kind: 'corrupt', index: undefined, why: `a piece does not decode: ${chunk.message}` };
+    yield { kind: 'corrupt', index: undefined, why: `a snapshot chunk cannot be decoded: ${chunk.message}` };
   else for (const record of chunk.records) yield dumpedRecord(record, undefined);
 }
 
@@ -85,7 +85,7 @@ function* dumpedEntry({ entry, configuration }: StoredEntry): Generator<DumpedMe
   }
   const batch = attempt(() => decodeCommand(command));
   if (batch instanceof Error) {
-    yield { kind: 'corrupt', index, why: `its records do not decode: ${batch.message}` };
+    yield { kind: 'corrupt', index, why: `its records cannot be decoded: ${batch.message}` };
     return;
   }
   const { records, baseOffset } = batch;
@@ -169,8 +169,8 @@ async function readImage(store: KeyValueStore): Promise<Omit<StoredMetadata, key
         break;
       case 'damage':
         if (part.index === undefined)
-          throw new BarnabasError('KAFKA_STORAGE_ERROR', `${part.why}: nothing can be shown`);
-        return until(`entry ${part.index} of the log is damaged: ${part.why}`);
+          throw new BarnabasError('KAFKA_STORAGE_ERROR', `Cannot show the metadata: ${part.why}`);
+        return until(`entry ${part.index} of the log is corrupt: ${part.why}`);
     }
   }
   return until(undefined);

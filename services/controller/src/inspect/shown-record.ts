@@ -13,7 +13,7 @@ const HIDDEN = '(hidden)';
 /** Throws CORRUPT_MESSAGE for a record that this version does not know. */
 export function shownRecord({ record }: internal.MetadataRecord): ShownRecord {
   if (record === undefined) {
-    throw new BarnabasError('CORRUPT_MESSAGE', 'its type is none that this version knows: read it with a newer one');
+    throw new BarnabasError('CORRUPT_MESSAGE', 'the record type is unknown to this version; read it with a newer one');
   }
   const { $case: type } = record;
   if (type === 'config') return { type, data: shownConfig(record.config) };

@@ -179,8 +179,8 @@ export class ControllerRuntime implements StateMachine {
     const leader = status?.voters.find(({ id }) => id === status.leaderId && id !== status.nodeId);
     const text =
       leader === undefined
-        ? 'no controller is active: retry'
-        : `controller ${leader.id} at ${leader.endpoint} is active: ask it`;
+        ? 'No controller is active. Retry the call.'
+        : `The active controller is ${leader.id} at ${leader.endpoint}. Send the request there.`;
     return new BarnabasError('NOT_CONTROLLER', text, { leaderId: leader?.id, endpoint: leader?.endpoint });
   }
 
@@ -206,11 +206,11 @@ export class ControllerRuntime implements StateMachine {
     const elapsedMs = this.now() - this.#queue.decidedAtMs;
     this.#commits.committed(elapsedMs);
     this.#elections.elected(counts, elapsedMs);
-    if (counts.elections > 0) this.#logger.info('Partitions have other leaders', { ...counts });
+    if (counts.elections > 0) this.#logger.info('Elected new partition leaders', { ...counts });
     const leaderless = leaderlessIn(committed);
     if (leaderless.length === 0) return;
-    this.#logger.warn('Partitions have no leader: they can be neither written nor read', {
-      action: 'start the brokers of their replicas; see "barnabas topics describe --unavailable"',
+    this.#logger.warn('Partitions have no leader and cannot be read or written', {
+      action: 'start the brokers that host their replicas; see "barnabas topics describe --unavailable"',
       count: leaderless.length,
       partitions: leaderless.slice(0, NAMED_PARTITIONS),
     });
@@ -227,7 +227,7 @@ export class ControllerRuntime implements StateMachine {
       for (const piece of pieces) image = loader.add(internal.MetadataSnapshotChunk.decode(piece));
     }
     if (image === undefined) {
-      throw new BarnabasError('KAFKA_STORAGE_ERROR', 'the snapshot of the metadata log ends early: replace this node');
+      throw new BarnabasError('KAFKA_STORAGE_ERROR', 'The metadata snapshot is truncated. Replace this node.');
     }
     this.timeline.restore(image);
     this.feeds.restart();
@@ -240,7 +240,7 @@ export class ControllerRuntime implements StateMachine {
     this.#queue.deactivate();
     this.timeline.dropStaged();
     if (term !== undefined) this.#activate(term);
-    else this.#logger.info('This controller is not active any more');
+    else this.#logger.info('Ceased to be the active controller');
     this.feeds.announceQuorum();
   }
 
@@ -267,7 +267,7 @@ export class ControllerRuntime implements StateMachine {
     Promise.all(first)
       .then(() => {
         const { offset } = this.timeline.committed;
-        this.#logger.info('This controller is active', { term, clusterId, offset });
+        this.#logger.info('Became the active controller', { term, clusterId, offset });
         this.#watch.arm();
         if (this.isActive && this.settings.autoLeaderRebalance) this.#balance.start();
         this.#active.resolve();
@@ -286,10 +286,12 @@ export class ControllerRuntime implements StateMachine {
     if (known === undefined || known.endpoint === endpoint) return;
     try {
       await raft.addVoter({ id, directoryId, endpoint }, { timeoutMs: ENDPOINT_TIMEOUT_MS });
-      this.#logger.info('The quorum knows where this controller is now', { before: known.endpoint, now: endpoint });
+      this.#logger.info("Updated this controller's address in the quorum", { before: known.endpoint, now: endpoint });
     } catch (error) {
       // Retry in its next term as leader. Until then, the others use existing connections or their own address list.
-      this.#logger.debug('The quorum was not told where this controller is', { error: toBarnabasError(error).message });
+      this.#logger.debug("Failed to update this controller's address in the quorum", {
+        error: toBarnabasError(error).message,
+      });
     }
   }
 
@@ -306,10 +308,10 @@ export class ControllerRuntime implements StateMachine {
           const message =
             brokerId === goneId
               ? 'Fenced a broker whose connection closed and whose port refuses connections'
-              : 'A broker has been silent for too long and was fenced';
+              : 'Fenced a broker whose session timed out';
           this.#logger.warn(message, {
             brokerId,
-            action: 'see whether the broker runs and reaches this controller',
+            action: 'check that the broker is running and can reach this controller',
           });
         }
         this.#watch.arm();
@@ -329,7 +331,7 @@ export class ControllerRuntime implements StateMachine {
   /** Handles an internal decision that failed because leadership was lost. The next leader repeats the work. */
   #superseded(error: unknown): void {
     if (error instanceof BarnabasError) {
-      this.#logger.debug('Leadership ended before a decision of the controller was committed', {
+      this.#logger.debug('Lost leadership before a metadata change was committed', {
         error: error.message,
       });
     } else {

@@ -49,7 +49,7 @@ export class LeaderBalance {
       moved += step.moved;
       if (!step.isMore) break;
     }
-    if (moved > 0) this.options.logger.info('Leaderships went back to preferred leaders', { moved });
+    if (moved > 0) this.options.logger.info('Moved leadership back to preferred leaders', { moved });
     this.#arm(generation);
   }
 }

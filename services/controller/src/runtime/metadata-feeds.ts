@@ -127,7 +127,7 @@ export class MetadataFeeds {
     if (clusterId !== '' && image.clusterId !== '' && clusterId !== image.clusterId) {
       throw new BarnabasError(
         'INCONSISTENT_CLUSTER_ID',
-        `the follower belongs to cluster ${clusterId}, this is ${image.clusterId}: check controller.quorum.voters`,
+        `The follower belongs to cluster ${clusterId}, but this is cluster ${image.clusterId}. Check controller.quorum.voters.`,
       );
     }
   }
@@ -182,5 +182,5 @@ export class MetadataFeeds {
 }
 
 function stopping(): BarnabasError {
-  return new BarnabasError('NOT_CONTROLLER', 'this controller is stopping: follow another one');
+  return new BarnabasError('NOT_CONTROLLER', 'This controller is shutting down. Follow another controller.');
 }

@@ -58,7 +58,10 @@ export class MetadataTail {
       else high = middle - 1;
     }
     const batch = this.#kept[low]?.batch;
-    assert(batch?.baseOffset === offset, 'followers stand between batches', { offset, found: batch?.baseOffset });
+    assert(batch?.baseOffset === offset, "a follower's offset is at a batch boundary", {
+      offset,
+      found: batch?.baseOffset,
+    });
     return batch;
   }
 

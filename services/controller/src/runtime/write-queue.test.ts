@@ -204,7 +204,7 @@ test('a fault ends the queue, and leaves no caller waiting', async () => {
 
 test('something else committed in the own term is a fault', async () => {
   await outcomes(submit('a'));
-  expect(() => queue.takeInFlight(Buffer.from('other'), 1)).toThrow(/is what was proposed/);
+  expect(() => queue.takeInFlight(Buffer.from('other'), 1)).toThrow(/the one that it proposed/);
   expect(queue.takeInFlight(Buffer.from('other'), 2)).toBe(false);
 });
 

@@ -83,7 +83,7 @@ export class WriteQueue {
   submit<R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number): Promise<R> {
     if (this.#term === undefined) return Promise.reject(this.options.notController());
     if (this.#jobs.length >= MAX_WAITING) {
-      const text = `${this.#jobs.length} requests wait for this controller: retry later`;
+      const text = `The controller has ${this.#jobs.length} queued requests. Retry later.`;
       return Promise.reject(new BarnabasError('THROTTLING_QUOTA_EXCEEDED', text));
     }
     return new Promise<R>((resolve, reject) => {
@@ -104,7 +104,7 @@ export class WriteQueue {
     const [oldest] = this.#inFlight;
     if (oldest === undefined || term !== this.#term) return false;
     if (Buffer.compare(oldest, command) !== 0) {
-      throw new InvariantError('what is committed in the own term is what was proposed', { term });
+      throw new InvariantError("a batch committed in this leader's term is the one that it proposed", { term });
     }
     this.#inFlight.shift();
     return true;
@@ -144,7 +144,7 @@ export class WriteQueue {
     } catch (fault) {
       // The role is ending. Rejecting a job that has already completed has no effect.
       this.deactivate();
-      const text = 'the controller found itself in an impossible state and stops';
+      const text = 'The controller is shutting down because of an internal error';
       for (const job of group) job.refuse(new BarnabasError('UNKNOWN_SERVER_ERROR', text));
       throw fault;
     }
@@ -165,13 +165,16 @@ export class WriteQueue {
   /** Decides one request on the state left by the previous ones. Returns a function that sends its response. */
   #decide(job: Job, draft: Draft): () => void {
     if (this.options.clock.monotonic() > job.deadlineMs) {
-      const error = new BarnabasError('REQUEST_TIMED_OUT', 'the request waited too long and was not carried out');
+      const error = new BarnabasError(
+        'REQUEST_TIMED_OUT',
+        "The request timed out in the controller's queue and was not applied",
+      );
       return () => job.refuse(error);
     }
     try {
       const { units, image, response } = job.decide(draft.image);
       if (units.length > 0) {
-        draft.image = present(image, 'what a decision with records leaves behind');
+        draft.image = present(image, 'the image that results from a decision with records');
         // Avoid spread syntax: there may be more units than the argument limit of a call.
         for (const unit of units) draft.units.push(unit);
       }
@@ -187,7 +190,7 @@ export class WriteQueue {
   #stage({ image, units }: Draft, term: number): void {
     const { timeline } = this.options;
     for (const records of packUnits(units)) this.#inFlight.push(encodeCommand(timeline.stage(records, term)));
-    assert(timeline.latest.offset === image.offset, 'what is staged is what was decided', {
+    assert(timeline.latest.offset === image.offset, 'the staged image matches the decided image', {
       staged: timeline.latest.offset,
       decided: image.offset,
     });

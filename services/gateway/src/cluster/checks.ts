@@ -13,7 +13,7 @@ export function checkTopicId({ name, topicId }: TopicMetadata, asked = ''): void
   if (asked === '' || asked === topicId) return;
   throw new BarnabasError(
     'INCONSISTENT_TOPIC_ID',
-    `topic ${name} has id ${topicId} here, and not ${asked}: it was deleted and created again. Refresh metadata, and retry`,
+    `Topic ${name} was deleted and recreated, so its id is ${topicId}, not ${asked}. Refresh metadata and retry.`,
     { topic: name, topicId, asked },
   );
 }
@@ -27,7 +27,7 @@ export function checkNotBehind(topic: TopicMetadata, partition: number, said = -
   if (said <= leaderEpoch) return;
   throw new BarnabasError(
     'UNKNOWN_LEADER_EPOCH',
-    `this gateway has not heard of leader epoch ${said} of ${topic.name}-${partition} yet, it knows ${leaderEpoch}: retry`,
+    `Leader epoch ${said} of ${topic.name}-${partition} is newer than this gateway's epoch ${leaderEpoch}. Retry the call.`,
     { topic: topic.name, partition, said, current: leaderEpoch },
   );
 }

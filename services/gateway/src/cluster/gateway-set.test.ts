@@ -63,7 +63,7 @@ test('the list outlasts an election, but not controllers that stay away', async 
   answer = new BarnabasError('NETWORK_EXCEPTION', 'away');
   expect(await after(19)).toBe('abc');
   expect(await after(5)).toBe('');
-  expect(actions).toEqual([expect.stringContaining('controllers run')]);
+  expect(actions).toEqual([expect.stringContaining('controllers are running')]);
   answer = answerOf('ab');
   expect(await after(1)).toBe('ab');
 });

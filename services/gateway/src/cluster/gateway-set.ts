@@ -85,7 +85,7 @@ export class GatewaySet {
     if (known.size === this.#alive.length && this.#alive.every((one) => known.has(formatAddress(one)))) return;
     this.#alive = [...known.values()];
     const gateways = [...known.keys()].toSorted().join(',');
-    this.environment.logger.info('These gateways stand in for each other', { set: this.member.set, gateways });
+    this.environment.logger.info('Gateway set changed', { set: this.member.set, gateways });
   }
 
   #failed(error: BarnabasError): void {
@@ -94,8 +94,10 @@ export class GatewaySet {
     this.#isCutOff = true;
     this.#alive = [];
     const isOlder = error.errorName === 'UNSUPPORTED_VERSION';
-    logger.warn('The gateway does not hear of other gateways, and names itself alone to clients', {
-      action: isOlder ? 'upgrade the controllers' : 'see that the controllers run, and that this node reaches them',
+    logger.warn('Failed to discover other gateways; advertising only this gateway to clients', {
+      action: isOlder
+        ? 'upgrade the controllers'
+        : 'check that the controllers are running and reachable from this node',
       error,
     });
   }

@@ -190,7 +190,7 @@ export class RoutedReads implements PartitionReads {
     for (const subscription of [...this.#subscriptions]) {
       const { topic, topicId, partition } = subscription;
       if (this.#parts.view.topic(topic)?.topicId === topicId) continue;
-      const text = `topic ${topic} has been deleted`;
+      const text = `Topic ${topic} was deleted`;
       this.#end(subscription, new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', text, { topic, partition }));
     }
   }

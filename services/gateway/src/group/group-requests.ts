@@ -213,7 +213,7 @@ function isNews(error: v1.Error): boolean {
 function unanswered(brokerId: number, error: BarnabasError): BarnabasError {
   return new BarnabasError(
     error.errorName,
-    `broker ${brokerId}, and the groups that it coordinates: ${error.message}`,
+    `Cannot list the groups that broker ${brokerId} coordinates: ${error.message}`,
     {
       brokerId,
     },
@@ -224,7 +224,7 @@ function checkCount(groupIds: readonly string[]): void {
   if (groupIds.length >= 1 && groupIds.length <= MAX_GROUPS) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `a request names from 1 to ${MAX_GROUPS} groups, not ${groupIds.length}: use several`,
+    `A request must name 1 to ${MAX_GROUPS} groups, not ${groupIds.length}. Split larger requests.`,
   );
 }
 

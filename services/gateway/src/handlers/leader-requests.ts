@@ -29,7 +29,10 @@ export async function deleteRecords(
 ): Promise<v1.DeleteRecordsResponse> {
   const { entries } = request;
   if (entries.length > MAX_ENTRIES) {
-    throw new BarnabasError('INVALID_REQUEST', `a request has at most ${MAX_ENTRIES} entries: split it`);
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `A request may have at most ${MAX_ENTRIES} entries. Split it into several requests.`,
+    );
   }
   const outcomes = await askLeaders(parts, entries, timeToTry(context), {
     send: async (channel, part, options) => {

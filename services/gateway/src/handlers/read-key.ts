@@ -26,7 +26,8 @@ export async function readKey(
         return Promise.all(entries.map((one) => leader.readKey(one, forCaller)));
       },
     });
-    if (outcome === undefined || outcome instanceof BarnabasError) throw outcome ?? new Error('no answer');
+    if (outcome === undefined || outcome instanceof BarnabasError)
+      throw outcome ?? new Error('The response has no result');
     return outcome;
   } catch (error) {
     return { ...nothing, error: errorToProto(toBarnabasError(error)) };

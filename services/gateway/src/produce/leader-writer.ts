@@ -56,7 +56,10 @@ class LeaderWriter implements Writer {
   appendBatches(entry: v1.ProduceEntry, batches: Buffer, terms: WriteTerms, receipt: Receipt): void {
     const { partition, currentLeaderEpoch } = entry;
     if (partition === undefined) {
-      throw new BarnabasError('INVALID_REQUEST', 'a batch names its partition: only records are given one here');
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        'A batch must specify its partition. The gateway chooses partitions only for individual records.',
+      );
     }
     this.#inTurn(entry.topic, terms, receipt, (topic) => {
       checkPartition(topic, partition);
@@ -95,7 +98,8 @@ class LeaderWriter implements Writer {
             return (await channel.client(v1.LogServiceDefinition).produce(request, forCaller)).results;
           },
         });
-        if (outcome === undefined || outcome instanceof BarnabasError) throw outcome ?? new Error('no answer');
+        if (outcome === undefined || outcome instanceof BarnabasError)
+          throw outcome ?? new Error('The response has no result');
         return outcome;
       })
       .then((outcome) => {
@@ -128,13 +132,10 @@ class LeaderWriter implements Writer {
     receipt: Receipt,
   ): void {
     const { clock, conditional } = this.#parts;
-    if (acks !== v1.Acks.ALL) throw new BarnabasError('INVALID_REQUEST', 'records on a condition need acks ALL');
+    if (acks !== v1.Acks.ALL) throw new BarnabasError('INVALID_REQUEST', 'A conditional append requires acks ALL');
     const place = placeOf(condition, records);
     if (asked === undefined && place === undefined && partitions.length > 1) {
-      throw new BarnabasError(
-        'INVALID_REQUEST',
-        'records on a condition have a partition or a key: where would it hold?',
-      );
+      throw new BarnabasError('INVALID_REQUEST', 'The records of a conditional append must have a partition or a key');
     }
     const partition = asked ?? (place === undefined ? 0 : partitionForKey(place, partitions.length));
     conditional

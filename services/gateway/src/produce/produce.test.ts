@@ -279,7 +279,7 @@ describe('records', () => {
     const response = await cluster.log.produce(asked, { timeoutMs: 1_000 });
     expect(codes(response)).toEqual([code('REQUEST_TIMED_OUT')]);
     expect(response.results[0]?.error?.message).toMatch(
-      /within \d+ ms.* The last answer was LEADER_NOT_AVAILABLE: wait/,
+      /within \d+ ms.* The last error was LEADER_NOT_AVAILABLE: wait/,
     );
   });
 

@@ -105,7 +105,7 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
   }
 
   seal(state: ProducerState = NO_PRODUCER): void {
-    assert(this.#builder !== undefined, 'a batch is sealed once');
+    assert(this.#builder !== undefined, 'a batch is sealed only once');
     this.bytes = this.#builder.build(state);
     this.#builder = undefined;
     this.#state = state;
@@ -127,7 +127,7 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
         this.#waiting[at] as RecordOutcomes,
         this.#indexes[at] as number,
       );
-      assert(isTaken, 'half of a batch fits into a batch');
+      assert(isTaken, 'half of a batch fits in a batch');
     });
     halves[0].seal(this.#state);
     halves[1].seal(sequenceAfter(this.#state, half));

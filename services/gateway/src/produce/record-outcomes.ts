@@ -86,10 +86,10 @@ export class RecordOutcomes {
   #timeOut(timeoutMs: number): void {
     const settled = new Set([...this.#parts.values()].flatMap(({ recordIndexes }) => recordIndexes));
     const last = this.lastRefusal?.();
-    const reason = last === undefined ? '' : `. The last answer was ${last.errorName}: ${last.message}`;
+    const reason = last === undefined ? '' : ` The last error was ${last.errorName}: ${last.message}`;
     const error = new BarnabasError(
       'REQUEST_TIMED_OUT',
-      `the records were not acknowledged within ${Math.round(timeoutMs)} ms; whether they are appended is unknown${reason}`,
+      `The records were not acknowledged within ${Math.round(timeoutMs)} ms. They may or may not have been appended.${reason}`,
     );
     for (let index = 0; index < this.#count; index++) if (!settled.has(index)) this.#fail(index, error);
     this.#answer();

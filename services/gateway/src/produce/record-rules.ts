@@ -30,13 +30,9 @@ export function recordRules(topic: string, own: ReadonlyMap<string, string>, mes
     limitName,
     refusal: (record, now) => {
       if (needsKey && record.key === null) {
-        return new BarnabasError(
-          'INVALID_RECORD',
-          `topic ${topic} is compacted, and its records need a key: give it one`,
-          {
-            topic,
-          },
-        );
+        return new BarnabasError('INVALID_RECORD', `Topic ${topic} is compacted, so every record must have a key`, {
+          topic,
+        });
       }
       return refuseTime?.(record.timestamp, now);
     },
@@ -49,8 +45,7 @@ function sizeLimit(
   messageMaxBytes: number,
 ): Pick<RecordRules, 'maxBatchBytes' | 'limitName'> {
   const maxBatchBytes = own === undefined ? messageMaxBytes : Number(own);
-  if (maxBatchBytes > MAX_BATCH_BYTES)
-    return { maxBatchBytes: MAX_BATCH_BYTES, limitName: 'what fits into one message' };
+  if (maxBatchBytes > MAX_BATCH_BYTES) return { maxBatchBytes: MAX_BATCH_BYTES, limitName: 'the maximum message size' };
   const limitName = own === undefined ? "this gateway's message.max.bytes" : `topic ${topic}'s max.message.bytes`;
   return { maxBatchBytes, limitName };
 }
@@ -68,7 +63,7 @@ function timeLimits(
     const [key, limit] = isEarly ? [before, beforeMs] : [after, afterMs];
     return new BarnabasError(
       'INVALID_TIMESTAMP',
-      `the timestamp ${timestamp} is more than ${limit} ms ${isEarly ? 'before' : 'after'} now (${now}), which is ${key} of topic ${topic}: correct it, or raise the limit`,
+      `Timestamp ${timestamp} is more than ${limit} ms ${isEarly ? 'before' : 'after'} the current time (${now}), which violates ${key} of topic ${topic}. Correct the timestamp, or raise the limit.`,
       { topic, timestamp, now },
     );
   };

@@ -60,7 +60,7 @@ export function fromOwnedTopicPartitions(topics: readonly internal.GroupTopicPar
   if (known !== undefined) return known;
   const owned = new Map<PartitionKey, number>();
   for (const { topicId, partitions, assignmentEpochs } of topics) {
-    assert(partitions.length === assignmentEpochs.length, 'every owned partition has its epoch', { topicId });
+    assert(partitions.length === assignmentEpochs.length, 'every owned partition has an assignment epoch', { topicId });
     for (const [index, partition] of partitions.entries()) {
       owned.set(partitionKey(topicId, partition), assignmentEpochs[index] ?? 0);
     }

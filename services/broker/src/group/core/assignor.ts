@@ -58,9 +58,9 @@ export function checkAssignment(input: AssignorInput, assignment: TargetAssignme
   const owners = new Map<PartitionKey, AssignorMember>();
   for (const member of input.members) {
     const target = assignment.get(member.id);
-    assert(target !== undefined, 'an assignor answers for every member', { member: member.id });
+    assert(target !== undefined, 'an assignor returns an assignment for every member', { member: member.id });
     for (const key of target) {
-      if (owners.has(key)) throw new InvariantError('a partition is assigned once', { key, member: member.id });
+      if (owners.has(key)) throw new InvariantError('a partition is assigned only once', { key, member: member.id });
       owners.set(key, member);
     }
   }
@@ -71,7 +71,11 @@ export function checkAssignment(input: AssignorInput, assignment: TargetAssignme
       const owner = owners.get(partitionKey(id, partition));
       if (owner === undefined) throw new InvariantError('every partition is assigned', { topicId: id, partition });
       if (owner.topicIds.has(id)) continue;
-      throw new InvariantError('a member gets what it subscribes to', { member: owner.id, topicId: id, partition });
+      throw new InvariantError('a member is assigned only topics that it subscribes to', {
+        member: owner.id,
+        topicId: id,
+        partition,
+      });
     }
   }
   assert(owners.size === wanted, 'only partitions that exist are assigned', { assigned: owners.size, wanted });

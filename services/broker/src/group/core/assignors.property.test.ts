@@ -250,7 +250,7 @@ test('an unsound assignment is a fault', () => {
     );
   expect(given([zero, one], [])).not.toThrow();
   expect(given([zero], [])).toThrow('every partition is assigned');
-  expect(given([zero, one], [one])).toThrow('assigned once');
-  expect(given([zero], [one])).toThrow('what it subscribes to');
+  expect(given([zero, one], [one])).toThrow('assigned only once');
+  expect(given([zero], [one])).toThrow('topics that it subscribes to');
   expect(given([zero, one, 'topic0/2'], [])).toThrow('only partitions that exist');
 });

@@ -50,11 +50,11 @@ function checkMember(group: GroupImage, member: MemberImage): number {
 }
 
 const INVARIANTS = {
-  G1: 'G1: a partition is owned by one member at most',
+  G1: 'G1: a partition is owned by at most one member',
   G2: 'G2: member epoch <= target epoch <= group epoch',
-  G3: 'G3: a static id names a member that names it back',
-  G4: 'G4: a partition was given at an epoch that its owner has reached',
-  G5: 'G5: only an unrevoked member has partitions to give up',
+  G3: 'G3: an instance id maps to a member that has that instance id',
+  G4: "G4: a partition's assignment epoch does not exceed its owner's epoch",
+  G5: 'G5: only an unrevoked member has partitions pending revocation',
 } as const;
 
 function broken(group: GroupImage, invariant: keyof typeof INVARIANTS, member?: MemberImage): never {

@@ -123,7 +123,7 @@ export class ClassicGroups {
     if (known === undefined && !isTaken && group.members.size >= this.settings.maxSize) {
       throw new BarnabasError(
         'GROUP_MAX_SIZE_REACHED',
-        `group ${groupId} has ${group.members.size} members, as many as group.consumer.max.size allows`,
+        `Group ${groupId} has reached its maximum size of ${group.members.size} (group.consumer.max.size)`,
       );
     }
     const assignment = (holder ?? known)?.assignment ?? Buffer.alloc(0);
@@ -181,7 +181,7 @@ export class ClassicGroups {
       if (isTransactional) return;
       throw new BarnabasError(
         'UNKNOWN_MEMBER_ID',
-        `group ${groupId} has members: only they commit. Stop them to set offsets`,
+        `Group ${groupId} has active members, and only they can commit offsets. Stop them before you set offsets.`,
       );
     }
     const { group } = this.#member(request, generation);
@@ -328,7 +328,7 @@ export class ClassicGroups {
     if (generation === undefined || generation === group.generation) return { group, member };
     throw new BarnabasError(
       'ILLEGAL_GENERATION',
-      `group ${groupId} is at generation ${group.generation}, not ${generation}: join again`,
+      `Group ${groupId} is at generation ${group.generation}, not ${generation}. Rejoin the group.`,
       { generation, current: group.generation },
     );
   }
@@ -359,7 +359,7 @@ export class ClassicGroups {
     if (protocols.length === 0 || protocols.length > MAX_PROTOCOLS) {
       throw new BarnabasError(
         'INVALID_REQUEST',
-        `a member knows 1 to ${MAX_PROTOCOLS} protocols, not ${protocols.length}`,
+        `A member must list 1 to ${MAX_PROTOCOLS} protocols, not ${protocols.length}`,
       );
     }
     const { minSessionTimeoutMs: least, maxSessionTimeoutMs: most, maxRebalanceTimeoutMs } = this.settings;
@@ -367,16 +367,19 @@ export class ClassicGroups {
     if (!(sessionTimeoutMs >= least && sessionTimeoutMs <= most)) {
       throw new BarnabasError(
         'INVALID_SESSION_TIMEOUT',
-        `a session timeout is from ${least} to ${most} milliseconds, not ${sessionTimeoutMs}: see group.min.session.timeout.ms and group.max.session.timeout.ms`,
+        `The session timeout must be from ${least} to ${most} ms, not ${sessionTimeoutMs}. See group.min.session.timeout.ms and group.max.session.timeout.ms.`,
       );
     }
     if (!(rebalanceTimeoutMs >= 0 && rebalanceTimeoutMs <= maxRebalanceTimeoutMs)) {
-      throw new BarnabasError('INVALID_REQUEST', `a rebalance timeout is not negative, as ${rebalanceTimeoutMs} is`);
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        `The rebalance timeout must not be negative, but is ${rebalanceTimeoutMs}`,
+      );
     }
     if ((this.images.get(groupId)?.members.size ?? 0) === 0) return;
     throw new BarnabasError(
       'INCONSISTENT_GROUP_PROTOCOL',
-      `group ${groupId} has members to whom the coordinator assigns: stop them, or take another group.id`,
+      `Group ${groupId} has members that use server-side assignment. Stop them, or use a different group.id.`,
     );
   }
 }
@@ -395,14 +398,14 @@ function joined(group: ClassicGroup, memberId: string): JoinedGroup {
 function unknown({ groupId, memberId }: ClassicClaim): BarnabasError {
   return new BarnabasError(
     'UNKNOWN_MEMBER_ID',
-    `group ${groupId} has no member ${memberId}: let all work go and join as a new member`,
+    `Group ${groupId} has no member ${memberId}. Release the assignment and join as a new member.`,
   );
 }
 
 function fenced(instanceId: string, holderId: string): BarnabasError {
   return new BarnabasError(
     'FENCED_INSTANCE_ID',
-    `member ${holderId} has taken over group.instance.id ${instanceId}: stop this one`,
+    `Member ${holderId} has taken over group.instance.id ${instanceId}. Stop this instance.`,
   );
 }
 
@@ -410,10 +413,10 @@ function inconsistent({ id, protocolType }: ClassicGroup, { protocols }: Classic
   const names = protocols.map(({ name }) => name).join(', ');
   return new BarnabasError(
     'INCONSISTENT_GROUP_PROTOCOL',
-    `the members of group ${id} (${protocolType}) do not all know one of ${names}`,
+    `None of the protocols ${names} is supported by all members of group ${id} (protocol type ${protocolType})`,
   );
 }
 
 function rebalancing(groupId: string): BarnabasError {
-  return new BarnabasError('REBALANCE_IN_PROGRESS', `group ${groupId} is rebalanced: join again`);
+  return new BarnabasError('REBALANCE_IN_PROGRESS', `Group ${groupId} is rebalancing. Rejoin the group.`);
 }

@@ -110,7 +110,7 @@ export function describeGroup(group: GroupImage | undefined, groupId: string, se
 export function deleteGroup(plan: Plan, groupId: string, assigning: number): void {
   checkGroupId(groupId);
   if (assigning > 0) {
-    const why = `group ${groupId} has members (${assigning}): stop them before you delete it`;
+    const why = `Cannot delete group ${groupId} because it has active members (${assigning}). Stop them first.`;
     throw new BarnabasError('NON_EMPTY_GROUP', why);
   }
   const group = plan.find(groupId);
@@ -122,13 +122,13 @@ export function deleteGroup(plan: Plan, groupId: string, assigning: number): voi
 function nonEmpty(group: GroupImage): BarnabasError {
   const [{ id }, members] = [group, membersOf(group)];
   const away = [...members.values()].filter(({ epoch }) => epoch === STATIC_LEAVING_EPOCH).length;
-  const waiting = `; static members that have stopped count until their session is over (${away})`;
+  const waiting = ` Stopped static members (${away}) count until their sessions expire.`;
   return new BarnabasError(
     'NON_EMPTY_GROUP',
-    `group ${id} has members (${members.size}): stop them before you delete it${away > 0 ? waiting : ''}`,
+    `Cannot delete group ${id} because it has active members (${members.size}). Stop them first.${away > 0 ? waiting : ''}`,
   );
 }
 
 function notFound(groupId: string): BarnabasError {
-  return new BarnabasError('GROUP_ID_NOT_FOUND', `there is no group ${groupId}`);
+  return new BarnabasError('GROUP_ID_NOT_FOUND', `Group ${groupId} does not exist`);
 }

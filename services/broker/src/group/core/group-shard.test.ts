@@ -396,9 +396,9 @@ describe('static members', () => {
   test('who wants to delete the group of one that has stopped hears what he waits for', () => {
     const at = coordinator();
     converge(member(at, 'one'), new TestMember(at, 'other'));
-    expect(() => at.shard.deleteGroup('g')).toThrow(/has members \(2\): stop them before you delete it$/);
+    expect(() => at.shard.deleteGroup('g')).toThrow(/active members \(2\)\. Stop them first\.$/);
     member(at, 'one').beat({ memberEpoch: -2 });
-    expect(() => at.shard.deleteGroup('g')).toThrow(/static members that have stopped count .* \(1\)$/);
+    expect(() => at.shard.deleteGroup('g')).toThrow(/static members \(1\) count/);
   });
 
   test('the instance id of a living member is not to be had', () => {

@@ -159,7 +159,7 @@ export class GroupShard {
   /** Handles a heartbeat from a streams group member (streams/streams-heartbeat.ts). */
   streamsHeartbeat(request: StreamsHeartbeat, now: Now, image: MetadataImage): Decision<StreamsAnswer> {
     if ((image.features.get(STREAMS_VERSION) ?? 0) < 1) {
-      const why = `streams groups are not served yet: once every node is of this release, run barnabas features upgrade --feature ${STREAMS_VERSION}=1`;
+      const why = `Streams groups are not enabled. Upgrade all nodes to this release, then run "barnabas features upgrade --feature ${STREAMS_VERSION}=1".`;
       throw new BarnabasError('UNSUPPORTED_VERSION', why);
     }
     if (request.memberEpoch === JOINING_EPOCH) this.#checkKind(request.groupId, 'tasks');
@@ -321,14 +321,14 @@ export class GroupShard {
     const consumers = joining === 'tasks' && (this.#groups.get(groupId)?.members.size ?? 0) > 0;
     const are =
       classic !== undefined
-        ? 'assign the work themselves'
+        ? 'use client-side assignment'
         : streams !== undefined
-          ? 'are instances of a stream processor (group.protocol=streams)'
+          ? 'are stream processing instances (group.protocol=streams)'
           : consumers
             ? 'are consumers'
             : undefined;
     if (are === undefined) return;
-    const why = `the members of group ${groupId} ${are}: stop them, or take another group.id`;
+    const why = `The members of group ${groupId} ${are}. Stop them, or use a different group.id.`;
     throw new BarnabasError('INCONSISTENT_GROUP_PROTOCOL', why);
   }
 

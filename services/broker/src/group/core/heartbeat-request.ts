@@ -81,16 +81,16 @@ function checkNumbers({ memberEpoch, incarnation, rebalanceTimeoutMs }: Heartbea
   if (!Number.isSafeInteger(memberEpoch) || memberEpoch < STATIC_LEAVING_EPOCH) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `a member epoch is ${STATIC_LEAVING_EPOCH} or greater, not ${memberEpoch}`,
+      `The member epoch must be at least ${STATIC_LEAVING_EPOCH}, not ${memberEpoch}`,
     );
   }
   if (!Number.isSafeInteger(incarnation) || incarnation < 0) {
-    throw new BarnabasError('INVALID_REQUEST', `an incarnation is 0 or greater, not ${incarnation}`);
+    throw new BarnabasError('INVALID_REQUEST', `The incarnation must be at least 0, not ${incarnation}`);
   }
   if (rebalanceTimeoutMs !== undefined && !(rebalanceTimeoutMs > 0 && rebalanceTimeoutMs <= longest)) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `a rebalance timeout is from 1 to ${longest} milliseconds, not ${rebalanceTimeoutMs}`,
+      `The rebalance timeout must be from 1 to ${longest} ms, not ${rebalanceTimeoutMs}`,
     );
   }
 }
@@ -98,9 +98,12 @@ function checkNumbers({ memberEpoch, incarnation, rebalanceTimeoutMs }: Heartbea
 function checkJoin({ topicNames, topicPattern, rebalanceTimeoutMs, owned }: HeartbeatRequest): void {
   const hasTopics = topicNames !== undefined || (topicPattern !== undefined && topicPattern !== '');
   if (!hasTopics || rebalanceTimeoutMs === undefined) {
-    throw new BarnabasError('INVALID_REQUEST', 'to join, name topics or a pattern, and a rebalance timeout');
+    throw new BarnabasError('INVALID_REQUEST', 'A join request must have topics or a pattern, and a rebalance timeout');
   }
   if (owned !== undefined && owned.length > 0) {
-    throw new BarnabasError('INVALID_REQUEST', 'a member that joins owns nothing: give up all partitions first');
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      'A joining member must not own partitions. Release all partitions first.',
+    );
   }
 }

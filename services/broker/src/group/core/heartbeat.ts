@@ -90,7 +90,7 @@ function join(plan: Plan, request: HeartbeatRequest, context: AssignmentContext)
   if (known === undefined && holder === undefined && group.members.size >= context.settings.maxSize) {
     throw new BarnabasError(
       'GROUP_MAX_SIZE_REACHED',
-      `group ${groupId} has ${group.members.size} members, as many as group.consumer.max.size allows`,
+      `Group ${groupId} has reached its maximum size of ${group.members.size} (group.consumer.max.size)`,
     );
   }
   // A member that starts over owns nothing, and signals that with a higher incarnation. A second join with the same
@@ -122,7 +122,7 @@ function joiningMember(group: GroupImage, request: HeartbeatRequest): MemberImag
   if ((request.instanceId ?? known.instanceId) === known.instanceId) return known;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `member ${known.id} cannot change its group.instance.id: join as another member`,
+    `Member ${known.id} cannot change its group.instance.id. Join as a new member.`,
   );
 }
 
@@ -134,7 +134,7 @@ function heldInstance(group: GroupImage, { instanceId, memberId }: HeartbeatRequ
   if (holder.epoch === STATIC_LEAVING_EPOCH) return holder;
   throw new BarnabasError(
     'UNRELEASED_INSTANCE_ID',
-    `member ${holder.id} has group.instance.id ${holder.instanceId}: stop it, or try again when its session is over`,
+    `Member ${holder.id} still holds group.instance.id ${holder.instanceId}. Stop it, or retry after its session expires.`,
   );
 }
 
@@ -279,7 +279,7 @@ function leaveForAMoment(plan: Plan, request: HeartbeatRequest): HeartbeatRespon
   if (member.instanceId === '') {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `member ${memberId} has no group.instance.id and cannot leave for a moment: leave with epoch ${LEAVING_EPOCH}`,
+      `Member ${memberId} cannot leave temporarily because it has no group.instance.id. Leave with epoch ${LEAVING_EPOCH}.`,
     );
   }
   if (member.epoch !== STATIC_LEAVING_EPOCH) {
@@ -303,5 +303,5 @@ function gone(memberId: string, memberEpoch: number): HeartbeatResponse {
 }
 
 function fencedEpochOfNobody(memberId: string): BarnabasError {
-  return new BarnabasError('UNKNOWN_MEMBER_ID', `member ${memberId} is not in the group: join again`);
+  return new BarnabasError('UNKNOWN_MEMBER_ID', `Member ${memberId} is not in the group. Rejoin the group.`);
 }

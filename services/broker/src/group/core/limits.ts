@@ -11,14 +11,17 @@ export const MAX_PARTITIONS_PER_REQUEST = 100_000;
 
 export function checkGroupId(groupId: string): void {
   if (groupId !== '' && groupId.length <= MAX_ID_LENGTH) return;
-  throw new BarnabasError('INVALID_GROUP_ID', `a group id has 1 to ${MAX_ID_LENGTH} characters, not ${groupId.length}`);
+  throw new BarnabasError(
+    'INVALID_GROUP_ID',
+    `A group id must have 1 to ${MAX_ID_LENGTH} characters, not ${groupId.length}`,
+  );
 }
 
 export function checkId(what: string, id: string, options: { readonly mayBeEmpty: boolean }): void {
   if (id.length <= MAX_ID_LENGTH && (options.mayBeEmpty || id !== '')) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `the ${what} has ${options.mayBeEmpty ? 0 : 1} to ${MAX_ID_LENGTH} characters, not ${id.length}`,
+    `The ${what} must have ${options.mayBeEmpty ? 0 : 1} to ${MAX_ID_LENGTH} characters, not ${id.length}`,
   );
 }
 
@@ -26,7 +29,7 @@ export function checkTopicNames(names: readonly string[]): void {
   if (names.length > MAX_TOPICS_PER_SUBSCRIPTION) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `a subscription names ${MAX_TOPICS_PER_SUBSCRIPTION} topics at most, not ${names.length}: use a pattern`,
+      `A subscription may name at most ${MAX_TOPICS_PER_SUBSCRIPTION} topics, not ${names.length}. Use a pattern instead.`,
     );
   }
   for (const name of names) {
@@ -39,7 +42,7 @@ export function checkPartitionCount(count: number): void {
   if (count <= MAX_PARTITIONS_PER_REQUEST) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `a request names ${MAX_PARTITIONS_PER_REQUEST} partitions at most, not ${count}: use several`,
+    `A request may name at most ${MAX_PARTITIONS_PER_REQUEST} partitions, not ${count}. Split it into several requests.`,
   );
 }
 

@@ -20,7 +20,7 @@ export function validMember(
     if (holder !== undefined && holder !== memberId) {
       throw new BarnabasError(
         'FENCED_INSTANCE_ID',
-        `member ${holder} has taken over group.instance.id ${instanceId} from member ${memberId}: stop this one`,
+        `Member ${holder} has taken over group.instance.id ${instanceId} from member ${memberId}. Stop this instance.`,
       );
     }
   }
@@ -28,7 +28,7 @@ export function validMember(
   if (member === undefined) {
     throw new BarnabasError(
       'UNKNOWN_MEMBER_ID',
-      `group ${groupId} has no member ${memberId}: give up all partitions and join again`,
+      `Group ${groupId} has no member ${memberId}. Release all partitions and rejoin.`,
     );
   }
   checkIncarnation(member, request);
@@ -40,7 +40,7 @@ export function checkIncarnation(member: MemberImage, { incarnation }: Pick<Hear
   if (incarnation >= member.incarnation) return;
   throw new BarnabasError(
     'FENCED_MEMBER_EPOCH',
-    `member ${member.id} goes on in a later stream (${member.incarnation}); this one (${incarnation}) is over`,
+    `Member ${member.id} has resumed on a newer stream (incarnation ${member.incarnation}), so this stream (incarnation ${incarnation}) is fenced`,
     { incarnation, current: member.incarnation },
   );
 }
@@ -77,7 +77,7 @@ function hasMissedWordAlone(member: MemberImage, { memberEpoch, owned }: Heartbe
 function fencedEpoch(member: MemberImage, memberEpoch: number): BarnabasError {
   return new BarnabasError(
     'FENCED_MEMBER_EPOCH',
-    `member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}: give up all partitions and join again`,
+    `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}. Release all partitions and rejoin.`,
     { memberEpoch, current: member.epoch },
   );
 }

@@ -204,12 +204,12 @@ export function deleteOffsets(
   checkGroupId(groupId);
   checkPartitionCount(partitions.length);
   const group = plan.find(groupId);
-  if (group === undefined) throw new BarnabasError('GROUP_ID_NOT_FOUND', `there is no group ${groupId}`);
+  if (group === undefined) throw new BarnabasError('GROUP_ID_NOT_FOUND', `Group ${groupId} does not exist`);
   return partitions.map(({ topicId, partition }) => {
     const committed = group.offsets.get(partitionKey(topicId, partition));
     if (committed === undefined) return { topicId, partition, error: undefined };
     if (isSubscribedTo(group, committed, context) || isRead(committed.topic)) {
-      const why = `group ${groupId} is subscribed to topic ${committed.topic}: stop its members first`;
+      const why = `Group ${groupId} is subscribed to topic ${committed.topic}. Stop its members first.`;
       return { topicId, partition, error: new BarnabasError('GROUP_SUBSCRIBED_TO_TOPIC', why) };
     }
     plan.add(offsetTombstone(groupId, { topicId, partition }));
@@ -270,7 +270,7 @@ function committer(group: GroupImage | undefined, request: CommitRequest): Membe
     if (request.forAnyMember === true && request.transaction !== undefined) return undefined;
     throw new BarnabasError(
       'UNKNOWN_MEMBER_ID',
-      `group ${request.groupId} has members (it is ${stateOf(group)}): only they commit. Stop them to set offsets`,
+      `Group ${request.groupId} has active members (state ${stateOf(group)}), and only they can commit offsets. Stop them before you set offsets.`,
     );
   }
   const member = validMember(group, request);
@@ -288,8 +288,8 @@ function checkOwnership(member: MemberImage, { memberEpoch }: CommitRequest, at:
   throw new BarnabasError(
     'STALE_MEMBER_EPOCH',
     since === undefined
-      ? `member ${member.id} does not own this partition (any more): its next owner goes on from the last commit`
-      : `member ${member.id} has owned this partition since epoch ${since}, not since ${memberEpoch}`,
+      ? `Member ${member.id} does not own this partition. The next owner resumes from the last committed offset.`
+      : `Member ${member.id} was assigned this partition in epoch ${since}, but the commit is from epoch ${memberEpoch}`,
     { memberEpoch, currentEpoch: member.epoch },
   );
 }
@@ -297,7 +297,7 @@ function checkOwnership(member: MemberImage, { memberEpoch }: CommitRequest, at:
 function staleEpoch(member: MemberImage, memberEpoch: number): BarnabasError {
   return new BarnabasError(
     'STALE_MEMBER_EPOCH',
-    `member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}: take the epoch from the next heartbeat`,
+    `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}. Use the epoch from the next heartbeat.`,
     { memberEpoch, currentEpoch: member.epoch },
   );
 }
@@ -305,36 +305,36 @@ function staleEpoch(member: MemberImage, memberEpoch: number): BarnabasError {
 function noMirror(topic: string): BarnabasError {
   return new BarnabasError(
     'POLICY_VIOLATION',
-    `topic ${topic} is no mirror, or no more: its readers here commit, and offsets of another cluster are not taken`,
+    `Topic ${topic} is not currently a mirror, so it does not accept offsets from another cluster. Its local consumers commit their own.`,
   );
 }
 
 function existingTopic(image: MetadataImage, topicId: string, partition: number): TopicImage {
   const topic = image.topics.withId(topicId);
-  if (topic === undefined) throw new BarnabasError('UNKNOWN_TOPIC_ID', `there is no topic with id ${topicId}`);
+  if (topic === undefined) throw new BarnabasError('UNKNOWN_TOPIC_ID', `Topic id ${topicId} does not exist`);
   if (topic.partitions[partition] !== undefined) return topic;
   throw new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
-    `topic ${topic.name} has ${topic.partitions.length} partitions, and none with number ${partition}`,
+    `Topic ${topic.name} has no partition ${partition} (its partition count is ${topic.partitions.length})`,
   );
 }
 
 function checkCommit(commit: Omit<OffsetToCommit, 'topicId' | 'partition'>, settings: GroupSettings): void {
   if (!Number.isSafeInteger(commit.offset) || commit.offset < 0) {
-    throw new BarnabasError('INVALID_REQUEST', `an offset is 0 or greater, not ${commit.offset}`);
+    throw new BarnabasError('INVALID_REQUEST', `An offset must be at least 0, not ${commit.offset}`);
   }
   if (!Number.isSafeInteger(commit.leaderEpoch) || commit.leaderEpoch < -1) {
-    throw new BarnabasError('INVALID_REQUEST', `a leader epoch is -1 or greater, not ${commit.leaderEpoch}`);
+    throw new BarnabasError('INVALID_REQUEST', `A leader epoch must be at least -1, not ${commit.leaderEpoch}`);
   }
   const { rewinds = 0 } = commit;
   if (!Number.isInteger(rewinds) || rewinds < 0 || rewinds > MAX_INT32) {
-    throw new BarnabasError('INVALID_REQUEST', `a group has gone back 0 times or more, not ${rewinds}`);
+    throw new BarnabasError('INVALID_REQUEST', `rewinds must be a non-negative 32-bit integer, not ${rewinds}`);
   }
   const bytes = utf8Length(commit.metadata);
   if (bytes <= settings.offsetMetadataMaxBytes) return;
   throw new BarnabasError(
     'OFFSET_METADATA_TOO_LARGE',
-    `the metadata has ${bytes} bytes; offset.metadata.max.bytes allows ${settings.offsetMetadataMaxBytes}`,
+    `The offset metadata has ${bytes} bytes, which exceeds offset.metadata.max.bytes (${settings.offsetMetadataMaxBytes})`,
   );
 }
 

@@ -32,11 +32,11 @@ test('a tombstone has no value', () => {
 test.each([
   ['of a type to come', '00630a0167', 'type 99'],
   ['of none', '00', 'type -1'],
-  ['cut off', '00030a05', 'does not decode'],
+  ['cut off', '00030a05', 'Cannot decode'],
 ])('a key %s is refused', (_name, key, why) => {
   expect(() => decodeGroupRecord({ key: bytes(key), value: null })).toThrow(why);
 });
 
 test('a value that does not decode is refused', () => {
-  expect(() => decodeGroupRecord({ key: bytes('00030a0167'), value: bytes('08') })).toThrow('does not decode');
+  expect(() => decodeGroupRecord({ key: bytes('00030a0167'), value: bytes('08') })).toThrow('Cannot decode');
 });

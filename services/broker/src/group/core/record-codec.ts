@@ -63,7 +63,7 @@ export function decodeGroupRecord({ key, value }: EncodedGroupRecord): GroupReco
   if (type === undefined) {
     throw new BarnabasError(
       'CORRUPT_MESSAGE',
-      `a record of __consumer_offsets has type ${number}, which this version does not know: run the version that wrote it`,
+      `A record in __consumer_offsets has unknown type ${number}. Run the version that wrote it.`,
       { type: number },
     );
   }
@@ -74,8 +74,13 @@ export function decodeGroupRecord({ key, value }: EncodedGroupRecord): GroupReco
       value: value === null ? undefined : ROWS[type].value.decode(value),
     } as GroupRecord;
   } catch (error) {
-    throw new BarnabasError('CORRUPT_MESSAGE', `a record of __consumer_offsets (${type}) does not decode`, undefined, {
-      cause: error,
-    });
+    throw new BarnabasError(
+      'CORRUPT_MESSAGE',
+      `Cannot decode a record of type ${type} in __consumer_offsets`,
+      undefined,
+      {
+        cause: error,
+      },
+    );
   }
 }

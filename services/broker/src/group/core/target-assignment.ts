@@ -82,7 +82,7 @@ export function assignorOf(members: readonly MemberImage[], { assignors }: Group
   }
   const chosen = best ?? assignors[0];
   if (chosen === undefined) {
-    throw new BarnabasError('UNSUPPORTED_ASSIGNOR', 'this broker offers no assignor: set group.consumer.assignors');
+    throw new BarnabasError('UNSUPPORTED_ASSIGNOR', 'This broker has no assignors. Set group.consumer.assignors.');
   }
   return chosen;
 }
@@ -91,7 +91,7 @@ export function checkAssignorName(name: string, { assignors }: GroupSettings): v
   if (name === '' || assignors.some((assignor) => assignor.name === name)) return;
   throw new BarnabasError(
     'UNSUPPORTED_ASSIGNOR',
-    `there is no assignor ${JSON.stringify(name)}; this broker offers ${assignors.map((one) => one.name).join(', ')}`,
+    `Unknown assignor ${JSON.stringify(name)}. This broker supports ${assignors.map((one) => one.name).join(', ')}.`,
   );
 }
 

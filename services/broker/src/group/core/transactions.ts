@@ -38,7 +38,7 @@ export function checkTransaction(
   if (known === undefined || producerEpoch >= known.producerEpoch) return;
   throw new BarnabasError(
     'INVALID_PRODUCER_EPOCH',
-    `the transaction of producer ${producerId} at epoch ${producerEpoch} has ended: its offsets are not committed`,
+    `Cannot commit offsets: the transaction of producer ${producerId} at epoch ${producerEpoch} has ended`,
     { producerId, producerEpoch, currentEpoch: known.producerEpoch },
   );
 }
@@ -104,7 +104,7 @@ export function pendingPartitions(group: GroupImage | undefined): ReadonlySet<Pa
 export function unstable(): BarnabasError {
   return new BarnabasError(
     'UNSTABLE_OFFSET_COMMIT',
-    'a transaction that commits an offset of this partition is not decided yet: retry',
+    'An open transaction has a pending offset commit for this partition. Retry the call.',
   );
 }
 

@@ -37,7 +37,7 @@ function find(groupId: string, topic: TopicImage, { image }: GroupCoordinator): 
     const broker = image.brokers.get(leader);
     const endpoint = broker === undefined ? undefined : clientEndpointOf(broker);
     if (endpoint === undefined) {
-      const why = `partition ${partition} of ${topic.name} has no leader now: wait and retry`;
+      const why = `The coordinator is not available because partition ${partition} of ${topic.name} has no leader. Wait and retry.`;
       throw new BarnabasError('COORDINATOR_NOT_AVAILABLE', why, { partition });
     }
     return { groupId, brokerId: leader, address: formatAddress(endpoint), partition, error: undefined };

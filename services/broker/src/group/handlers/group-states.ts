@@ -20,5 +20,5 @@ export function stateToProto(state: GroupState): v1.GroupState {
 export function stateFromProto(state: v1.GroupState): GroupState {
   const known = BY_NUMBER.get(state);
   if (known !== undefined) return known;
-  throw new BarnabasError('INVALID_REQUEST', `there is no group state ${state}`);
+  throw new BarnabasError('INVALID_REQUEST', `Unknown group state ${state}`);
 }

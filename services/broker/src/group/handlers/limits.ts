@@ -11,7 +11,7 @@ export function checkGroupCount(count: number): void {
   if (count >= 1 && count <= MAX_GROUPS_PER_REQUEST) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `a request names from 1 to ${MAX_GROUPS_PER_REQUEST} groups, not ${count}: use several`,
+    `A request must name 1 to ${MAX_GROUPS_PER_REQUEST} groups, not ${count}. Split larger requests.`,
   );
 }
 
@@ -20,6 +20,6 @@ export function checkPartitionCount(count: number, least: 0 | 1): void {
   if (count >= least && count <= MAX_PARTITIONS_PER_REQUEST) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `a request names from ${least} to ${MAX_PARTITIONS_PER_REQUEST} partitions, not ${count}: use several`,
+    `A request must name ${least} to ${MAX_PARTITIONS_PER_REQUEST} partitions, not ${count}. Split larger requests.`,
   );
 }

@@ -59,13 +59,13 @@ export function decodeShareRecord({ key: bytes, value }: Encoded): ShareRecord {
       default:
     }
   } catch (cause) {
-    throw new BarnabasError('CORRUPT_MESSAGE', `a record of ${SHARE_GROUP_STATE_TOPIC} does not decode`, undefined, {
+    throw new BarnabasError('CORRUPT_MESSAGE', `Cannot decode a record in ${SHARE_GROUP_STATE_TOPIC}`, undefined, {
       cause,
     });
   }
   throw new BarnabasError(
     'CORRUPT_MESSAGE',
-    `a record of ${SHARE_GROUP_STATE_TOPIC} has type ${type}, which this version does not know: run the version that wrote it`,
+    `A record in ${SHARE_GROUP_STATE_TOPIC} has unknown type ${type}. Run the version that wrote it.`,
     { type },
   );
 }

@@ -140,9 +140,8 @@ export function checkLimits(config: v1.ShareGroupSettings, defaults: ShareDefaul
 /** `name`: as in share.NAME of groups, group.share.min.NAME and group.share.max.NAME. */
 function checkLimit(name: string, value: number, { min, max }: Limits): void {
   if (value === 0 || (value >= min && value <= max)) return;
-  const bound =
-    value < min ? `at least ${min}, by group.share.min.${name}` : `at most ${max}, by group.share.max.${name}`;
-  throw new BarnabasError('INVALID_CONFIG', `share.${name} is ${value}: it must be ${bound}`);
+  const bound = value < min ? `at least ${min} (group.share.min.${name})` : `at most ${max} (group.share.max.${name})`;
+  throw new BarnabasError('INVALID_CONFIG', `share.${name} must be ${bound}, not ${value}`);
 }
 
 /** Throws INVALID_CONFIG with the name of the field. */
@@ -163,7 +162,7 @@ export function checkSettings(given: v1.ShareGroupSettings): void {
 
 function checkRange(name: string, value: number, max: number): void {
   if (value >= 0 && value <= max) return;
-  throw new BarnabasError('INVALID_CONFIG', `${name} is ${value}; it may be 0 (the default) to ${max}`);
+  throw new BarnabasError('INVALID_CONFIG', `${name} must be from 0 (the default) to ${max}, not ${value}`);
 }
 
 /** The backoff before the next delivery. It doubles with each failed attempt. */

@@ -197,7 +197,7 @@ test('the operator’s configuration counts before what consumers ask for, and s
   core.admit(joining, image);
   expect(core.group('g')?.settings).toMatchObject({ deliveryCountLimit: 7, recordLockDurationMs: 9 });
   const own = v1.ShareGroupSettings.create({ deadLetterTopic: 't' });
-  expect(() => core.alterConfig('g', own, image)).toThrow('a group cannot consume its own dead letter topic');
+  expect(() => core.alterConfig('g', own, image)).toThrow('cannot consume its own dead letter topic');
   write(core.alterConfig('g', v1.ShareGroupSettings.create(), image));
   expect(core.group('g')?.settings).toMatchObject({ deliveryCountLimit: 2, retryBackoffMs: 1_000 });
 });
@@ -216,9 +216,9 @@ describe('limits', () => {
     });
     const set = (change: Partial<v1.ShareGroupSettings>) => () => core.alterConfig('g', settings(change), image);
     expect(set({ deliveryCountLimit: 1 })).toThrow(
-      'share.delivery.count.limit is 1: it must be at least 2, by group.share.min.delivery.count.limit',
+      'share.delivery.count.limit must be at least 2 (group.share.min.delivery.count.limit), not 1',
     );
-    expect(set({ deliveryCountLimit: 11 })).toThrow('at most 10, by group.share.max.delivery.count.limit');
+    expect(set({ deliveryCountLimit: 11 })).toThrow('at most 10 (group.share.max.delivery.count.limit)');
     expect(set({ recordLockDurationMs: 14_999 })).toThrow(
       'share.record.lock.duration.ms is 14999: it must be at least 15000',
     );
@@ -236,7 +236,7 @@ describe('limits', () => {
     let others = 1;
     limited({ maxGroups: 2 }, () => others + core.size);
     write(core.alterConfig('g', settings({}), image));
-    const full = 'the coordinator has 2 share groups already';
+    const full = 'limit of 2 share groups';
     expect(() => core.alterConfig('h', settings({}), image)).toThrow(full);
     expect(() => core.alterOffsets('h', [])).toThrow(full);
     write(core.alterConfig('g', settings({ deliveryCountLimit: 3 }), image));

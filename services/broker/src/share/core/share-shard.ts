@@ -112,7 +112,8 @@ export class ShareShard {
       const found = this.#groups.get(groupId)?.partition(topicId, partition);
       if (found === undefined) continue;
       const isSound = found.startOffset >= 0 && (found.readOffset < 0 || found.startOffset <= found.readOffset);
-      if (!isSound) throw new InvariantError('S1: what was not read is not done with', { groupId, topicId, partition });
+      if (!isSound)
+        throw new InvariantError('S1: an unread record is never marked as finished', { groupId, topicId, partition });
     }
   }
 
@@ -143,16 +144,20 @@ export class ShareShard {
   join({ groupId, topics, settings, maxRecords }: JoinRequest, image: MetadataImage): ShareDecision<void> {
     checkGroupId(groupId);
     if (settings !== undefined) checkSettings(settings);
-    if (topics.length === 0) throw new BarnabasError('INVALID_REQUEST', 'name the topics that are to be consumed');
+    if (topics.length === 0)
+      throw new BarnabasError('INVALID_REQUEST', 'A share consumer must subscribe to at least one topic');
     for (const topic of topics) topicIdOf(topic, image);
     if (maxRecords < 0 || maxRecords > MAX_RECORDS) {
-      throw new BarnabasError('INVALID_REQUEST', `max_records is ${maxRecords}; it may be 0 to ${MAX_RECORDS}`);
+      throw new BarnabasError('INVALID_REQUEST', `max_records must be from 0 to ${MAX_RECORDS}, not ${maxRecords}`);
     }
     const group = this.#groups.get(groupId);
     const { deadLetterTopic = '' } = withConfig(settings, group?.config) ?? {};
     if (topics.includes(deadLetterTopic)) throw consumesItsDeadLetters();
     if ((group?.members.size ?? 0) >= this.defaults.maxSize) {
-      throw new BarnabasError('GROUP_MAX_SIZE_REACHED', `${groupId} has ${this.defaults.maxSize} consumers already`);
+      throw new BarnabasError(
+        'GROUP_MAX_SIZE_REACHED',
+        `Share group ${groupId} has reached its maximum size of ${this.defaults.maxSize}`,
+      );
     }
     if (group === undefined) this.#checkRoom();
     const hasSettings = settings === undefined || sameSettings(settings, group?.given);
@@ -265,7 +270,7 @@ export class ShareShard {
         return { ...group.fail(entries, { final, pauses: true, reason: text }, now), response: refused };
       }
       default:
-        throw new BarnabasError('INVALID_REQUEST', `there is no type of acknowledgement ${type}`);
+        throw new BarnabasError('INVALID_REQUEST', `Unknown acknowledgement type ${type}`);
     }
   }
 
@@ -420,14 +425,16 @@ export class ShareShard {
     if (this.allGroups() < this.defaults.maxGroups) return;
     throw new BarnabasError(
       'GROUP_MAX_SIZE_REACHED',
-      `the coordinator has ${this.defaults.maxGroups} share groups already, as many as group.share.max.groups allows: delete one`,
+      `The coordinator has reached its limit of ${this.defaults.maxGroups} share groups (group.share.max.groups). Delete a share group first.`,
     );
   }
 
   #found(groupId: string): ShareGroup {
     const group = this.#groups.get(groupId);
     if (group !== undefined) return group;
-    throw new BarnabasError('GROUP_ID_NOT_FOUND', `there is no share group ${JSON.stringify(groupId)}`, { groupId });
+    throw new BarnabasError('GROUP_ID_NOT_FOUND', `The share group ${JSON.stringify(groupId)} does not exist`, {
+      groupId,
+    });
   }
 }
 
@@ -451,16 +458,20 @@ function mayAcknowledge(
 
 function checkGroupId(groupId: string): void {
   if (groupId !== '' && groupId.length <= MAX_GROUP_ID_LENGTH) return;
-  throw new BarnabasError('INVALID_GROUP_ID', `a group id has 1 to ${MAX_GROUP_ID_LENGTH} characters`);
+  throw new BarnabasError('INVALID_GROUP_ID', `A group id must have 1 to ${MAX_GROUP_ID_LENGTH} characters`);
 }
 
 function consumesItsDeadLetters(): BarnabasError {
-  return new BarnabasError('INVALID_CONFIG', 'a group cannot consume its own dead letter topic');
+  return new BarnabasError('INVALID_CONFIG', 'A share group cannot consume its own dead letter topic');
 }
 
 function checkEmpty({ groupId, members }: ShareGroup): void {
   if (members.size === 0) return;
-  throw new BarnabasError('NON_EMPTY_GROUP', `${groupId} has ${members.size} consumers: stop them first`, { groupId });
+  throw new BarnabasError(
+    'NON_EMPTY_GROUP',
+    `Share group ${groupId} has active consumers (${members.size}). Stop them first.`,
+    { groupId },
+  );
 }
 
 export function topicIdOf(topic: string, image: MetadataImage): string {
@@ -468,7 +479,7 @@ export function topicIdOf(topic: string, image: MetadataImage): string {
   if (found !== undefined) return found.id;
   throw new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
-    `topic ${JSON.stringify(topic)} does not exist: check the name, or create it`,
+    `Topic ${JSON.stringify(topic)} does not exist. Check the name, or create the topic.`,
     { topic },
   );
 }
@@ -476,7 +487,7 @@ export function topicIdOf(topic: string, image: MetadataImage): string {
 function noMirror(topic: string): BarnabasError {
   return new BarnabasError(
     'POLICY_VIOLATION',
-    `topic ${topic} is no mirror, or no more: the state of a group in another cluster is not taken`,
+    `Topic ${topic} is not currently a mirror, so it does not accept share group state from another cluster`,
     { topic },
   );
 }

@@ -128,6 +128,6 @@ test('a copy is taken for mirrors alone, and for no group that has consumers', (
   const { state } = cluster;
   const write = (change: Partial<GroupState>) => () => cluster.core.writeState({ ...state, ...change }, metadata.image);
   expect(write({})).toThrow('has 1 consumers');
-  expect(write({ groupId: 'other', isMirrored: true })).toThrow('is no mirror');
+  expect(write({ groupId: 'other', isMirrored: true })).toThrow('is not currently a mirror');
   expect(write({ groupId: 'other' })).not.toThrow();
 });

@@ -29,7 +29,7 @@ export function decodeTransactionRecord({ key, value }: EncodedTransactionRecord
   if (type !== TYPE) {
     throw new BarnabasError(
       'CORRUPT_MESSAGE',
-      `a record of ${TRANSACTION_STATE_TOPIC} has type ${type}, which this version does not know: run the version that wrote it`,
+      `A record in ${TRANSACTION_STATE_TOPIC} has unknown type ${type}. Run the version that wrote it.`,
       { type },
     );
   }
@@ -37,7 +37,7 @@ export function decodeTransactionRecord({ key, value }: EncodedTransactionRecord
     const { transactionalId } = internal.TransactionKey.decode(key.subarray(TYPE_BYTES));
     return { transactionalId, value: value === null ? undefined : internal.TransactionValue.decode(value) };
   } catch (error) {
-    throw new BarnabasError('CORRUPT_MESSAGE', `a record of ${TRANSACTION_STATE_TOPIC} does not decode`, undefined, {
+    throw new BarnabasError('CORRUPT_MESSAGE', `Cannot decode a record in ${TRANSACTION_STATE_TOPIC}`, undefined, {
       cause: error,
     });
   }

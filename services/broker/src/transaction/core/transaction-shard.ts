@@ -167,7 +167,8 @@ export class TransactionShard {
         (isOpen === value.startedMs >= 0 || isPreparing(value)) &&
         (IDLE.has(value.state) ? !hasParts : hasParts) &&
         value.endedEpoch < value.producerEpoch;
-      if (!isSound) throw new InvariantError('T: a transaction is sound', { transactionalId, state: value.state });
+      if (!isSound)
+        throw new InvariantError("T: a transaction's state is consistent", { transactionalId, state: value.state });
     }
   }
 
@@ -233,7 +234,10 @@ export class TransactionShard {
     this.#mustNotBeAborted(request);
     const current = this.#current(request);
     if (current.prepared) {
-      throw new BarnabasError('INVALID_TXN_STATE', `the transaction of ${transactionalId} is prepared: end it first`);
+      throw new BarnabasError(
+        'INVALID_TXN_STATE',
+        `The transaction of ${transactionalId} is prepared. Commit or abort it first.`,
+      );
     }
     if (isPreparing(current)) throw beingCompleted(transactionalId);
     for (const partition of partitions) checkExists(partition, image);
@@ -259,7 +263,10 @@ export class TransactionShard {
   /** Leaders repeat this request periodically, so that an id in use does not expire. */
   #addDirect({ transactionalId, partitions }: AddRequest, current: Value, now: Now): TransactionDecision<void> {
     if (current.state === State.ONGOING) {
-      throw new BarnabasError('INVALID_TXN_STATE', `${transactionalId} has a transaction open: end it first`);
+      throw new BarnabasError(
+        'INVALID_TXN_STATE',
+        `${transactionalId} has an open transaction. Commit or abort it first.`,
+      );
     }
     const known = fromTopicPartitions(current.directPartitions);
     const isOld = now.wallMs - current.updatedMs > this.settings.idExpirationMs / 4;
@@ -284,7 +291,7 @@ export class TransactionShard {
     if (!this.settings.mayPrepare) {
       throw new BarnabasError(
         'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
-        'transactions may not be prepared in this cluster: an operator sets transaction.two.phase.commit.enable for that',
+        'Two-phase commit is disabled in this cluster. Set transaction.two.phase.commit.enable on the brokers to prepare transactions.',
       );
     }
     this.#mustNotBeAborted(request);
@@ -326,7 +333,7 @@ export class TransactionShard {
       const committed = current.state === State.PREPARE_COMMIT || current.state === State.COMPLETE_COMMIT;
       if (committed === commit) return { records: [], response: next };
       if (!committed) throw aborted(transactionalId, current);
-      throw new BarnabasError('INVALID_TXN_STATE', `the transaction of ${transactionalId} has been committed`, {
+      throw new BarnabasError('INVALID_TXN_STATE', `The transaction of ${transactionalId} has already been committed`, {
         transactionalId,
       });
     }
@@ -462,7 +469,7 @@ export class TransactionShard {
     if (asked > 0 && asked <= maxTimeoutMs) return asked;
     throw new BarnabasError(
       'INVALID_TRANSACTION_TIMEOUT',
-      `a transaction may stay open for 1 to ${maxTimeoutMs} ms (transaction.max.timeout.ms), not ${asked}`,
+      `The transaction timeout must be from 1 to ${maxTimeoutMs} ms (transaction.max.timeout.ms), not ${asked}`,
       { maxTimeoutMs },
     );
   }
@@ -572,14 +579,14 @@ function parsePreparedState(text: string): ProducerIdentity {
   if (producerId !== undefined) return { producerId: Number(producerId), producerEpoch: Number(producerEpoch) };
   throw new BarnabasError(
     'INVALID_REQUEST',
-    'this is not the state of a prepared transaction, which is a producer id and an epoch with a colon between',
+    'Invalid prepared transaction state: expected a producer id and an epoch, separated by a colon',
   );
 }
 
 function stillPrepared(transactionalId: string): BarnabasError {
   return new BarnabasError(
     'INVALID_TXN_STATE',
-    `${transactionalId} has a prepared transaction: end it by CompleteTransaction with the state that was kept, or abort it as an operator`,
+    `${transactionalId} has a prepared transaction. Call CompleteTransaction with the saved state, or have an operator abort it.`,
     { transactionalId },
   );
 }
@@ -588,7 +595,7 @@ export function checkTransactionalId(transactionalId: string): void {
   if (transactionalId !== '' && transactionalId.length <= MAX_ID_LENGTH) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `a transactional id has 1 to ${MAX_ID_LENGTH} characters, not ${transactionalId.length}`,
+    `A transactional id must have 1 to ${MAX_ID_LENGTH} characters, not ${transactionalId.length}`,
   );
 }
 
@@ -604,13 +611,17 @@ function checkClaim(transactionalId: string, current: Value, claim: ProducerIden
 function checkExists(key: PartitionKey, image: MetadataImage): void {
   const { topicId, partition } = parsePartitionKey(key);
   if (image.topics.withId(topicId)?.partitions[partition] !== undefined) return;
-  throw new BarnabasError('UNKNOWN_TOPIC_ID', `the coordinator does not know topic ${topicId} yet: retry`, { topicId });
+  throw new BarnabasError(
+    'UNKNOWN_TOPIC_ID',
+    `Topic id ${topicId} is not in the coordinator's metadata yet. Retry the call.`,
+    { topicId },
+  );
 }
 
 function fenced({ transactionalId, producerEpoch }: TransactionOf, current: Value): BarnabasError {
   return new BarnabasError(
     'PRODUCER_FENCED',
-    `epoch ${producerEpoch} of ${transactionalId} is over, which is at ${current.producerEpoch}: its transaction has ended, or another producer has begun`,
+    `Stale producer epoch ${producerEpoch} for ${transactionalId}; the current epoch is ${current.producerEpoch}. The transaction has ended, or another producer has started with this id.`,
     { transactionalId, producerEpoch, currentEpoch: current.producerEpoch },
   );
 }
@@ -618,14 +629,14 @@ function fenced({ transactionalId, producerEpoch }: TransactionOf, current: Valu
 function beingCompleted(transactionalId: string): BarnabasError {
   return new BarnabasError(
     'CONCURRENT_TRANSACTIONS',
-    `the transaction of ${transactionalId} before this one is being completed: retry`,
+    `The previous transaction of ${transactionalId} is still being completed. Retry the call.`,
   );
 }
 
 function aborted(transactionalId: string, { timeoutMs }: Value): BarnabasError {
   return new BarnabasError(
     'INVALID_TXN_STATE',
-    `the transaction of ${transactionalId} has been aborted: it took longer than its time-out (${timeoutMs} ms), or an operator has ended it`,
+    `The transaction of ${transactionalId} was aborted, either because it exceeded its timeout (${timeoutMs} ms) or by an operator`,
     { transactionalId },
   );
 }
@@ -633,13 +644,13 @@ function aborted(transactionalId: string, { timeoutMs }: Value): BarnabasError {
 function unknownMapping(transactionalId: string, producerId: number): BarnabasError {
   return new BarnabasError(
     'INVALID_PRODUCER_ID_MAPPING',
-    `producer ${producerId} does not have the transactional id ${transactionalId}: begin with InitTransactions`,
+    `Producer ${producerId} does not own transactional id ${transactionalId}. Call InitTransactions first.`,
     { transactionalId, producerId },
   );
 }
 
 function notFound(transactionalId: string): BarnabasError {
-  return new BarnabasError('TRANSACTIONAL_ID_NOT_FOUND', `there is no transactional id ${transactionalId}`, {
+  return new BarnabasError('TRANSACTIONAL_ID_NOT_FOUND', `Transactional id ${transactionalId} does not exist`, {
     transactionalId,
   });
 }

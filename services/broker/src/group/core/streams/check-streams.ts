@@ -16,7 +16,10 @@ export function checkStreams({ id: group, targetEpoch, streams }: GroupImage, me
     for (const [task] of heldBy(member)) {
       if (other(task) === undefined) continue;
       const facts = { group, task, member: memberId, other: other(task) };
-      throw new InvariantError('SI1: a task is active at one member at most, and a process has it once', facts);
+      throw new InvariantError(
+        'SI1: a task is active on at most one member, and a process has at most one copy of it',
+        facts,
+      );
     }
   }
 }

@@ -51,16 +51,16 @@ function statusesOf(
   const statuses: v1.StreamsStatus[] = [];
   const newest = streams?.topology?.epoch ?? 0;
   if (topologyEpoch < newest) {
-    const detail = `the member has topology ${topologyEpoch}, others have ${newest}: start the newest application here`;
+    const detail = `The member has topology epoch ${topologyEpoch}, but others have ${newest}. Upgrade this instance to the latest version of the application.`;
     statuses.push({ code: StreamsStatusCode.STALE_TOPOLOGY, detail });
   }
   if (epoch > targetEpoch && isDelayed(id)) {
-    const detail = 'tasks are assigned in a moment, when others have had time to join';
+    const detail = 'Task assignment is delayed briefly so that other members can join';
     statuses.push({ code: StreamsStatusCode.ASSIGNMENT_DELAYED, detail });
   }
   if (topology?.problem !== undefined) statuses.push(topology.problem);
   if (streams !== undefined && streams.shutdownBy !== '') {
-    const detail = `member ${streams.shutdownBy} has asked all members to end`;
+    const detail = `Member ${streams.shutdownBy} has requested that the application shut down`;
     statuses.push({ code: StreamsStatusCode.SHUTDOWN_APPLICATION, detail });
   }
   return statuses;

@@ -265,6 +265,6 @@ describe('the topics of a topology', () => {
       expect(configured(wrong, topics).problem?.code).toBe(StreamsStatusCode.INCORRECTLY_PARTITIONED_TOPICS);
     }
     const grown = configured(joins(['a'], topic('r')), { ...topics, r: 8 });
-    expect(grown.problem?.detail).toContain('topic r has 8 partitions, and the application needs 3');
+    expect(grown.problem?.detail).toContain('topic r has a partition count of 8, but the application needs 3');
   });
 });

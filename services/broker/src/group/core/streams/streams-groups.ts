@@ -143,7 +143,7 @@ export class StreamsGroups {
     checkGroupId(groupId);
     const group = this.groups.get(groupId);
     if (group?.streams === undefined) {
-      throw new BarnabasError('GROUP_ID_NOT_FOUND', `there is no streams group ${groupId}`);
+      throw new BarnabasError('GROUP_ID_NOT_FOUND', `Streams group ${groupId} does not exist`);
     }
     return describeStreamsGroup(group, image, (memberId) => this.#told.get(`${groupId}\n${memberId}`) ?? NOTHING_TOLD);
   }
@@ -213,15 +213,15 @@ function claimed({ id, streams }: GroupImage, { memberId }: MemberClaim): Stream
   throw new BarnabasError(
     'UNKNOWN_MEMBER_ID',
     memberId === ''
-      ? `group ${id} has members: only they commit. Stop them to set offsets`
-      : `streams group ${id} has no member ${memberId}: give up all tasks and join again`,
+      ? `Group ${id} has active members, and only they can commit offsets. Stop them before you set offsets.`
+      : `Streams group ${id} has no member ${memberId}. Release all tasks and rejoin.`,
   );
 }
 
 function staleEpoch(member: StreamsMember, memberEpoch: number): BarnabasError {
   return new BarnabasError(
     'STALE_MEMBER_EPOCH',
-    `member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}: take the epoch from the next heartbeat`,
+    `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}. Use the epoch from the next heartbeat.`,
     { memberEpoch, currentEpoch: member.epoch },
   );
 }

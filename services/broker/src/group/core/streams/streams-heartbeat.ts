@@ -77,14 +77,14 @@ function join(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): S
   if (holder !== undefined && holder.id !== memberId && holder.epoch !== STATIC_LEAVING_EPOCH) {
     throw new BarnabasError(
       'UNRELEASED_INSTANCE_ID',
-      `member ${holder.id} has group.instance.id ${instanceId}: stop it, or try again when its session is over`,
+      `Member ${holder.id} still holds group.instance.id ${instanceId}. Stop it, or retry after its session expires.`,
     );
   }
   const { maxSize } = context.settings.streamsOf(groupId);
   if (known === undefined && holder === undefined && streams.members.size >= maxSize) {
     throw new BarnabasError(
       'GROUP_MAX_SIZE_REACHED',
-      `group ${groupId} has ${streams.members.size} members, as many as group.streams.max.size allows`,
+      `Group ${groupId} has reached its maximum size of ${streams.members.size} (group.streams.max.size)`,
     );
   }
   begin(plan, groupId);
@@ -113,7 +113,7 @@ function takeTopology(plan: Plan, { groupId, topology }: StreamsHeartbeat, isAlo
     plan.add(topologyRecord(groupId, { topology, shutdownBy: '' }));
   } else if (topology.epoch >= current.epoch) {
     throw invalid(
-      `the members of group ${groupId} work by another topology: stop all of them before you start the changed application`,
+      `The members of group ${groupId} use a different topology. Stop all of them before you start the changed application.`,
     );
   }
 }
@@ -156,21 +156,21 @@ export function memberOf(
   if (holder !== undefined && holder.id !== memberId) {
     throw new BarnabasError(
       'FENCED_INSTANCE_ID',
-      `member ${holder.id} has taken over group.instance.id ${instanceId} from member ${memberId}: stop this one`,
+      `Member ${holder.id} has taken over group.instance.id ${instanceId} from member ${memberId}. Stop this instance.`,
     );
   }
   const member = streams.members.get(memberId);
   if (member !== undefined) return member;
   throw new BarnabasError(
     'UNKNOWN_MEMBER_ID',
-    `streams group ${groupId} has no member ${memberId}: give up all tasks and join again`,
+    `Streams group ${groupId} has no member ${memberId}. Release all tasks and rejoin.`,
   );
 }
 
 function fencedEpoch(member: StreamsMember, memberEpoch: number): BarnabasError {
   return new BarnabasError(
     'FENCED_MEMBER_EPOCH',
-    `member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}: give up all tasks and join again`,
+    `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}. Release all tasks and rejoin.`,
     { memberEpoch, current: member.epoch },
   );
 }
@@ -181,7 +181,7 @@ function describe(plan: Plan, request: StreamsHeartbeat): boolean {
   const { rebalanceTimeoutMs, topology, userEndpoint, clientTags } = request;
   const known = plan.group(groupId).streams?.members.get(memberId);
   if (known !== undefined && known.instanceId !== (instanceId ?? known.instanceId)) {
-    throw invalid(`member ${memberId} cannot change its group.instance.id: join as another member`);
+    throw invalid(`Member ${memberId} cannot change its group.instance.id. Join as a new member.`);
   }
   const isJoining = request.memberEpoch === JOINING_EPOCH;
   const said: Partial<internal.StreamsMemberValue> = {
@@ -244,7 +244,9 @@ function leaveForAMoment(plan: Plan, request: StreamsHeartbeat): void {
   const { groupId } = request;
   const member = memberOf(plan, request);
   if (member.instanceId === '') {
-    throw invalid(`member ${member.id} has no group.instance.id and cannot leave for a moment: leave with epoch -1`);
+    throw invalid(
+      `Member ${member.id} cannot leave temporarily because it has no group.instance.id. Leave with epoch -1.`,
+    );
   }
   if (member.epoch === STATIC_LEAVING_EPOCH) return;
   const left = { epoch: STATIC_LEAVING_EPOCH, previousEpoch: member.epoch, state: 'stable' as const };

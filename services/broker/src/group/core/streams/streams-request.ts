@@ -27,30 +27,31 @@ export function checkStreamsRequest(request: StreamsHeartbeat, { maxRebalanceTim
   checkId('client host', request.clientHost ?? '', { mayBeEmpty: true });
   checkId('process id', request.processId ?? '', { mayBeEmpty: true });
   const tags = Object.entries(clientTags);
-  if (tags.length > MAX_TAGS) throw invalid(`a member has ${MAX_TAGS} client tags at most, not ${tags.length}`);
+  if (tags.length > MAX_TAGS) throw invalid(`A member may have at most ${MAX_TAGS} client tags, not ${tags.length}`);
   for (const [key, value] of tags) {
     checkId('name of a client tag', key, { mayBeEmpty: false });
     checkId('client tag', value, { mayBeEmpty: true });
   }
   if (memberEpoch < STATIC_LEAVING_EPOCH) {
-    throw invalid(`a member epoch is ${STATIC_LEAVING_EPOCH} or greater, not ${memberEpoch}`);
+    throw invalid(`The member epoch must be at least ${STATIC_LEAVING_EPOCH}, not ${memberEpoch}`);
   }
   if (rebalanceTimeoutMs !== undefined && !(rebalanceTimeoutMs > 0 && rebalanceTimeoutMs <= maxRebalanceTimeoutMs)) {
-    throw invalid(`a rebalance timeout is from 1 to ${maxRebalanceTimeoutMs} milliseconds, not ${rebalanceTimeoutMs}`);
+    throw invalid(`The rebalance timeout must be from 1 to ${maxRebalanceTimeoutMs} ms, not ${rebalanceTimeoutMs}`);
   }
   if (userEndpoint !== undefined) {
     checkId('host of the user endpoint', userEndpoint.host, { mayBeEmpty: false });
     const { port } = userEndpoint;
-    if (port < 1 || port > MAX_PORT) throw invalid(`the port of a user endpoint is from 1 to ${MAX_PORT}, not ${port}`);
+    if (port < 1 || port > MAX_PORT)
+      throw invalid(`The port of the user endpoint must be from 1 to ${MAX_PORT}, not ${port}`);
   }
   checkPartitionCount(countOf(owned));
   checkPartitionCount(request.taskOffsets.length + request.taskEndOffsets.length);
   if (topology !== undefined) checkTopology(topology);
   if (memberEpoch !== JOINING_EPOCH) return;
   if (topology === undefined || rebalanceTimeoutMs === undefined) {
-    throw invalid('to join a streams group, say the topology and a rebalance timeout');
+    throw invalid('A request to join a streams group must have a topology and a rebalance timeout');
   }
-  if (countOf(owned) > 0) throw invalid('a member that joins has no tasks: give up all first');
+  if (countOf(owned) > 0) throw invalid('A joining member must not own tasks. Release all tasks first.');
 }
 
 const countOf = (tasks: v1.StreamsTasks | undefined): number =>
@@ -62,23 +63,26 @@ const countOf = (tasks: v1.StreamsTasks | undefined): number =>
 function checkTopology({ subtopologies }: v1.StreamsTopology): void {
   const count = subtopologies.length;
   if (count < 1 || count > MAX_SUBTOPOLOGIES) {
-    throw invalid(`a topology has 1 to ${MAX_SUBTOPOLOGIES} subtopologies, not ${count}`);
+    throw invalid(`A topology must have 1 to ${MAX_SUBTOPOLOGIES} subtopologies, not ${count}`);
   }
   const ids = new Set(subtopologies.map(({ subtopologyId }) => subtopologyId));
-  if (ids.size < count) throw invalid('a topology has each subtopology once');
+  if (ids.size < count) throw invalid('The topology contains a duplicate subtopology id');
   for (const subtopology of subtopologies) {
     checkId('id of a subtopology', subtopology.subtopologyId, { mayBeEmpty: false });
     const { stateChangelogTopics, repartitionSinkTopics, repartitionSourceTopics, copartitionGroups } = subtopology;
     const read = readBy(subtopology);
-    if (read.length === 0) throw invalid(`subtopology ${subtopology.subtopologyId} reads no topic`);
+    if (read.length === 0) throw invalid(`Subtopology ${subtopology.subtopologyId} has no source topic`);
     checkTopicNames([...read, ...repartitionSinkTopics, ...stateChangelogTopics.map(({ name }) => name)]);
     for (const { partitions } of [...repartitionSourceTopics, ...stateChangelogTopics]) {
-      if (partitions < 0) throw invalid(`an internal topic has 0 partitions or more, not ${partitions}`);
+      if (partitions < 0)
+        throw invalid(`The partition count of an internal topic must be at least 0, not ${partitions}`);
       checkPartitionCount(partitions);
     }
     const stranger = copartitionGroups.flatMap(({ topics }) => topics).find((name) => !read.includes(name));
     if (stranger === undefined) continue;
-    throw invalid(`subtopology ${subtopology.subtopologyId} joins topic ${stranger}, and does not read it`);
+    throw invalid(
+      `Subtopology ${subtopology.subtopologyId} joins topic ${stranger}, which is not one of its source topics`,
+    );
   }
 }
 

@@ -131,7 +131,7 @@ class Division {
     keep((task) => this.#state.get(task) ?? NOBODY);
     for (const task of left.toSorted(compareTasks)) {
       const worker = leastLoaded(this.#workers, mayTake);
-      assert(worker !== undefined, 'there is room for every task', { task: taskId(task) });
+      assert(worker !== undefined, 'there is capacity for every task', { task: taskId(task) });
       give(task, worker);
     }
   }
@@ -163,7 +163,8 @@ class Division {
   #give(worker: Worker, role: TaskRole, task: Task): void {
     const { process } = worker;
     const id = taskId(task);
-    if (process.tasks.has(id)) throw new InvariantError('a process has a task once', { task: id, member: worker.id });
+    if (process.tasks.has(id))
+      throw new InvariantError('a process has at most one copy of a task', { task: id, member: worker.id });
     process.tasks.add(id);
     process.count += 1;
     worker.tasks.add(taskKey(role, task));

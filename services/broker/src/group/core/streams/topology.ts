@@ -102,7 +102,7 @@ class Work {
     if (missing.length === 0) return undefined;
     return {
       code: StreamsStatusCode.MISSING_SOURCE_TOPICS,
-      detail: `there are no topics ${missing.join(', ')}, which the application reads: make them`,
+      detail: `Source topics are missing: ${missing.join(', ')}. Create them.`,
     };
   }
 
@@ -125,7 +125,9 @@ class Work {
       }
     }
     if (open.size === 0) return undefined;
-    return mismatch(`no topic tells how many partitions the repartition topics ${[...open].join(', ')} need`);
+    return mismatch(
+      `Cannot derive the partition counts of repartition topics ${[...open].join(', ')} from any source topic`,
+    );
   }
 
   #copartitions(): TopologyProblem | undefined {
@@ -138,7 +140,7 @@ class Work {
       for (const name of own) if (!fixed.includes(name)) this.decided.set(name, count);
       if (topics.every((name) => this.#partitionsOf(name) === count)) continue;
       const each = topics.map((name) => `${name} (${this.#partitionsOf(name) ?? 0})`).join(', ');
-      return mismatch(`topics that are joined must have one number of partitions: ${each}`);
+      return mismatch(`Joined topics must have the same number of partitions: ${each}`);
     }
     return undefined;
   }
@@ -153,11 +155,13 @@ class Work {
       const [actual, needed] = [this.findTopic(name)?.partitions, this.decided.get(name)];
       if (actual === undefined) missing.push(name);
       else if (actual !== needed) {
-        return mismatch(`topic ${name} has ${actual} partitions, and the application needs ${needed}: delete it`);
+        return mismatch(
+          `Internal topic ${name} has a partition count of ${actual}, but the application needs ${needed}. Delete the topic.`,
+        );
       }
     }
     if (missing.length === 0) return undefined;
-    const detail = `the application's topics ${missing.sort().join(', ')} are to be made`;
+    const detail = `Internal topics have yet to be created: ${missing.sort().join(', ')}`;
     return { code: StreamsStatusCode.MISSING_INTERNAL_TOPICS, detail };
   }
 
