@@ -1,16 +1,16 @@
 /**
- * JSON whose numbers keep all their digits: integers that a number cannot hold are read as bigint, and bigints are
- * written. Ordinary texts take the engine's own parser.
+ * Lossless JSON parsing and serialization. Integers outside the safe range are parsed as bigint, and bigints can be
+ * serialized. Input without long numbers uses the built-in parser.
  */
 import { randomUUID } from 'node:crypto';
 import { ExactNumber, areExactNumbersThere, calculableNumberOf, numberOf } from './exact-number.js';
 
-/** Where a number may begin, one of more digits than it may hold. Texts of many digits begin with a quotation mark. */
+/** Matches an integer of 16 or more digits at the start of a value. Quoted digits do not match. */
 const LONG_INTEGER = /(^|[\s:,[])-?\d{16}/;
-/** The same, also behind a point, and exponents that a double may not have. */
+/** Like LONG_INTEGER, but also matches long fractions and exponents that may be out of range for a double. */
 const LONG_NUMBER = /(^|[\s:,[])-?(?:[\d.]{16}|[\d.]{1,16}[eE][+-]?\d{3})/;
 
-/** Fractions are doubles. */
+/** Parses JSON. Integers outside the safe range become bigints, and fractions become doubles. */
 export function parseJson(text: string): unknown {
   const parsed: unknown = JSON.parse(text);
   return LONG_INTEGER.test(text) ? new ExactReader(text, wholeOrDouble).read() : parsed;
@@ -22,17 +22,21 @@ export function parseJsonExactly(text: string): unknown {
   return LONG_NUMBER.test(text) ? new ExactReader(text, numberOf).read() : parsed;
 }
 
-/** For programs that calculate with the values: no number is a bigint. */
+/** Parses JSON for programs that do arithmetic on the values. Never returns a bigint. */
 export function parseCalculableJson(text: string): unknown {
   const parsed: unknown = JSON.parse(text);
   return LONG_NUMBER.test(text) ? new ExactReader(text, calculableNumberOf).read() : parsed;
 }
 
-/** Stands before the digits of a number that JSON.stringify would round. No text of a record begins with it. */
+/**
+ * Marks the digits of a number that JSON.stringify would round. It is random, so no string in a record starts with it.
+ */
 const DIGITS = randomUUID();
 const digits = new RegExp(`"${DIGITS}([^"]+)"`, 'g');
 
-/** JSON.stringify, but for numbers with more digits than a double holds. Undefined for what JSON has nothing for. */
+/**
+ * Like JSON.stringify, but keeps all digits of an ExactNumber. Returns undefined if JSON cannot represent the value.
+ */
 export function stringifyCalculableJson(value: unknown): string | undefined {
   if (!areExactNumbersThere()) return JSON.stringify(value) as string | undefined;
   const text = JSON.stringify(value, function (this: Readonly<Record<string, unknown>>, key, shown: unknown) {
@@ -42,7 +46,7 @@ export function stringifyCalculableJson(value: unknown): string | undefined {
   return text?.replace(digits, '$1');
 }
 
-/** For what is text in the end: each number is the text that stands there, such as 1.10. */
+/** Parses JSON and returns each number as its source text, such as "1.10". */
 export function parseJsonTexts(text: string): unknown {
   JSON.parse(text);
   return new ExactReader(text, (token) => token).read();
@@ -53,7 +57,7 @@ function wholeOrDouble(text: string): number | bigint {
   return /^-?\d+$/.test(text) && !Number.isSafeInteger(value) ? BigInt(text) : value;
 }
 
-/** Like JSON.stringify. Bytes are written in base64, and numbers that JSON lacks as texts: "NaN", "Infinity". */
+/** Like JSON.stringify, but writes bytes as base64, and non-finite numbers as strings ("NaN", "Infinity"). */
 export function stringifyJson(value: unknown): string {
   switch (typeof value) {
     case 'bigint':
@@ -79,7 +83,7 @@ export function stringifyJson(value: unknown): string {
 
 const TEXT = /"[^"\\]*(?:\\.[^"\\]*)*"/y;
 
-/** Reads a text that JSON.parse has taken already, so that nothing is checked again. */
+/** Parses text that JSON.parse has already accepted, so it does no validation. */
 class ExactReader {
   #at = 0;
 
