@@ -107,9 +107,7 @@ test('a topic grows, changes, goes and comes again at the source', async () => {
   await west.admin().deleteTopics(['moody']);
   await until(async () => (await problemsOf(east, 'to-west')).includes('moody was deleted in the source cluster'));
   await topic('moody');
-  await until(
-    async () => (await progressOf(east, 'moody'))?.error?.message.includes('deleted and recreated') === true,
-  );
+  await until(async () => (await progressOf(east, 'moody'))?.error?.message.includes('deleted and recreated') === true);
   expect(await readAll(east, 'moody', 1)).toMatchObject([{ value: 'kept' }]);
   await east.admin().alterMirrors('to-west', 'promote', { topics: ['moody'] });
   await until(async () => !(await problemsOf(east, 'to-west')).includes('gone'));

@@ -255,9 +255,7 @@ export class Drill {
     );
     await west.run(['mirrors', 'create', 'to-itself', '--source', west.bootstrap, ...REFRESH]);
     await waitFor('a link to its own cluster is refused', async () =>
-      (await this.#look(west, 'to-itself')).problems.some((problem) =>
-        problem.includes('this cluster itself'),
-      ),
+      (await this.#look(west, 'to-itself')).problems.some((problem) => problem.includes('this cluster itself')),
     );
     await west.run(['mirrors', 'delete', 'to-itself']);
   }
