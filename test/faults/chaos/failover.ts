@@ -186,7 +186,7 @@ class Failover {
     for (const { name } of this.cluster.of('controller')) {
       const lines = readFileSync(path.join(this.dataDir, 'logs', `${name}.log`), 'utf8').split('\n');
       for (const line of lines.reverse()) {
-        if (!line.includes('Fenced a broker whose session timed out')) continue;
+        if (!line.includes('Fenced a broker')) continue;
         const at = Date.parse((JSON.parse(line) as { time: string }).time);
         if (at >= after) return at;
       }
