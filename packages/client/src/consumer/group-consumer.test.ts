@@ -560,7 +560,9 @@ describe('checks of options', () => {
     expect(() => one.subscribe(/a/i)).toThrow(expect.objectContaining({ errorName: 'INVALID_REGULAR_EXPRESSION' }));
     one.subscribe('t');
     await expect(one.assign([{ topic: 't', partition: 0 }])).rejects.toThrow('unsubscribe() first');
-    expect(() => one.position({ topic: 't', partition: 0 })).toThrow('t-0 is not assigned: the group gives it');
+    expect(() => one.position({ topic: 't', partition: 0 })).toThrow(
+      't-0 is not assigned to this consumer. The group assigns',
+    );
     const two = consumer();
     await harness.run(two.assign([{ topic: 't', partition: 0, position: 'earliest' }]));
     expect(() => two.subscribe('t')).toThrow('assign([]) first');
