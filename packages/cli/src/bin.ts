@@ -11,14 +11,14 @@ setFlagsFromString(HEAP_GROWTH_FLAG);
 // grpc-js would write its own lines to standard error beside ours.
 process.env['GRPC_VERBOSITY'] ??= 'NONE';
 
-/** Everything is closed and flushed when main is done. Should something still hold the process, it ends all the same. */
+/** Everything is closed and flushed when main returns. The process exits even if a handle remains open. */
 const LINGER_MS = 2_000;
 
 const INTERRUPTED = 130;
 
 void import('./main.js').then(async ({ main }) => {
   const code = await main(process.argv.slice(2));
-  // After Ctrl-C the process waits for nothing more: connections that are being closed, say.
+  // After Ctrl-C, exit without waiting for connections to close.
   if (code === INTERRUPTED) process.exit(code);
   process.exitCode = code;
   setTimeout(() => process.exit(), LINGER_MS).unref();

@@ -7,7 +7,7 @@ export type Connect = (options: ClientOptions) => BarnabasClient;
 
 export interface WithClientOptions {
   readonly bootstrap?: readonly string[];
-  /** After Ctrl-C the command has this long to end in its own way. Default 1,000. */
+  /** Time for the command to finish after Ctrl-C, in milliseconds. Default: 1,000. */
   readonly graceMs?: number;
   /** For each call with its retries. Default: the client's own. */
   readonly defaultApiTimeoutMs?: number;
@@ -21,15 +21,15 @@ export interface CommandContext {
   readonly bootstrap: readonly string[];
   /** Connections to the cluster are TLS. */
   readonly isTls: boolean;
-  /** The keys of Kafka's clients that say how connections are protected; undefined: plaintext. */
+  /** Security settings, under Kafka's client keys. Undefined means plaintext. */
   readonly security: Readonly<Record<string, string>> | undefined;
   /** Runs `use` with a client and closes the client whatever happens. */
   withClient<T>(use: (client: BarnabasClient) => Promise<T>, options?: WithClientOptions): Promise<T>;
-  /** A line for the person beside the output, on standard error. */
+  /** Prints an informational line to standard error. */
   note(text: string): void;
 }
 
-/** What a command does. Returns its exit code, or nothing for success. */
+/** The implementation of a command. Returns its exit status, or nothing for success. */
 export type Action<Options> = (
   context: CommandContext,
   args: readonly string[],

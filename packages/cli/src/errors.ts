@@ -86,12 +86,12 @@ export function explain(error: unknown, bootstrap: () => string): Explanation {
   };
 }
 
-/** By its name, as above: packages are not loaded for commands that need nothing else of them. */
+/** Checks the name instead of the class, to avoid loading the protocol package. */
 function isBarnabasError(error: unknown): error is BarnabasError {
   return error instanceof Error && error.name === 'BarnabasError';
 }
 
-/** ENOENT and its like. */
+/** A system error code, such as ENOENT. */
 function systemCode(error: unknown): string | undefined {
   const code = (error as NodeJS.ErrnoException | undefined)?.code;
   return typeof code === 'string' ? code : undefined;

@@ -21,7 +21,7 @@ export function addKafkaOptions(program: Command): void {
     );
 }
 
-/** What to type instead; undefined if the mistake is no habit from Kafka's tools. */
+/** Suggests a replacement for Kafka tool syntax, or returns undefined if the mistake is of another kind. */
 export function kafkaHint(problem: string, command: Command): string | undefined {
   const [, kind, word = ''] = /^unknown (command|option) '(?:--)?([^']+)'/.exec(problem) ?? [];
   if (kind === 'command') return command.parent === null ? toolHint(word) : undefined;

@@ -23,7 +23,7 @@ import type { Terminal } from './terminal/terminal.js';
 import { VERSION } from './version.js';
 
 const HOLD_MS = 2 ** 30;
-/** After Ctrl-C. What waits for the cluster is not waited for longer. */
+/** How long to keep waiting for the cluster after Ctrl-C. */
 const GRACE_MS = 1_000;
 const CLOSE_MS = 10_000;
 
@@ -49,7 +49,7 @@ async function runMain(argv: readonly string[], terminal: Terminal, connect: Con
   const output = new ByteOutput(terminal.stdout, tableView(terminal, note));
   let exitCode = EXIT_OK;
   const writeError = (text: string) => void terminal.stderr.write(text);
-  /** Known when a command asks: those that talk to no cluster need no profile. */
+  /** Resolved lazily, because commands that use no cluster need no profile. */
   let target: (() => Target) | undefined;
   const program = createProgram({
     version: VERSION,
@@ -83,7 +83,7 @@ async function runMain(argv: readonly string[], terminal: Terminal, connect: Con
   return flush(output, exitCode, writeError);
 }
 
-/** A terminal that does not tell its width is as wide as the old ones. */
+/** The width assumed for a terminal that does not report one. */
 const DEFAULT_COLUMNS = 80;
 
 function tableView({ stdout, stdoutIsTerminal, environment }: Terminal, note: (text: string) => void): TableView {

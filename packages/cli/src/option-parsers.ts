@@ -13,7 +13,7 @@ export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER) 
   };
 }
 
-/** The end of the range that no number would be expected to reach is named only where it was. */
+/** Describes the range. A practically unlimited bound is mentioned only if the value exceeded it. */
 function rangeText(value: number, min: number, max: number): string {
   if (max !== Number.MAX_SAFE_INTEGER) return ` from ${min} to ${max}`;
   if (value > max) return `, at most ${max}`;
@@ -116,7 +116,7 @@ export function keyValue(
   return { ...before, [text.slice(0, at)]: text.slice(at + 1) };
 }
 
-/** The same of a configuration of ours, with values as people type them: `retention.ms=7d`. */
+/** Like `keyValue`, for configuration values with units, such as `retention.ms=7d`. */
 export function setting(
   text: string,
   before: Readonly<Record<string, string>> | undefined,
@@ -129,8 +129,8 @@ export function setting(
 }
 
 /**
- * Lets a command that has --config take --set as well, and the other way round: people know one of them, and mean the
- * same. `shown` is the option in the help; the values are gathered there.
+ * Makes --config and --set aliases of each other. `shown` is the option that appears in the help and collects the
+ * values.
  */
 export function takesBoth<T = Readonly<Record<string, string>>>(
   command: Command,
@@ -241,7 +241,7 @@ export function bootstrap(text: string): readonly string[] {
   return addresses;
 }
 
-/** Of commands that destroy something. */
+/** The confirmation option of destructive commands. */
 export const yes = () =>
   new Option('-y, --yes', 'do it without a question, which only a person at a terminal is asked');
 

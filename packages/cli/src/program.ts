@@ -60,7 +60,7 @@ export interface ProgramOptions {
   readonly run: Run;
   readonly writeOut: (text: string) => void;
   readonly writeError: (text: string) => void;
-  /** Errors are to be JSON. Known before anything is parsed: what is reported may be that it cannot be. */
+  /** Whether to print errors as JSON. Determined before parsing, so that parse errors can use it. */
   readonly json: boolean;
 }
 

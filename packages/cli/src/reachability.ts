@@ -8,9 +8,9 @@ import { connect as connectTcp } from 'node:net';
 import { CliError } from './errors.js';
 
 const CONNECT_TIMEOUT_MS = 5_000;
-/** A node that has much to do is not taken for something else at once. */
+/** Long enough that a busy node is not mistaken for another kind of server. */
 const ANSWER_TIMEOUT_MS = 10_000;
-/** Something listens, and does not speak as a node does. */
+/** The code for a server that is listening but is not a Barnabas node. */
 const NO_NODE = 'no node';
 
 /** Throws unless a node answers at one of the addresses; with TLS, unless anything listens there. */
@@ -34,7 +34,7 @@ export interface NodeAnswer {
   readonly dateMs: number | undefined;
 }
 
-/** Asks a node for anything, to see that it answers, and when it is there. Rejects with an error that has a code. */
+/** Sends a probe request to check that a node responds and to read its clock. Rejects with an error that has a code. */
 export function askNode(address: string): Promise<NodeAnswer> {
   return withSession(
     address,

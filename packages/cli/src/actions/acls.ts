@@ -57,7 +57,7 @@ export const list: Action<ListFlags> = async (context, _, flags) => {
 export const add: Action<RuleFlags> = async (context, _, flags) => {
   const rules = wordsOf(flags);
   const ops = rules.map((rule) => ({ key: ruleKey(rule), value: flags.deny ? 'DENY' : 'ALLOW' }));
-  // What is wrong with a rule is said before anything is changed.
+  // Validate all ACLs before changing anything.
   for (const { key, value } of ops) parseRule(key, value);
   await context.withClient((client) =>
     client.admin().incrementalAlterConfigs([{ resource: { type: 'acl', name: '' }, ops }]),
@@ -130,7 +130,7 @@ function holdsFor(rule: v1.AccessRule, resource: Resource | undefined): boolean 
   return rule.patternType === 'PREFIXED' ? name.startsWith(rule.resourceName) : rule.resourceName === '*';
 }
 
-/** A rule for many topics is not removed with one of them. */
+/** An ACL that covers many topics is not removed by naming one of them. */
 const isNamedBy = (rule: v1.AccessRule, flags: RemoveFlags): boolean =>
   isOf(rule, flags.principal) &&
   resourceNames(flags).some(
@@ -164,7 +164,7 @@ function stubOf(node: Parameters<Parameters<BarnabasClient['router']['callAnyNod
 
 const refuse = (problem: string): Error => new UsageError(problem);
 
-/** What a rule is about, and what may be done there. */
+/** A resource and the operations granted on it. */
 interface Grant {
   readonly topic?: string;
   readonly group?: string;
@@ -192,7 +192,7 @@ function grantsOf(flags: RuleFlags): readonly Grant[] {
   const ofIds = ids.map((transactionalId) => ({ transactionalId }));
   if (operations !== undefined) {
     const resources = [...ofTopics, ...ofGroups, ...ofIds, ...(cluster ? [{ cluster }] : [])];
-    // One that is about nothing is refused with what there is to choose from.
+    // An ACL without a resource is rejected with an error that lists the resource options.
     return on(resources.length === 0 ? [{}] : resources, operations.join(','));
   }
   if (!producer && !consumer)

@@ -42,7 +42,7 @@ async function run(context: CommandContext, flags: Flags, dryRun: boolean) {
   for (const { where, object, text } of problems) {
     tell(`${where}: ${object === undefined ? '' : `${object}: `}${text}`);
   }
-  // What cannot be read would look as if it were not declared any more.
+  // An unreadable document would look like an object that is no longer declared.
   const prune = flags.prune === true && problems.length === 0;
   if (prune !== (flags.prune === true)) tell('pruning was skipped because some documents are invalid');
   const outcomes: Outcome[] = [];
@@ -87,7 +87,7 @@ function show({ output, note }: CommandContext, outcome: Outcome, dryRun: boolea
   const { kind, name, where, result, changes, notes, errors } = outcome;
   const title = `${kind} ${name}`;
   const told = where === undefined ? title : `${where}: ${title}`;
-  // Workers answer in several lines.
+  // Errors from Connect workers can span several lines.
   for (const error of errors) note(`${told}: ${error.trim().replaceAll(/\s*\n\s*/g, '; ')}`);
   for (const one of notes) note(`${told}: ${one}`);
   const details = result === 'deleted' ? '' : changes.join('; ');

@@ -32,7 +32,7 @@ import { waitUntilDone } from './wait.js';
 
 const LINK = 'barnabas-backup';
 const LOOK_MS = 250;
-/** Without any progress the first problem of the link ends the command. */
+/** After this long without progress, the command fails with the link's first problem. */
 const STUCK_MS = 60_000;
 
 interface CreateFlags extends KeysFlag {
@@ -82,7 +82,7 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
   }
   await context.withClient(async (client) => {
     const target = client.admin();
-    // A restore that broke off goes on: all that it leaves are mirrors.
+    // An interrupted restore can be resumed, because it leaves only mirror topics.
     const { topics: mirrors } = await target.describeMirrors();
     const begun = new Set(
       mirrors.filter(({ link, state: now }) => link === LINK && now !== 'promoted').map(({ topic }) => topic),
@@ -95,7 +95,7 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
     }
     const node = await BackupNode.open(directory, { keysFile, listen, signal: context.terminal.interrupted });
     try {
-      // Else a cluster with the id of the old one would take the mirrors for its own topics, on their way back.
+      // Otherwise a cluster with the source's id would treat the mirrors as its own topics in a failback.
       if ((await node.admin.describeMirrors()).links.length > 0) await node.admin.alterMirrors(LINK, 'promote');
       await setLink(target, { 'bootstrap.servers': node.address });
       const ends = new Map(state.topics.map(({ name, ends: all }) => [name, all]));
@@ -119,7 +119,7 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
   return undefined;
 };
 
-/** A command that ends by Ctrl-C still stops its node in good order. */
+/** After Ctrl-C, the command still shuts down its node gracefully. */
 const LONG = { graceMs: 60_000 };
 
 function mustBeOurs(directory: string): void {
@@ -159,7 +159,7 @@ async function copy(context: CommandContext, client: BarnabasClient, backup: Adm
   };
 }
 
-/** An earlier backup in the directory may have topics that are gone, or were made again. */
+/** An earlier backup in the directory may contain topics that have since been deleted or recreated. */
 async function dropDeleted(backup: Admin, topics: readonly TopicDescription[]): Promise<void> {
   const ids = new Set(topics.map(({ topicId }) => topicId));
   const mirrors = (await backup.describeMirrors()).topics;
@@ -190,7 +190,7 @@ async function encrypted(context: CommandContext, node: BackupNode): Promise<voi
   await waitUntilDone(context, look, { intervalMs: LOOK_MS, interrupted: 'Interrupted before the copy was complete' });
 }
 
-/** Resolves when the mirrors have everything below these ends. */
+/** Resolves when the mirrors have reached these end offsets. */
 async function caughtUp(
   context: CommandContext,
   mirrors: Admin,

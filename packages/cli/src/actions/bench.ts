@@ -75,7 +75,7 @@ interface ConsumeFlags extends TopicFlags {
   readonly printMetrics?: boolean;
 }
 
-/** A group may rebalance so long before its first record comes. */
+/** A rebalance can delay a group's first record by this long. */
 const SILENCE_MS = 10_000;
 
 export const benchConsume: Action<ConsumeFlags> = async (context, _args, flags) => {
@@ -109,7 +109,7 @@ export const benchEndToEnd: Action<EndToEndFlags> = async (context, _args, flags
   const result = await context.withClient(async (client) => {
     await ensureTopic(client, topic, flags.partitions);
     const [description] = await client.admin().describeTopics([topic]);
-    // A record that lingers would measure nothing but linger.ms.
+    // With lingering, the result would measure only linger.ms.
     const producer = client.producer(producerOptions({ ...flags, lingerMs: flags.lingerMs ?? 0 }));
     const partitions = (description?.partitions ?? []).map(({ partition }) => partition);
     const { interrupted } = context.terminal;
@@ -134,9 +134,9 @@ interface Throughput {
   readonly records: number;
   readonly bytes: number;
   readonly elapsedMs: number;
-  /** That were committed, if there were any. */
+  /** The number of committed transactions, if any. */
   readonly transactions?: number;
-  /** Those of the client, if they are wanted. */
+  /** Client metrics, if requested. */
   readonly metrics?: object;
 }
 

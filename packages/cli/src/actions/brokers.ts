@@ -14,7 +14,7 @@ interface DecommissionFlags {
 
 export const decommission: Action<DecommissionFlags> = async (context, ids, flags) => {
   const brokerIds = ids.map(Number);
-  // All first, so that none gets replicas of another, as those of one machine would.
+  // Mark all brokers first, so that none receives replicas from another that is being decommissioned.
   if (brokerIds.length > 1 && flags.cancel !== true) {
     await context.withClient(async (client) => {
       for (const brokerId of brokerIds) await client.admin().decommissionBroker(brokerId);
@@ -73,7 +73,7 @@ interface Stuck {
   readonly error: { readonly code: string; readonly message: string };
 }
 
-/** Partitions of a topic that cannot leave for the same reason: one line for them all. */
+/** Groups a topic's immovable partitions by reason, for one line per group. */
 function byReason(stuck: readonly Stuck[]) {
   const found = new Map<string, { topic: string; partitions: number[]; error: Stuck['error'] }>();
   for (const { topic, partition, error } of stuck) {
@@ -85,7 +85,7 @@ function byReason(stuck: readonly Stuck[]) {
   return [...found.values()];
 }
 
-/** Asking again changes nothing, and tells what is left. Over when nothing is left, or only what cannot leave. */
+/** Polls by repeating the idempotent request. Finishes when no partitions remain, or only immovable ones. */
 function looker(admin: Admin, brokerId: number): () => Promise<Looked<Decommission>> {
   let most = 0;
   return async () => {

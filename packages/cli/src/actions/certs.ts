@@ -62,7 +62,7 @@ function authorityIn(directory: string): CertifiedKey {
   return authority;
 }
 
-/** In one step: a node that reads it meanwhile finds the old file or the new one. */
+/** Writes atomically, so that a node reads either the old file or the new one. */
 function write(file: string, { key, certificate }: CertifiedKey): void {
   writeFileSync(`${file}.new`, key + certificate, { mode: 0o600 });
   renameSync(`${file}.new`, file);

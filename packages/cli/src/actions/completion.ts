@@ -11,7 +11,7 @@ import { bootstrap as parseBootstrap } from '../option-parsers.js';
 import { listProfiles } from '../profiles/profile-files.js';
 import { targetOf } from '../profiles/target.js';
 
-/** A person waits with a finger on the key. */
+/** Kept short, because the user is waiting at the prompt. */
 const ANSWER_MS = 3_000;
 
 export const printScript: Action<object> = ({ output }, [shell = 'bash']) => {
@@ -19,7 +19,7 @@ export const printScript: Action<object> = ({ output }, [shell = 'bash']) => {
   return Promise.resolve(undefined);
 };
 
-/** Never fails: where nothing is known, nothing is offered. */
+/** Never fails: if the lookup does, no completions are offered. */
 export function wordsOf(program: Command): Action<object> {
   return async (context, words) => {
     const { candidates, wanted, bootstrap, profile } = complete(program, words);

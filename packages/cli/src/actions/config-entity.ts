@@ -18,13 +18,13 @@ export interface EntityFlags {
   readonly entityNames?: readonly (string | null)[];
 }
 
-/** A resource with a configuration, or who has quotas; a part that is `true` is any of its type. */
+/** A configuration resource or a quota entity. A part that is `true` matches any entity of its type. */
 export type ConfigEntity =
   | { readonly kind: 'resource'; readonly resource: ConfigResource }
   /** All topics, or all brokers. */
   | { readonly kind: 'all'; readonly type: 'topics' | 'brokers' }
   | { readonly kind: 'group'; readonly groupId: string }
-  /** What a broker logs; `null` for all of them. */
+  /** A broker's log level, or that of all brokers. */
   | { readonly kind: 'logger'; readonly resource: ConfigResource }
   /** All subscriptions to clients' metrics. */
   | { readonly kind: 'subscriptions' }
@@ -73,7 +73,7 @@ export function entityOf(flags: EntityFlags): ConfigEntity {
 
 export const whichOf = (type: string): Error => new UsageError(`Entity type ${type} requires --entity-name`);
 
-/** Whose quotas are changed: every part has a name, or is the default. */
+/** The quota entity to alter. Every part must be named or be the default. */
 export function quotaEntityOf(filter: ClientQuotaFilter): QuotaEntity {
   const entity: Record<string, string | null> = {};
   for (const [part, name] of Object.entries(filter) as [string, string | null | true][]) {

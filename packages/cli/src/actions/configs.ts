@@ -44,7 +44,7 @@ interface Shown {
   readonly keys: readonly string[];
 }
 
-/** What was set, unless more is asked for. */
+/** Only overrides, unless the flags request more. */
 const shownOf = (entries: readonly ConfigEntry[], { all, keys }: Shown): readonly ConfigEntry[] =>
   entries.filter(({ source }) => all || keys.length > 0 || source !== 'DEFAULT_CONFIG');
 
@@ -65,7 +65,7 @@ function entryRows({ terminal }: CommandContext, entries: readonly ConfigEntry[]
     ]);
 }
 
-/** Those that have something to show. A broker that does not answer hides no other. */
+/** Describes the resources that have entries to show. An unresponsive broker does not hide the others. */
 async function describeEach(context: CommandContext, type: 'topics' | 'brokers', shown: Shown): Promise<number> {
   let code = EXIT_OK;
   const described = await context.withClient(async (client) => {
@@ -81,7 +81,7 @@ async function describeEach(context: CommandContext, type: 'topics' | 'brokers',
           );
     }
     const { brokers } = await admin.describeCluster();
-    // '' is what counts for all that have nothing of their own.
+    // '' is the cluster-wide default for all brokers.
     const answers = ['', ...brokers.map(({ id }) => String(id))].map((name) =>
       admin.describeConfigs([{ type: 'broker', name }], { keys }).catch((error: unknown) => {
         context.note(`cannot describe broker ${name}: ${(error as Error).message}`);
@@ -182,7 +182,7 @@ interface AlterFlags extends EntityFlags, ConfirmFlags {
   readonly subtract?: Readonly<Record<string, string>>;
   readonly addConfig?: Readonly<Record<string, string>>;
   readonly addConfigFile?: string;
-  /** Each one or several keys, with commas between. */
+  /** Each value is a comma-separated list of keys. */
   readonly deleteConfig?: readonly string[];
 }
 
@@ -231,7 +231,7 @@ export const alterConfigs: Action<AlterFlags> = async (context, _args, flags) =>
   return undefined;
 };
 
-/** Most keys of a broker hold until it restarts. Their refusal says so, instead of naming a key that is like them. */
+/** Most broker keys are static. Report that, instead of suggesting a similar dynamic key. */
 async function orReadOnly(error: unknown, ops: readonly AlterConfigOp[]): Promise<unknown> {
   if (!hasCode(error, 'INVALID_CONFIG')) return error;
   const { brokerConfig } = await import('@barnabas/broker/config');

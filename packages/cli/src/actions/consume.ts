@@ -75,7 +75,7 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
       const ending = new Ending(context, () => consumer.wakeup(), flags.timeoutMs);
       try {
         const [only = ''] = args;
-        // A group also gets the topics that come later.
+        // A pattern subscription also covers topics that are created later.
         const subscribed = args.length === 1 && isPattern(only) ? { pattern: patternText(only) } : [...new Set(topics)];
         const reading = { subscribed, partitions, flags, ending, flush };
         return await (flags.group === undefined ? print : printAsMember)(
@@ -94,7 +94,7 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
   );
 };
 
-/** What is there of one key, from the index of its topic. */
+/** Prints the records of one key, using the topic's key index. */
 async function printHistory(
   { output, terminal }: CommandContext,
   client: BarnabasClient,
@@ -106,7 +106,7 @@ async function printHistory(
   if (others.length > 0 || partitions.length > 1 || !isPlace) {
     throw new UsageError('--key requires a single topic, read from an --offset or from the beginning');
   }
-  // The index is asked for as long as the topic may still come.
+  // Check that the topic exists, because the index lookup would wait for it to be created.
   await client.admin().describeTopics([topic]);
   const [partition] = partitions;
   const from = offset === 'earliest' ? 0 : offset.offset;
@@ -125,7 +125,7 @@ async function printHistory(
 }
 
 interface Reading {
-  /** By a member of a group. */
+  /** The subscription, when consuming as a group member. */
   readonly subscribed: SubscribedTopics;
   readonly partitions: readonly PlacedPartition[];
   readonly flags: ConsumeFlags;
@@ -143,7 +143,7 @@ async function print(
   const { output, terminal } = context;
   const dead = partitions.filter(({ hasLeader }) => !hasLeader);
   noteDead(context, dead);
-  // Where everything is to be read to its end, what has no leader would be waited for in vain.
+  // A command that reads to the end would wait forever for a partition without a leader.
   const isFinite = flags.exitAtEnd === true || flags.last !== undefined;
   const readable = isFinite ? partitions.filter(({ hasLeader }) => hasLeader) : partitions;
   const code = isFinite && dead.length > 0 ? EXIT_FAILED : EXIT_OK;
@@ -162,7 +162,7 @@ async function print(
   return terminal.interrupted.aborted ? EXIT_INTERRUPTED : code;
 }
 
-/** Who looks at a terminal on which nothing comes is told why. */
+/** Explains on a terminal why no records are appearing. */
 function tellOfFollowing(
   { note, terminal, output }: CommandContext,
   { exitAtEnd, fromBeginning, offset, since, last, timeoutMs }: ConsumeFlags,
@@ -182,8 +182,8 @@ function noteDead({ note }: CommandContext, dead: readonly PlacedPartition[]): v
 }
 
 /**
- * As a member of a group, which commits what was handed out before: so a batch counts as read only when
- * standard output has taken all that is to be printed of it.
+ * Consumes as a group member. Delivered records are committed, so a batch counts as consumed only after standard output
+ * has accepted it.
  */
 async function printAsMember(
   { output, note, terminal }: CommandContext,
@@ -205,7 +205,7 @@ async function printAsMember(
     await output.flush();
     const isTaken = !output.closed.aborted;
     if (isTaken && !printer.isDone) continue;
-    // The group goes on with the first record that was not printed.
+    // The group resumes at the first record that was not printed.
     const { partition } = batch;
     const isOwned = consumer.assignment().some((one) => one.topic === batch.topic && one.partition === partition);
     if (isOwned) consumer.seek({ topic: batch.topic, partition }, isTaken ? printedTo : startOf(batch));
@@ -223,14 +223,14 @@ function namesOf(partitions: readonly TopicPartition[]): string {
   return partitions.map(({ topic, partition }) => `${topic}-${partition}`).join(' ');
 }
 
-/** An offset that was asked for and does not exist is an error. Where nothing was asked for, the client's default holds. */
+/** An explicit offset that is out of range is an error. Otherwise the client's default applies. */
 function resetOf({ offset, fromBeginning }: ConsumeFlags): Pick<ConsumerOptions, 'autoOffsetReset'> {
   if (typeof offset === 'object') return { autoOffsetReset: 'none' };
   if (fromBeginning === true) return { autoOffsetReset: 'earliest' };
   return offset === undefined ? {} : { autoOffsetReset: offset };
 }
 
-/** Prints records up to a count. What one turn of the event loop brings is written together. */
+/** Prints up to a given number of records. Output is batched per event loop iteration. */
 class Printer {
   readonly #write: RecordWriter;
   readonly #decoded: DecodedRecords | undefined;
@@ -250,7 +250,7 @@ class Printer {
     return this.#printed >= this.max;
   }
 
-  /** Returns the offset behind what it has printed. */
+  /** Returns the offset after the last printed record. */
   async print(batch: ConsumerBatch): Promise<number> {
     if (this.#decoded !== undefined) await this.#decoded.prepare(batch.topic, batch);
     let printedTo = batch.nextOffset;

@@ -26,7 +26,7 @@ export const create: Action<CreateFlags> = async (context, _args, { owner, renew
     context.output.json(token);
     return undefined;
   }
-  // As a profile has it, so that the output can be one.
+  // Printed in profile syntax, so that the output can be saved as a profile.
   context.output.line(`sasl.username=${token.tokenId}`);
   context.output.line(`sasl.password=${token.hmac}`);
   context.note(

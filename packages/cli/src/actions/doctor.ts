@@ -15,10 +15,10 @@ interface DoctorFlags {
   readonly dataDir: string;
 }
 
-/** One thing that was looked at. */
+/** The result of one check. */
 interface Examination {
   readonly name: string;
-  /** Said where nothing is wrong. */
+  /** Printed if there are no findings. */
   readonly well: string;
   readonly findings: readonly Finding[];
 }
@@ -70,7 +70,7 @@ async function wayTo({ isTls }: CommandContext, name: string, places: readonly N
   };
 }
 
-/** What keeps it from being asked is a finding like others; an interruption is none. */
+/** A failure to query the cluster is returned as a finding. An interruption is not. */
 async function factsOf(context: CommandContext): Promise<ClusterFacts | Error> {
   try {
     return await context.withClient((client) => clusterFacts(client.admin()));

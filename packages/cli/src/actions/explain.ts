@@ -42,7 +42,7 @@ export const explainNames: Action<Flags> = async (context, names, { all = false,
 
 function lookUp(sections: readonly Section[], name: string): Found {
   const found = find(sections, name);
-  // What Kafka calls otherwise is told with its name here, not with whatever has a part of it.
+  // For a Kafka key with a different name here, suggest that name instead of partial matches.
   return !found.isExact && otherKeyOf(name) !== undefined ? NOTHING : found;
 }
 
@@ -67,7 +67,7 @@ function print(context: CommandContext, form: Format, found: readonly Found[]): 
 const isSingle = ([first, ...others]: readonly Match[]): boolean =>
   others.length === 0 && first?.isWhole === false && first.entries.length === 1;
 
-/** Where lines are broken: only in a terminal. */
+/** The width at which to wrap. Lines are wrapped only on a terminal. */
 function columnsOf({ terminal }: CommandContext): number {
   const { columns } = terminal.stdout as { readonly columns?: number };
   return terminal.stdoutIsTerminal && columns !== undefined ? columns : Number.MAX_SAFE_INTEGER;

@@ -41,7 +41,7 @@ export const find: Action<FindFlags> = async (context, [topic = '', text = ''], 
         for (const record of batch) {
           const shown = decoded?.decode(record, batch) ?? record;
           if (!contains(shown)) continue;
-          // The bar stands where the line is to come.
+          // Clear the progress bar, which occupies the line that the record will use.
           if (found === before && terminal.stderrIsTerminal) terminal.stderr.write('\r\u001B[K');
           plain(shown, output, batch);
           found += 1;

@@ -38,7 +38,7 @@ export async function describeGroup(
     const isSet = group?.config[FIELDS[key]] !== undefined;
     return group === undefined ? [] : [{ key: key as string, value: String(group[FIELDS[key]]), isSet }];
   });
-  // A share group has no use for the others, and the other way round.
+  // Consumer group keys do not apply to a share group, and vice versa.
   const ofGroup = group === undefined ? ofConsumers : [...ofShares, ...ofConsumers.filter(({ isSet }) => isSet)];
   const entries = ofGroup.filter(({ key, isSet }) => (keys.length > 0 ? keys.includes(key) : all || isSet));
   if (context.json) context.output.json({ group: groupId, entries });
@@ -89,7 +89,7 @@ export async function alterGroup(
   });
 }
 
-/** Undefined: there is no such share group. */
+/** Returns undefined if the share group does not exist. */
 async function found<T>(described: Promise<readonly T[]>): Promise<T | undefined> {
   try {
     return (await described)[0];
@@ -121,7 +121,7 @@ function valueOf(key: Key, value: string): string | number {
     if (!choices.includes(value)) throw new UsageError(`${key} must be ${choices.join(' or ')}, not ${value}`);
     return value;
   }
-  // 0 pauses are a choice; all else would be the default.
+  // Zero is a valid backoff. For all other keys, it would select the default.
   const least = key === 'barnabas.share.retry.backoff.ms' ? 0 : 1;
   if (!/^\d{1,10}$/.test(value) || Number(value) < least) {
     throw new UsageError(`${key} must be an integer of at least ${least}, not ${value}`);

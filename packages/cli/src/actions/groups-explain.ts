@@ -18,7 +18,7 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
     if (ids.length === 0) context.note('no groups found');
     const before = await admin.groupLag(ids);
     const began = performance.now();
-    // One look suffices where a group has no members, or has read everything.
+    // One sample is enough for a group that has no members or no lag.
     const behind = before
       .filter(({ members, partitions }) => members.length > 0 && totalsOf(partitions).lag > 0)
       .map(({ groupId }) => groupId);
@@ -42,7 +42,7 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
   return undefined;
 };
 
-/** How fast the group has read, and how much was written for it, between two looks. */
+/** The group's consume rate and its topics' produce rate between two samples. */
 function paceOf(before: GroupLag, after: GroupLag, seconds: number): GroupPace {
   const nameOf = ({ topic, partition }: PartitionLag) => `${topic}-${partition}`;
   const was = new Map(before.partitions.map((one) => [nameOf(one), one]));

@@ -16,7 +16,7 @@ import { readText } from '../text/read-file.js';
 import { namedGroups } from './groups.js';
 import type { GroupsFlags } from './groups.js';
 
-/** Where offsets go: one of these. */
+/** The reset target. Exactly one must be given. */
 export interface TargetFlags {
   readonly toEarliest?: boolean;
   readonly toLatest?: boolean;
@@ -36,7 +36,7 @@ interface ResetFlags extends GroupsFlags, TargetFlags {
   readonly export?: boolean;
 }
 
-/** What each partition is reset by. */
+/** A partition and the reset to apply to it. */
 export interface Aim extends NamedPartition {
   readonly reset: Reset;
 }
@@ -55,7 +55,7 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
     const admin = client.admin();
     const named = await namedGroups(admin, args, flags);
     const file = flags.fromFile === undefined ? undefined : await fileOffsets(context, flags.fromFile);
-    // A mistake in the file is said at once; asked for its offset, the cluster would be waited for.
+    // Validate the file's partitions first, because an offset lookup for an unknown partition would block.
     if (file !== undefined)
       await partitionsOf(
         admin,
@@ -69,7 +69,7 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
           : `it contains offsets of group ${strange.groupId}, which was not specified`;
       throw new CliError(`${flags.fromFile}: ${problem}`);
     }
-    // A group that the file says nothing of is left alone, and may have members.
+    // A group that the file does not mention is left unchanged, and may have members.
     const ids = named.filter((groupId) => file?.some((one) => (one.groupId ?? groupId) === groupId) ?? true);
     if (ids.length === 0) context.note('no groups found; nothing to reset');
     const plans: GroupPlan[] = [];
@@ -106,12 +106,12 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
 };
 
 interface Outcome {
-  /** What has come to pass. */
+  /** The plans that were applied. */
   readonly plans: readonly GroupPlan[];
   readonly failures: readonly { readonly groupId: string; readonly error: Error & { readonly errorName?: string } }[];
 }
 
-/** Goes on behind a failure. That of a single group is the command's own. */
+/** Continues after a group fails. If there is only one group, its failure fails the command. */
 async function execute(admin: Admin, plans: readonly GroupPlan[]): Promise<Outcome> {
   const done: GroupPlan[] = [];
   const failures: Outcome['failures'][number][] = [];
@@ -133,7 +133,7 @@ async function execute(admin: Admin, plans: readonly GroupPlan[]): Promise<Outco
 
 export interface Scenario {
   readonly reset: Reset;
-  /** Where records are searched by time. */
+  /** The timestamp for a reset by time. */
   readonly timestamp: number | undefined;
 }
 
@@ -180,7 +180,7 @@ async function scope(
   throw new CliError(`Group ${groupId} has no committed offsets. Specify its topics with --topic.`);
 }
 
-/** Whether there is such a group: a reset may make it. Throws for one with members. */
+/** Returns whether the group exists, since a reset may create it. Throws if the group has members. */
 export async function mustBeEmpty(admin: Admin, groupId: string): Promise<boolean> {
   try {
     const [group] = await admin.describeGroups([groupId]);
@@ -217,7 +217,7 @@ export async function plan(
   timestamp: number | undefined,
 ): Promise<readonly PlannedOffset[]> {
   const committedOf = (aim: Aim) => committed.get(nameOf(aim))?.offset;
-  /** Only of leaders that have something to say: a backup needs none. */
+  /** Query only the leaders whose offsets are needed. A reset from a file needs none. */
   const ask = async (spec: OffsetQuestion['spec'], isAsked: (aim: Aim) => boolean) => {
     const asked = aims.filter(isAsked);
     const found = await admin.listOffsets(asked.map(({ topic, partition }) => ({ topic, partition, spec })));

@@ -17,7 +17,7 @@ import { formatDuration } from '../text/times.js';
 import { namedGroups } from './groups.js';
 import type { GroupsFlags } from './groups.js';
 
-/** A look that takes longer has failed: who watches is told so, in place of seeing nothing. */
+/** A refresh that takes longer is reported as failed, so that the screen does not appear frozen. */
 const LOOK_TIMEOUT_MS = 10_000;
 
 interface WatchFlags extends GroupsFlags {
@@ -34,12 +34,12 @@ export const watchGroups: Action<WatchFlags> = async (context, args, flags) => {
     const admin = client.admin();
     const view = context.terminal.stdoutIsTerminal && !context.json ? screenView(context) : lineView(context);
     for (let looks = 1; ; looks++) {
-      // A user who ends the watch does not wait for an answer, which may be a minute away.
+      // Stopping the watch must not wait for a response, which can take a minute.
       const groups = await unlessEnded(look(context, admin, args, flags, looks === 1), stop);
       if (groups !== undefined) view(groups);
       context.output.push();
       if (stop.aborted || looks === (flags.count ?? flags.looks)) return;
-      // An interrupted sleep rejects: what ends the loop is the signal.
+      // An interrupted sleep rejects. The signal ends the loop.
       await sleep(flags.intervalMs, undefined, { signal: stop }).catch(() => {});
       if (stop.aborted) return;
     }
@@ -48,8 +48,8 @@ export const watchGroups: Action<WatchFlags> = async (context, args, flags) => {
 };
 
 /**
- * Undefined where the call failed in a way that may pass. A failure of the first call ends the command: the arguments
- * are wrong, or no broker answers.
+ * Returns undefined after a retriable failure. A failure of the first call ends the command: the arguments are wrong,
+ * or no broker responds.
  */
 async function look(
   context: CommandContext,
@@ -63,7 +63,7 @@ async function look(
     return await admin.groupLag(await namedGroups(admin, args, flags, options), options);
   } catch (error) {
     const { retriable = false, message } = error as Error & { readonly retriable?: boolean };
-    // A group may go between its listing and its description.
+    // A group may be deleted between being listed and being described.
     const isGone = flags.allGroups === true && hasCode(error, 'GROUP_ID_NOT_FOUND');
     if (isFirst || !(retriable || isGone)) throw error;
     context.note(`refresh failed: ${message}`);
@@ -71,7 +71,7 @@ async function look(
   }
 }
 
-/** Undefined once the signal is given. Leaves nothing behind: a watch may go on for weeks. */
+/** Resolves to undefined once the signal is aborted. Leaks no listeners, since a watch may run for weeks. */
 async function unlessEnded<T>(work: Promise<T>, stop: AbortSignal): Promise<T | undefined> {
   let end = (): void => {};
   const ended = new Promise<undefined>((resolve) => {

@@ -100,7 +100,7 @@ function noteEmpty(
   }
 }
 
-/** The groups of a command line: those named, or all that there are. */
+/** The groups named on the command line, or all groups. */
 export async function namedGroups(
   admin: Admin,
   args: readonly string[],
@@ -112,7 +112,7 @@ export async function namedGroups(
   return (await admin.listGroups(options)).map(({ groupId }) => groupId);
 }
 
-/** Goes on behind a failure, so that one group with members does not keep the others. */
+/** Continues after a failure, so that one group with members does not block the others. */
 export const deleteGroups: Action<GroupsFlags & ConfirmFlags> = async (context, args, flags) => {
   return context.withClient(async (client) => {
     const admin = client.admin();
@@ -125,7 +125,7 @@ export const deleteGroups: Action<GroupsFlags & ConfirmFlags> = async (context, 
           await admin.deleteGroups([groupId]);
           return { groupId, error: undefined };
         } catch (error) {
-          // A single group is the command's own failure.
+          // If there is only one group, its failure fails the command.
           if (ids.length === 1) throw error;
           return { groupId, error: error as Error & { readonly errorName?: string } };
         }
@@ -152,7 +152,7 @@ export const deleteOffsets: Action<DeleteOffsetsFlags> = async (context, [groupI
     const partitions = await partitionsOf(admin, topic);
     const committed = await admin.listGroupOffsets(groupId, { partitions });
     const there = committed.filter(({ offset }) => offset >= 0);
-    // A group that does not exist has committed nothing either, and describing it says so.
+    // A nonexistent group has no offsets either. Describing it raises the right error.
     if (there.length === 0) await admin.describeGroups([groupId]);
     if (there.length === 0)
       throw new CliError(

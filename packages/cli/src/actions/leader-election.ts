@@ -47,7 +47,7 @@ export const electLeaders: Action<ElectionFlags> = async (context, _args, flags)
   return undefined;
 };
 
-/** Where some failed, the others have been elected all the same, and are shown. */
+/** After a partial failure, the successful elections are still reported. */
 async function outcomeOf(election: Promise<readonly ElectedLeader[]>) {
   try {
     return { results: await election, failure: undefined };

@@ -35,7 +35,7 @@ export const describe: Action<BrokersFlag> = async (context, topics, { brokers =
   const found = await context.withClient(async (client) => {
     const told = await client.admin().describeLogDirs({ brokers, topics });
     const isEmpty = told.every(({ logDirs }) => logDirs.every(({ replicas }) => replicas.length === 0));
-    // A topic that does not exist is named by the refusal.
+    // Describing the topics raises an error for one that does not exist.
     if (isEmpty && topics.length > 0) await client.admin().describeTopics(topics);
     return told;
   });
@@ -86,7 +86,7 @@ interface Wanted {
   readonly logDir: string;
 }
 
-/** Over when the log is in the directory and in no other. */
+/** Finishes when the log is only in the target directory. */
 function looker(admin: Admin, { topic, partition, brokerId, logDir }: Wanted): () => Promise<Looked<true>> {
   let begun = false;
   return async () => {
@@ -108,7 +108,7 @@ function looker(admin: Admin, { topic, partition, brokerId, logDir }: Wanted): (
   };
 }
 
-/** Brokers that have not answered. */
+/** Reports the brokers that did not respond. */
 function tellSilent(context: CommandContext, found: readonly BrokerLogDirs[]): number {
   for (const { brokerId, error } of found) {
     if (error !== undefined) context.note(`broker ${brokerId} did not respond: ${error.message} [${error.errorName}]`);

@@ -46,7 +46,7 @@ export const dump: Action<DumpFlags> = async (context, [directory = ''], flags) 
   const totals = new Totals();
   printer.begin(directory);
   let printed = 0;
-  /** What is wrong is printed wherever it is. */
+  /** Problems are printed regardless of their offset. */
   const isPrinted = (entry: DumpedEntry): boolean => {
     if (entry.kind === 'corrupt' || (entry.kind === 'batch' && entry.gapBefore)) return true;
     const lastOffset = entry.kind === 'batch' ? entry.header.lastOffset : entry.offset;
@@ -81,7 +81,7 @@ export const dump: Action<DumpFlags> = async (context, [directory = ''], flags) 
   );
 };
 
-/** What was found in all. */
+/** Totals for the whole dump. */
 class Totals {
   batches = 0;
   records = 0;
@@ -116,7 +116,7 @@ interface Printer {
   end(totals: Totals): void;
 }
 
-/** What a record says, where that is known: of internal topics, and of the ends of transactions. */
+/** The decoded content of an internal topic's record or a transaction marker. */
 type Meaning = { readonly decoded?: object; readonly unreadable?: string };
 type Reader = (record: StoredRecord, header: BatchHeader) => Meaning;
 
@@ -141,7 +141,7 @@ function printRecords(printer: Printer, totals: Totals, { bytes, header }: Dumpe
       printer.record(record, meaning);
     }
   } catch (error) {
-    // The CRC holds, so this is what its producer sent: still nothing that a consumer could read.
+    // The CRC is valid, so the producer sent these bytes, but no consumer could decode them.
     totals.corrupt += 1;
     printer.entry({ kind: 'corrupt', offset: header.baseOffset, bytes, why: String(error), isBatch: true });
   }

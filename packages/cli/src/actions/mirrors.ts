@@ -59,7 +59,7 @@ export const alter: Action<AlterFlags> = async (context, [name = ''], { set = {}
   if (ops.length === 0) throw new UsageError('Nothing to alter. Use --set or --delete.');
   await context.withClient(async (client) => {
     const admin = client.admin();
-    // A mistyped name would be a new link.
+    // Check that the link exists, because a mistyped name would create a new one.
     await admin.describeMirrors({ links: [name] });
     await admin.incrementalAlterConfigs([{ resource: { type: 'mirror', name }, ops }]);
   });
@@ -172,12 +172,12 @@ export const reverse: Action<ConfirmFlags> = async (context, [link = '', ...name
   return undefined;
 };
 
-/** Where and when partitions were cut last, by topic. */
+/** The last truncation of each partition, by topic. */
 function cutsOf(topics: readonly MirrorTopicDescription[]): ReadonlyMap<string, readonly string[]> {
   return new Map(topics.map(({ topic, partitions }) => [topic, partitions.map(({ cut }) => JSON.stringify(cut))]));
 }
 
-/** What an earlier way back has cut off is no news. */
+/** Omits truncations from an earlier failback. */
 function withoutOldCuts(topic: DescribedTopic, before: ReturnType<typeof cutsOf>): DescribedTopic {
   const old = before.get(topic.topic);
   const partitions = topic.partitions.map((partition, number) =>
@@ -186,7 +186,7 @@ function withoutOldCuts(topic: DescribedTopic, before: ReturnType<typeof cutsOf>
   return { ...topic, partitions };
 }
 
-/** Each partition finds out by itself where the logs part; the first that cannot says why. */
+/** Each partition finds its own divergence point. The first one that fails reports the cause. */
 function waitUntilFollowed(
   context: CommandContext,
   admin: Admin,
@@ -217,7 +217,7 @@ interface DescribedTopic extends Omit<MirrorTopicDescription, 'partitions'> {
 async function described(admin: Admin, links: readonly string[]) {
   const mirrors = await admin.describeMirrors({ links });
   const asked = mirrors.topics.filter(({ state }) => state !== 'promoted').map(({ topic }) => ({ topic }));
-  // No topics at all would mean every one.
+  // An empty list would describe all topics.
   const replicas = asked.length === 0 ? [] : await admin.describeReplicas({ topics: asked });
   const progress = new Map(replicas.map((one) => [`${one.partition}/${one.topic}`, one.mirror]));
   const topics = mirrors.topics.map(
@@ -232,7 +232,7 @@ async function described(admin: Admin, links: readonly string[]) {
   return { links: mirrors.links, topics };
 }
 
-/** The largest, where all are known. */
+/** The maximum, if all values are known. */
 function most(values: readonly (number | undefined)[]): string {
   if (values.length === 0) return '0';
   return values.some((value) => value === undefined || value < 0) ? '?' : String(Math.max(...values.map(Number)));

@@ -26,10 +26,10 @@ interface Flags {
   readonly kubernetesCaFile: string;
 }
 
-/** So long is a cluster waited for before a condition says that it does not answer. */
+/** How long to wait for the cluster before a condition reports it as unreachable. */
 const CALL_MS = 15_000;
 const AGAIN_MS = 3_000;
-/** For what is under way, and to give the lease back. */
+/** Time to finish in-flight work and release the lease. */
 const GRACE_MS = 10_000;
 
 export const operator: Action<Flags> = async (context, _args, flags) => {
@@ -41,7 +41,7 @@ export const operator: Action<Flags> = async (context, _args, flags) => {
   const authorityFile = flags.kubernetesCaFile;
   for (const file of [flags.kubernetesTokenFile, authorityFile]) mustBeThere(file);
   const settings = () => settingsOf(context, flags.clientBootstrap ?? context.bootstrap);
-  // What is missing is told now, not in each resource.
+  // Report missing settings at startup rather than in each resource.
   settings();
   const api = new KubernetesApi({ url, tokenFile: flags.kubernetesTokenFile, authorityFile });
   let problem: string | undefined = 'the cluster has not responded yet';
@@ -67,7 +67,7 @@ export const operator: Action<Flags> = async (context, _args, flags) => {
   try {
     while (!interrupted.aborted) {
       try {
-        // Nodes wait for it, and the cluster for nodes.
+        // Create the CA first: nodes wait for it, and the cluster waits for the nodes.
         await prepareAuthority(options);
         const work = async (client: Parameters<Parameters<CommandContext['withClient']>[0]>[0]) => {
           if (problem !== undefined) say(context, namespace, identity);
@@ -119,7 +119,7 @@ function urlOfPod({ KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port
   return `https://${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 
-/** How the operator's own client connects, but for who it is. Certificates travel in the settings themselves. */
+/** The operator's own connection settings without its credentials. Certificates are inlined. */
 function settingsOf({ security = {} }: CommandContext, bootstrap: readonly string[]): ClientSettings {
   const { 'security.protocol': protocol = 'PLAINTEXT', 'ssl.truststore.location': file } = security;
   const authorities = security['ssl.truststore.certificates'] ?? (file === undefined ? undefined : mustBeThere(file));

@@ -84,10 +84,10 @@ export const produce: Action<ProduceFlags> = async (context, [topic = ''], flags
         await unlessAborted(producer.flush(), terminal.interrupted);
       } finally {
         progress?.stop();
-        // Whatever ended the reading: what was sent is waited for and counted.
+        // However reading ended, wait for the records already sent and count them.
         const graceMs = terminal.interrupted.aborted ? GRACE_MS : undefined;
         await producer.close(graceMs).catch((error: unknown) => delivery.fail(error));
-        // Records that the closing gave up are refused in the turns after it.
+        // Records abandoned by the close are rejected in later event loop iterations.
         await new Promise((resolve) => setImmediate(resolve));
       }
       for (const remark of lines.remarks()) context.note(remark);
@@ -178,14 +178,14 @@ class Sender {
   }
 
   /**
-   * Before the first record, so that input without any creates no topic. A mistyped name is told at once here, where
-   * the producer itself would wait for max.block.ms.
+   * Runs at the first record, so that empty input creates no topic. A mistyped name fails immediately here, whereas the
+   * producer would wait for max.block.ms.
    */
   async prepare({ partition = -1 }: InputRecord): Promise<void> {
     if (this.target.partitions > 0) return this.target.growTo(partition);
     const { keySchema, valueSchema } = this.flags;
     if (keySchema !== undefined || valueSchema !== undefined) {
-      // Loaded only here: languages of schemas take their time.
+      // Loaded lazily, because the schema parsers are slow to load.
       const { EncodedRecords: encoded } = await import('../produce/encoded-records.js');
       this.#encoded = await encoded.of(this.client, this.flags);
     }
@@ -197,7 +197,7 @@ class Sender {
     this.delivery.send(this.#outgoing(encoded, line), bytes + 1);
   }
 
-  /** Written out: a spread costs more here than everything else that is done for a line. */
+  /** Fields are listed explicitly, because a spread would dominate the per-line cost. */
   #outgoing({ key, value, headers, timestamp, partition }: InputRecord, line: number): OutgoingRecord {
     const { name: topic, partitions } = this.target;
     const place = this.flags.partition ?? (this.flags.repartition === true ? undefined : partition);
@@ -231,11 +231,11 @@ function summarise(
   elapsedMs: number,
 ): number {
   const { sent, acknowledged, bytes } = delivery.counts;
-  // With acks 0 a node has received the records, and no leader has said that it has them.
+  // With acks=0, a node has received the records, but no leader has acknowledged them.
   const outcome = acks === 0 ? 'sent' : 'acknowledged';
   const interrupted = context.terminal.interrupted.aborted;
   if (delivery.hasFailed) {
-    // A mistake before the first record is all that there is to say.
+    // If no record was sent, report only the error.
     if (sent === 0) throw delivery.failure;
     const { text, code } = explain(delivery.failure, () => context.bootstrap.join(','));
     const exitCode = interrupted ? EXIT_INTERRUPTED : EXIT_FAILED;

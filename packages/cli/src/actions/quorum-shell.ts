@@ -54,7 +54,7 @@ async function readMetadata({ directory, encryptionKeys }: ShellFlags): Promise<
   );
 }
 
-/** Lines until the input ends or says exit. Of a script, the exit code says whether every line was understood. */
+/** Runs lines until end of input or "exit". For a script, the exit status reports whether every line succeeded. */
 async function converse(context: CommandContext, tree: MetadataShell, isTyped: boolean): Promise<number> {
   const { terminal, output } = context;
   const lines = createInterface({

@@ -91,7 +91,7 @@ export const execute: Action<ExecuteFlags> = async (context, _args, flags) => {
 
 interface VerifyFlags extends PlanFlags, WaitFlags {}
 
-/** Ends with 1 while partitions of the plan are not where it wants them. */
+/** Exits with status 1 while any partition does not match the plan. */
 export const verify: Action<VerifyFlags> = async (context, _args, flags) => {
   const plan = await readPlan(context, flags.plan);
   return context.withClient(async (client) => {

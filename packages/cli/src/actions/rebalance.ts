@@ -114,7 +114,7 @@ async function writePlan(file: string, changes: readonly PartitionReplicas[]): P
   }
 }
 
-/** In portions: what comes after an interruption has not begun. */
+/** Applies the plan in batches, so that an interruption leaves later batches unstarted. */
 async function carryOut(
   context: CommandContext,
   admin: Admin,
@@ -141,7 +141,7 @@ async function carryOut(
   return done === changes.length ? EXIT_OK : EXIT_FAILED;
 }
 
-/** Those that cannot lead yet do so later, by auto.leader.rebalance.enable. */
+/** Replicas that cannot lead yet are elected later, through auto.leader.rebalance.enable. */
 async function electPreferred(admin: Admin, changes: readonly PartitionReplicas[]): Promise<void> {
   const topics = changes.map(({ topic, partition }) => ({ topic, partitions: [partition] }));
   try {

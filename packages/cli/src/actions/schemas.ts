@@ -48,7 +48,7 @@ export const check: Action<SchemaFlags> = async (context, [subject = '', file = 
   return problems.length === 0 ? undefined : EXIT_FAILED;
 };
 
-/** What is all digits is an id, unless a version is asked for. */
+/** A numeric argument is a schema id, unless a version is given. */
 export const get: Action<object> = async (context, [name = '', given]) => {
   const version = given === undefined ? undefined : Number(given);
   const isId = /^\d{1,9}$/.test(name) && version === undefined;
@@ -61,7 +61,7 @@ export const get: Action<object> = async (context, [name = '', given]) => {
   return undefined;
 };
 
-/** Its numbers may have more digits than JSON.parse keeps, and then it stays as it is. */
+/** Leaves the text unchanged if its numbers have more digits than JSON.parse preserves. */
 function indented(text: string): string {
   const parsed: unknown = JSON.parse(text);
   return JSON.stringify(parsed) === text ? JSON.stringify(parsed, undefined, 2) : text;
@@ -70,7 +70,7 @@ function indented(text: string): string {
 export const remove: Action<{ readonly permanent?: boolean } & ConfirmFlags> = async (context, args, flags) => {
   const [subject = '', given] = args;
   const { permanent = false } = flags;
-  // What is not deleted for good can be registered again, and its records can be read.
+  // A soft-deleted schema can be registered again, and its records remain readable.
   if (permanent) await mustConfirm(context, flags, `permanently delete schemas of ${subject}`);
   const chosen = { permanent, ...(given === undefined ? {} : { version: Number(given) }) };
   const versions = await ask(context, (schemas) => schemas.delete(subject, chosen));

@@ -20,7 +20,7 @@ interface ConsumeFlags extends OutputFlags {
 }
 
 const MAX_RECORDS = 100;
-/** After Ctrl-C: acknowledgements are answered, and the rest is given back. */
+/** After Ctrl-C, time to complete acknowledgements and release the remaining records. */
 const GRACE_MS = 5_000;
 
 export const consumeShareGroup: Action<ConsumeFlags> = async (context, [groupId = '', ...topics], flags) => {
@@ -34,7 +34,7 @@ export const consumeShareGroup: Action<ConsumeFlags> = async (context, [groupId 
         flags.decode === true
           ? new (await import('../consume/decoded-records.js')).DecodedRecords(client, plain, context.note)
           : undefined;
-      // A consumer waits for topics that are not there yet. Here they are mistyped.
+      // A consumer waits for topics to be created. On the command line, a missing topic is probably a typo.
       await client.admin().describeTopics(topics);
       const consumer = new QueueConsumer(client.router, {
         // Without settings the group keeps those that it has.

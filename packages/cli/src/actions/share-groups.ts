@@ -47,7 +47,7 @@ export const describeShareGroups: Action<DescribeFlags> = async (context, args, 
   return undefined;
 };
 
-/** Those that are named, or all that there are. */
+/** The named share groups, or all of them. */
 async function namedShareGroups(
   admin: ShareGroupAdmin,
   args: readonly string[],
@@ -113,7 +113,7 @@ export const resetShareGroup: Action<ResetFlags> = async (context, [groupId = ''
       throw new UsageError(`Group ${groupId} has not consumed any topic. Specify topics with --topic.`);
     const questions = partitions.map(({ topic, partition }) => ({ topic, partition, spec }));
     const found = await admin.listOffsets(questions);
-    // No record is so young: on to the end.
+    // If no record is that recent, use the end offset.
     const ends = found.some(({ offset }) => offset < 0)
       ? await admin.listOffsets(questions.map((one) => ({ ...one, spec: 'latest' as const })))
       : found;
@@ -154,7 +154,7 @@ async function consumedOf(
     const [group] = await admin.shareGroups().describe([groupId]);
     return group?.partitions ?? [];
   } catch (error) {
-    // A reset may make the group.
+    // A reset may create the group.
     if (hasCode(error, 'GROUP_ID_NOT_FOUND')) return [];
     throw error;
   }
@@ -164,7 +164,7 @@ interface DeleteOffsetsFlags {
   readonly topic: readonly SelectedTopic[];
 }
 
-/** What a group has of a partition that it forgets. */
+/** The offset that deletes a group's state for a partition. */
 const FORGOTTEN = -1;
 
 export const deleteShareOffsets: Action<DeleteOffsetsFlags> = async (context, [groupId = ''], { topic }) => {

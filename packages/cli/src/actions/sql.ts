@@ -15,7 +15,7 @@ interface SqlFlags {
   readonly format?: 'table' | 'csv' | 'tsv' | 'json';
 }
 
-/** Rows are shown together when none has come for so long, or when there are so many. */
+/** Buffered rows are printed after this idle time, or when the buffer is full. */
 const PAUSE_MS = 100;
 const MANY = 1_000;
 const PROMPT = 'sql> ';
@@ -64,7 +64,7 @@ async function run(
   const over = AbortSignal.any([terminal.interrupted, output.closed, ...(stopped === undefined ? [] : [stopped])]);
   over.addEventListener('abort', stop);
   try {
-    // Leaving the loop waits for the row under way, which may never come.
+    // Leaving the loop would wait for the pending row, which may never arrive.
     const ended = new Promise<'ended'>((resolve) => over.addEventListener('abort', () => resolve('ended')));
     for (;;) {
       const next = await Promise.race([rows.next(), ended]);
@@ -87,7 +87,7 @@ async function converse(context: CommandContext, client: BarnabasClient, flags: 
   );
   let given = '';
   let running: AbortController | undefined;
-  // While a line is read, the terminal gives Ctrl-C to the reader: it ends the statement, or what is typed of one.
+  // Readline receives Ctrl-C while it is active. Cancel the running statement, or discard the typed input.
   lines.on('SIGINT', () => {
     if (running !== undefined) {
       running.abort();
@@ -196,7 +196,7 @@ class RowView {
     this.#pushSoon();
   }
 
-  /** A result without rows has its head all the same. */
+  /** An empty result still prints its header. */
   end(): void {
     if (this.#columns.length > 0 && this.#widths === undefined && this.#rows.length === 0 && !this.context.json) {
       this.context.output.line(
@@ -248,6 +248,6 @@ const shown = (value: unknown): string => {
   return plain(typeof value === 'string' ? value : stringifyJson(value));
 };
 
-/** What would move the cursor, or colour the terminal, is shown by its number. */
+/** Escapes control characters, which could move the cursor or change colors. */
 const plain = (text: string): string =>
   text.replace(/\p{Cc}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);

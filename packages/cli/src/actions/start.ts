@@ -22,7 +22,7 @@ interface StartFlags extends NodeFlags {
   readonly stopWithStdin?: boolean;
 }
 
-/** Where `barnabas up` was killed, its controllers go at the same time: a broker would wait for them in vain. */
+/** If `barnabas up` was killed, its controllers stop at the same time, so a broker must not wait for them. */
 const GRACE_OF_ORPHANS_MS = 2_000;
 
 export const start: Action<StartFlags> = async (context, _args, flags) => {
@@ -65,7 +65,7 @@ function announce(context: CommandContext, node: RunningNode): void {
   output.push();
 }
 
-/** This very program as a shell in the same directory starts it; on npm the name `barnabas` is another project's. */
+/** The command that starts this program from the current directory. On npm, `barnabas` is another project. */
 function programFromHere(): string {
   const script = path.relative('', process.argv[1] ?? '');
   return script === '' || script.startsWith('..') ? 'barnabas' : /\.c?js$/.test(script) ? `node ${script}` : script;

@@ -43,7 +43,7 @@ export const format: Action<FormatFlags> = async (context, _args, flags) => {
   const directory = openDataDirectory(flags.dataDir);
   try {
     const config = await readNodeConfig({
-      // What else its roles need, they say when it starts.
+      // The other roles validate their configuration at startup.
       roles: roles.filter((role) => role === 'controller'),
       layers: layersOf(flags, context.terminal.environment),
       dataDir: directory.path,
@@ -51,7 +51,7 @@ export const format: Action<FormatFlags> = async (context, _args, flags) => {
       newClusterId: () => flags.clusterId,
     });
     const isNew = directory.identity === undefined;
-    // Before the directory is claimed: a mistake here must leave it as it was.
+    // Validate before claiming the directory, so that an error leaves it unchanged.
     const founders = config.controller === undefined ? [] : foundersOf(config.controller, flags);
     directory.claim({ clusterId: flags.clusterId, nodeId: config.nodeId });
     const formatted =
@@ -108,7 +108,7 @@ async function firstUsersOf(
 
 const isSame = (one: NamedUser, two: NamedUser): boolean => one.name === two.name && one.mechanism === two.mechanism;
 
-/** Who votes first, as this controller is to be told. */
+/** The initial voters to store for this controller. */
 function foundersOf(config: ControllerConfig, flags: FormatFlags): readonly Founder[] {
   const { standalone = false, initialControllers } = flags;
   const self = config['node.id'];
@@ -140,7 +140,7 @@ function foundersOf(config: ControllerConfig, flags: FormatFlags): readonly Foun
   return founders;
 }
 
-/** Where the others will reach it. */
+/** The address at which other controllers reach this one. */
 function endpointOf(config: ControllerConfig): string {
   const self = config['controller.quorum.voters']?.find(({ id }) => id === config['node.id']);
   const place = config['controller.advertised.listeners']?.[0] ?? self ?? config['controller.listeners'][0];

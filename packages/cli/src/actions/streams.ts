@@ -110,7 +110,7 @@ export const resetApplication: Action<ResetFlags> = async (context, [application
     for (const { warning } of offsets) if (warning !== undefined) context.note(`warning: ${warning}`);
     if (execute) {
       if (members > 0) await admin.removeGroupMembers(applicationId);
-      // Offsets first: an application that begins between the steps reads its input from where it was told to.
+      // Reset offsets first, so that an application that starts between the steps reads from the new offsets.
       await admin.alterGroupOffsets(
         applicationId,
         offsets.map(({ topic, partition, offset }) => ({ topic, partition, offset })),
@@ -165,7 +165,7 @@ function aimsOfFile(
   });
 }
 
-/** Those that are named must exist. Without names: what the application has committed, but its internal topics. */
+/** Named topics must exist. The default is all topics with committed offsets, except internal topics. */
 async function inputPartitions(
   admin: Admin,
   applicationId: string,

@@ -79,11 +79,11 @@ async function fromArguments(
   const places = partitions.map(({ topic, partition }) => ({ topic, partition }));
   if (before === undefined) return places.map((place) => ({ ...place, beforeOffset: beforeOffset ?? -1 }));
   const found = await client.admin().listOffsets(places.map((place) => ({ ...place, spec: { timestamp: before } })));
-  // -1 where no record is that young: all of them are older.
+  // The offset is -1 if all records are older than the timestamp.
   return found.map(({ topic, partition, offset }) => ({ topic, partition, beforeOffset: offset }));
 }
 
-/** With what is there now, so that an offset outside of the log is named before anything is deleted. */
+/** Checks the offsets against the logs, so that one out of range is reported before anything is deleted. */
 async function checked(admin: Admin, wanted: readonly RecordsToDelete[]): Promise<readonly Cut[]> {
   const ask = (spec: 'earliest' | 'latest') =>
     admin.listOffsets(wanted.map(({ topic, partition }) => ({ topic, partition, spec })));

@@ -25,7 +25,7 @@ export const describeTopics: Action<DescribeFlags> = async (context, names, flag
   let belowMinIsr = 0;
   const described = await context.withClient(async (client): Promise<readonly Shown[]> => {
     const admin = client.admin();
-    // Of what needs a look, topics of the cluster's own are no exception: groups stand still without theirs.
+    // Health filters include internal topics, because groups stall without theirs.
     const named = await namedTopics(admin, names, flags);
     const topics = await chosen(admin, named, flags);
     if (flags.unavailable === true && flags.underMinIsr !== true && !context.json) {
@@ -101,7 +101,7 @@ function filterText({ underReplicated, unavailable, underMinIsr, atMinIsr }: Des
   return texts.filter((text) => text !== false).join(' or ');
 }
 
-/** The partitions that one of the flags names, and the topics that have such; everything if there is none. */
+/** The partitions that match a filter flag, with their topics. Without filters, returns everything. */
 async function chosen(
   admin: Admin,
   topics: readonly TopicDescription[],
@@ -125,13 +125,13 @@ async function chosen(
     .filter(({ partitions }) => partitions.length > 0);
 }
 
-/** Partitions whose leaders say that nobody can write to them. */
+/** Partitions that their leaders report as offline. */
 async function offlineNames(admin: Admin): Promise<ReadonlySet<string>> {
   const offline = await listOfflinePartitions(admin, { timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
   return new Set(offline.map(({ topic, partition }) => `${topic}-${partition}`));
 }
 
-/** What is set for topics themselves; nothing of those whose configuration may not be seen. */
+/** Each topic's overrides. Topics whose configuration the caller may not read have none. */
 async function ownConfigs(
   admin: Admin,
   topics: readonly TopicDescription[],
@@ -160,7 +160,7 @@ type Described = PartitionDescription & {
   /** Of the replica that is furthest behind; null if unknown. */
   readonly lag: number | null;
   readonly replicaStates: PartitionReplicas['replicas'];
-  /** Why nobody can write to it, as its leader says. */
+  /** Why the partition is offline, as reported by its leader. */
   readonly offline?: string;
 };
 
@@ -221,7 +221,7 @@ function rowOf(partition: Described): readonly string[] {
   ];
 }
 
-/** Why nothing is served, where the last replica in sync has lost records. */
+/** Explains why a partition is unavailable after its last in-sync replica lost records. */
 function lossesOf(topic: string, { partition, lostReplicas = [] }: Described): readonly string[] {
   return lostReplicas.map(({ brokerId, fromOffset, toOffset }) => {
     const from =

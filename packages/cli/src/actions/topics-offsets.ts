@@ -22,7 +22,7 @@ export const topicOffsets: Action<OffsetsFlags> = async (context, args, { time: 
   });
   if (found.length === 0 && !context.json) context.note('no topics found');
   if (context.json) context.output.json(found);
-  // As with Kafka's tool nothing stands for no offset, where no record is that young.
+  // As in Kafka's tool, the field is empty if no record is that recent.
   else
     for (const { topic, partition, offset } of found)
       context.output.line(`${topic}:${partition}:${offset < 0 ? '' : offset}`);

@@ -31,7 +31,7 @@ interface Verified extends Pick<Asked, 'topic' | 'partition' | 'leader'> {
 
 /** Partitions that are read at the same time. */
 const AT_ONCE = 4;
-/** Retention may delete what is about to be read; then the partition is begun again. */
+/** Retention may delete records during the comparison, which then restarts for that partition. */
 const ATTEMPTS = 3;
 
 export const verifyReplicas: Action<VerifyFlags> = async (context, names, flags) => {
@@ -78,7 +78,7 @@ async function verify(admin: Admin, asked: Asked, { since, timeoutMs }: VerifyFl
       const questions = [from, 'latest' as const].map((spec) => ({ ...place, topicId, spec }));
       const [start, end] = await admin.listOffsets(questions, { timeoutMs });
       const endOffset = end?.offset ?? 0;
-      // No record is that young.
+      // A negative offset means that no record is that recent.
       range = { fromOffset: start === undefined || start.offset < 0 ? endOffset : start.offset, endOffset };
       const latestOffset = async (): Promise<number> =>
         (await admin.listOffsets(questions.slice(1), { timeoutMs }))[0]?.offset ?? 0;
@@ -94,7 +94,7 @@ async function verify(admin: Admin, asked: Asked, { since, timeoutMs }: VerifyFl
   }
 }
 
-/** Replicas drop superseded records at times of their own. */
+/** Replicas compact independently, so compacted topics are compared differently. */
 async function compactedTopics(
   context: CommandContext,
   admin: Admin,
@@ -152,7 +152,7 @@ function print(context: CommandContext, verified: readonly Verified[]): void {
   }
 }
 
-/** Ranges of one replica. */
+/** The maximum number of ranges printed per replica. */
 const SHOWN = 10;
 
 function toJson({ replicas, error, ...partition }: Verified): object {

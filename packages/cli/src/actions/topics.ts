@@ -9,7 +9,7 @@ import { chosenTopics } from '../topics/chosen-topics.js';
 import { confirmRecordLoss } from '../topics/retention-loss.js';
 import { noteRetention } from '../topics/retention-words.js';
 
-/** A topic that may be deleted need not be counted. */
+/** Time limit for counting records. A topic can be deleted without a count. */
 const LOOK_MS = 2_000;
 
 interface CreateFlags {
@@ -115,7 +115,9 @@ export const alterTopic: Action<AlterFlags> = async (context, [name = ''], flags
   return undefined;
 };
 
-/** Of the new partitions. Kafka's tool takes a list of all, and does not look at those that are there. */
+/**
+ * The assignments of the new partitions. Kafka's tool takes a list for all partitions and ignores the existing ones.
+ */
 async function newAssignments(
   admin: Admin,
   name: string,
@@ -172,7 +174,10 @@ function withRecords(admin: Admin, names: readonly string[]): Promise<string> {
   return Promise.all(described).then((texts) => texts.join(', '));
 }
 
-/** Does the same for each topic; stops at the first failure and says how far it came. A tolerated code gives no result. */
+/**
+ * Runs an operation on each topic, and stops at the first failure, reporting the progress. A tolerated code yields no
+ * result.
+ */
 async function oneByOne<T>(
   names: readonly string[],
   work: (name: string) => Promise<T>,

@@ -28,7 +28,7 @@ interface UpFlags extends ClusterShape {
   readonly graceMs: number;
 }
 
-/** The cluster's own directory is no node's. */
+/** The cluster's own directory belongs to no node. */
 const NO_NODE = 0;
 const READY_TIMEOUT_MS = 60_000;
 const READY_POLL_MS = 50;
@@ -99,7 +99,7 @@ function argsOf(node: PlannedNode, plan: ClusterPlan, clusterId: string, flags: 
   ];
 }
 
-/** Every node says that it serves; this asks whether the cluster agrees about its brokers. */
+/** Every node has reported ready. This waits until the cluster metadata shows all brokers too. */
 async function waitUntilReady(
   context: CommandContext,
   plan: ClusterPlan,

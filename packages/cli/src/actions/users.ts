@@ -38,7 +38,7 @@ export const remove: Action<object> = async (context, [name = '']) => {
   return undefined;
 };
 
-/** The first line: a password in an argument would be seen by all of the machine. */
+/** Reads the first line of standard input. A password in an argument would be visible to other local users. */
 async function passwordFrom({ terminal, note }: CommandContext): Promise<string> {
   if (terminal.stdinIsTerminal) note('Enter the password (input is visible):');
   const [password = ''] = await typedLines(terminal, 1);

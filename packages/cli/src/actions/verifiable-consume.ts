@@ -62,7 +62,7 @@ export const verifiableConsume: Action<ConsumeFlags> = async (context, topics, f
   );
 };
 
-/** Returns where each partition goes on. */
+/** Returns the next offset of each partition. */
 function tellRecords(tell: Tell, records: readonly ConsumerRecord[], isVerbose: boolean) {
   const sets = new Map<
     string,
@@ -83,7 +83,7 @@ function tellRecords(tell: Tell, records: readonly ConsumerRecord[], isVerbose: 
   return partitions.map(({ topic, partition, maxOffset }) => ({ topic, partition, offset: maxOffset + 1 }));
 }
 
-/** A commit that fails is an event too: the partitions may have become another member's. */
+/** A failed commit is also reported as an event: the partitions may have been reassigned. */
 async function commit(consumer: Consumer, tell: Tell, offsets: ReturnType<typeof tellRecords>): Promise<void> {
   try {
     await consumer.commit(offsets);

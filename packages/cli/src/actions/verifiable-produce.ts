@@ -13,7 +13,7 @@ interface ProduceFlags {
   readonly messageCreateTime?: number;
 }
 
-/** After Ctrl-C: what was sent is acknowledged, and told. */
+/** After Ctrl-C, time to receive and report the outstanding acknowledgements. */
 const GRACE_MS = 30_000;
 
 export const verifiableProduce: Action<ProduceFlags> = async (context, [topic = ''], flags) => {

@@ -5,17 +5,17 @@ import { CliError, EXIT_INTERRUPTED } from '../errors.js';
 import { startProgressBar } from '../terminal/progress-bar.js';
 
 export interface Looked<T> {
-  /** What was found, once there is nothing left to wait for; undefined until then. */
+  /** The final result, or undefined while the wait continues. */
   readonly result?: T;
   readonly done: number;
   readonly total: number;
-  /** A few words for the person who waits. */
+  /** Short progress text. */
   readonly text: string;
 }
 
 export interface WaitOptions {
   readonly intervalMs: number;
-  /** What goes on all the same after Ctrl-C, and how to see how far it is. */
+  /** The message after Ctrl-C: what continues in the background, and how to check on it. */
   readonly interrupted: string;
 }
 
@@ -31,7 +31,7 @@ export async function waitUntilDone<T>(
       const { result, done, total, text } = await look();
       bar.update(done, total, text);
       if (result !== undefined) return result;
-      // An interrupted sleep rejects: what ends the loop is the signal below.
+      // An interrupted sleep rejects. The signal check below ends the loop.
       if (!signal.aborted) await sleep(intervalMs, undefined, { signal }).catch(() => {});
       if (signal.aborted) throw new CliError(interrupted, EXIT_INTERRUPTED);
     }

@@ -27,7 +27,10 @@ const CONFIG = {
 const STOP_MS = 30_000;
 
 export class BackupNode {
-  /** `listen` is where the cluster that is restored reaches it; with a file of keys, what it stores is encrypted. */
+  /**
+   * `listen` is the address at which the cluster being restored reaches this node. With a key file, its data is
+   * encrypted.
+   */
   static async open(
     directory: string,
     options: {
@@ -45,7 +48,7 @@ export class BackupNode {
       metrics: new PrometheusMetrics({ processMetrics: false }),
       ...(signal === undefined ? {} : { signal }),
     });
-    // A fault is seen by calls that fail.
+    // A fault surfaces through failing calls.
     node.failed.catch(() => {});
     return new BackupNode(node, new BarnabasClient({ bootstrap: node.bootstrap ?? '', clientId: 'backup' }));
   }
@@ -59,7 +62,7 @@ export class BackupNode {
     this.admin = client.admin();
   }
 
-  /** What an earlier backup has left in clear text, or under an older key, is encrypted with the current one. */
+  /** Whether all data of an earlier backup has been encrypted with the current key. */
   get isRenewed(): boolean {
     return this.node.isRenewed;
   }

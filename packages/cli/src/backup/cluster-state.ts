@@ -35,7 +35,7 @@ const schema = z.object({
   /** ISO 8601. */
   takenAt: z.string(),
   topics: z.array(z.object({ name: z.string(), ends: z.array(z.number()), settings })),
-  /** Of all brokers. */
+  /** Cluster-wide broker defaults. */
   clusterSettings: settings,
   groups: z.array(
     z.object({
@@ -56,7 +56,7 @@ const schema = z.object({
         groupId: z.string(),
         config: z.record(z.string(), z.union([z.string(), z.number()])),
         starts: z.array(z.object({ topic: z.string(), partition: z.number(), startOffset: z.number() })),
-        /** A ShareGroupState in base64: all of it. Earlier releases know `config` and `starts` alone. */
+        /** The complete ShareGroupState in base64. Earlier releases read only `config` and `starts`. */
         state: z.base64().optional(),
       }),
     )
@@ -107,7 +107,7 @@ export async function settingsOf(
   return Object.fromEntries(set.map(({ key, value }) => [key, value]));
 }
 
-/** Only what is committed in topics that are backed up. */
+/** Committed offsets, limited to the topics in the backup. */
 export async function positionsOf(admin: Admin, topics: ReadonlySet<string>): Promise<ClusterState['groups']> {
   const groups: ClusterState['groups'] = [];
   for (const { groupId } of await admin.listGroups()) {
@@ -120,7 +120,7 @@ export async function positionsOf(admin: Admin, topics: ReadonlySet<string>): Pr
   return groups;
 }
 
-/** Only what they remember of topics that are backed up. */
+/** Share group state, limited to the topics in the backup. */
 export async function shareGroupsOf(admin: Admin, topics: ReadonlySet<string>): Promise<ClusterState['shareGroups']> {
   const groups = admin.shareGroups();
   const described = await groups.describe((await groups.list()).map(({ groupId }) => groupId));
@@ -138,7 +138,10 @@ export async function shareGroupsOf(admin: Admin, topics: ReadonlySet<string>): 
   );
 }
 
-/** While all topics are mirrors: as copies, the groups write no dead letters before these take any. */
+/**
+ * Runs while all topics are still mirrors. The groups are restored as copies, so they write no dead letters before the
+ * topics are writable.
+ */
 export async function restoreShareGroups(admin: Admin, { shareGroups }: ClusterState): Promise<void> {
   const groups = admin.shareGroups();
   for (const { groupId, config, starts, state } of shareGroups) {
@@ -175,7 +178,7 @@ export async function limitsOf(
   };
 }
 
-/** A cluster of an earlier release has none of what it does not know. */
+/** Treats a feature that an older cluster does not support as empty. */
 function noneBeforeThere(error: unknown): readonly never[] {
   if (error instanceof BarnabasError && error.errorName === 'UNSUPPORTED_VERSION') return [];
   throw error;
@@ -201,7 +204,7 @@ export async function userNames(client: BarnabasClient): Promise<readonly string
   return users.map(({ name }) => name);
 }
 
-/** All that is kept as configuration. Rules come last: they may deny the restoring user the rest. */
+/** All state that is stored as configuration. ACLs come last, because they may deny the restoring user access. */
 export function changesOf(state: ClusterState): readonly AlterConfigs[] {
   const { topics, clusterSettings, users, rules, tenants, groupSettings, clientMetrics } = state;
   const change = (resource: ConfigResource, values: Readonly<Record<string, string>>): AlterConfigs => ({

@@ -16,7 +16,7 @@ export interface ConsumeMeasurement {
 export interface ConsumePlan {
   readonly topic: string;
   readonly partitions: readonly number[];
-  /** Undefined: all that are there at the start. */
+  /** If undefined, all records that exist at the start. */
   readonly records: number | undefined;
   readonly stop: AbortSignal;
   readonly progress?: Progress | undefined;
@@ -54,15 +54,15 @@ export async function measureConsume(consumer: Consumer, plan: ConsumePlan): Pro
 
 export interface GroupPlan {
   readonly topic: string;
-  /** Undefined: until none comes any more. */
+  /** If undefined, reads until the timeout expires. */
   readonly records: number | undefined;
-  /** So long without a record ends it; the silence is not measured. */
+  /** The run ends after this long without a record. The idle time is not measured. */
   readonly timeoutMs: number;
   readonly stop: AbortSignal;
   readonly progress?: Progress | undefined;
 }
 
-/** As a member of the consumer's group, from when it first has partitions. */
+/** Measures consumption as a group member, starting at the first assignment. */
 export async function measureGroupConsume(consumer: Consumer, plan: GroupPlan): Promise<ConsumeMeasurement> {
   const wanted = plan.records ?? Number.POSITIVE_INFINITY;
   const end = () => void consumer.close();

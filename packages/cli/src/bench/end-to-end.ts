@@ -25,7 +25,7 @@ export interface EndToEndPlan {
   readonly stop: AbortSignal;
 }
 
-/** Records before measuring begins: connections are made and code is compiled meanwhile. */
+/** Warm-up time before measuring, for connection setup and JIT compilation. */
 const WARM_UP_MS = 1000;
 
 export async function measureEndToEnd(
@@ -58,7 +58,7 @@ export function dueBy(elapsedMs: number, rate: number): number {
 
 interface Run {
   readonly started: number;
-  /** The first so many are not measured. */
+  /** The number of initial records that are not measured. */
   readonly warmUp: number;
   readonly records: number;
 }

@@ -7,7 +7,7 @@ import { readAtMost } from '../text/read-file.js';
 
 export type Payloads = (record: number) => Buffer;
 
-/** Distinct values, so that compression has as little to find as in real data that was compressed before. */
+/** Distinct values, so that the payloads are as incompressible as already compressed data. */
 const DISTINCT_VALUES = 64;
 
 export function randomPayloads(recordSize: number): Payloads {
@@ -38,7 +38,7 @@ export async function payloadsOf(file: string, delimiter: Buffer): Promise<reado
   throw new CliError(`${file} contains no payloads. Put one value on each line, or set --payload-delimiter.`);
 }
 
-/** Nothing behind the last delimiter is no value; elsewhere it is an empty one. */
+/** A trailing delimiter does not add a value. Elsewhere, adjacent delimiters give an empty value. */
 export function splitPayloads(bytes: Buffer, delimiter: Buffer): readonly Buffer[] {
   const values: Buffer[] = [];
   let from = 0;

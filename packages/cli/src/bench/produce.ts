@@ -11,7 +11,7 @@ export interface ProduceMeasurement {
   readonly bytes: number;
   readonly elapsedMs: number;
   readonly latencyMs: Percentiles;
-  /** That were committed; absent without transactions. */
+  /** The number of committed transactions. Absent without transactions. */
   readonly transactions?: number;
 }
 
@@ -19,18 +19,18 @@ export interface ProducePlan {
   readonly topic: string;
   readonly records: number;
   readonly payloads: Payloads;
-  /** The first records, which count for nothing: connections are made and code is compiled meanwhile. */
+  /** Initial records that are not measured, to allow for connection setup and JIT compilation. */
   readonly warmupRecords?: number;
-  /** Records a second at most. */
+  /** Maximum records per second. */
   readonly rate: number | undefined;
   /** Commit what was sent whenever this time has passed; undefined: the producer has no transactions. */
   readonly transactionMs?: number | undefined;
   readonly stop: AbortSignal;
-  /** What was sent, warm-up and all. */
+  /** Counts all records sent, including the warm-up. */
   readonly progress?: Progress | undefined;
 }
 
-/** One latency in so many records is measured: a closure for each record would be measured with it. */
+/** Latency is sampled once per this many records, because a closure per record would distort the result. */
 const SAMPLE_EVERY = 100;
 
 /** Rejects with the first record's failure. */
@@ -65,7 +65,7 @@ export async function measureProduce(producer: Producer, plan: ProducePlan): Pro
   return { records: sent, bytes, elapsedMs, latencyMs: latencies.percentiles(), ...transactions?.counted };
 }
 
-/** One transaction after the other. */
+/** Runs transactions sequentially. */
 class Commits {
   #dueMs = 0;
   #isOpen = false;

@@ -20,7 +20,7 @@ export class Progress {
   }
 }
 
-/** Tells of the progress of the work whenever the interval is over; undefined: says nothing. */
+/** Reports progress at each interval, or never if the interval is undefined. */
 export async function withReports<T>(
   intervalMs: number | undefined,
   say: (text: string) => void,

@@ -57,7 +57,7 @@ function withEntity(command: Command): Command {
     )
     .option('--entity-name <name>', 'entity name; one for each type, in the same order')
     .option('--entity-default', 'select the default entity instead of a named one');
-  // Names and defaults belong to the types in the order in which they stand.
+  // Names and defaults are matched to entity types in command line order.
   const names: (string | null)[] = [];
   const add = (name: string | null) => {
     names.push(name);

@@ -6,18 +6,18 @@ export interface Candidate {
   readonly description: string;
 }
 
-/** Names that the definition of the commands does not have. */
+/** Completion sources that are looked up at runtime. */
 export type Wanted = 'files' | 'topics' | 'groups' | 'brokers' | 'profiles' | 'explained';
 
 export interface Completion {
   readonly candidates: readonly Candidate[];
   readonly wanted: Wanted | undefined;
-  /** The options that the words before give, as far as they say where the cluster is. */
+  /** Connection options found in the preceding words. */
   readonly bootstrap: string | undefined;
   readonly profile: string | undefined;
 }
 
-/** `words` are those behind the program's name; the last one is being typed, and may be empty. */
+/** `words` are the arguments after the program name. The last one is being typed, and may be empty. */
 export function complete(program: Command, words: readonly string[]): Completion {
   const typed = words.at(-1) ?? '';
   const given = new Map<string, string>();

@@ -5,7 +5,7 @@
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof SHELLS)[number];
 
-/** Bash cuts words at `:` and `=` too, so that what stands before in the word is taken off the answers. */
+/** Bash also splits words at `:` and `=`, so the preceding part of the word is stripped from the completions. */
 const BASH = `_barnabas() {
   local line="\${COMP_LINE:0:COMP_POINT}" cur="\${COMP_WORDS[COMP_CWORD]}" IFS=$'\\n' word
   local typed="\${line##*[[:space:]]}" answers

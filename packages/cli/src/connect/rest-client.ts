@@ -7,7 +7,7 @@ export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
 
 const TIMEOUT_MS = 90_000;
 
-/** What the worker answers, with its status of HTTP. */
+/** An error response from the worker, with its HTTP status. */
 export class WorkerRefusal extends CliError {
   constructor(
     message: string,
@@ -56,7 +56,7 @@ export async function callWorker<Answer>(given: string, method: Method, path: st
 
 export const connectorPath = (name: string): string => `/connectors/${encodeURIComponent(name)}`;
 
-/** Creates or changes a connector. `hasState`: it is in the state in which new ones are to be. */
+/** Creates or updates a connector. `hasState` reports whether it is in the requested initial state. */
 export async function createConnector(
   url: string,
   { name, config, state }: NewConnector,

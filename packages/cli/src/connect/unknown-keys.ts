@@ -14,11 +14,11 @@ export function unknownKeys(given: readonly string[], known: readonly string[]):
 const OPEN_TO_WORKERS =
   /^((producer|consumer|admin|(key|value|header)\.converter|config\.providers|listeners\.https|(config|offset|status)\.storage|ssl|sasl)\.|security\.protocol$)/;
 
-/** What Kafka Connect's workers have, and workers here see to by themselves. */
+/** Kafka Connect worker keys for things that Barnabas workers handle automatically. */
 const NEEDLESS =
   /^((session|rebalance|request|offset\.flush)\.timeout\.ms|heartbeat\.interval\.ms|(connections|metadata|retry|reconnect|socket)\..*|client\.(id|dns\.lookup)|connect\.protocol|scheduled\.rebalance\..*|(inter\.)?worker\..*|(send|receive)\.buffer\.bytes|plugin\.discovery|metrics?\..*|auto\.include\.jmx\.reporter|internal\..*|topic\.tracking\.enable|offset\.storage\.file\.filename)$/;
 
-/** Kafka Connect's too, and without a counterpart. */
+/** Kafka Connect worker keys that have no equivalent. */
 const MISSING =
   /^(access\.control\.|admin\.listeners|response\.http\.|rest\.advertised\.listener$|topic\.tracking\.allow\.reset$)/;
 

@@ -9,7 +9,7 @@ export interface PlacedRecord extends TopicPartition {
   readonly record: BatchRecord;
 }
 
-/** Further back by this much at each look that did not find enough. */
+/** The factor by which the window grows after each read that found too few records. */
 const GROWTH = 8;
 
 /** The last `count` records, oldest first. Leaves the consumer assigned, at the ends. */

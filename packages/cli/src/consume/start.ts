@@ -5,7 +5,7 @@ import { InvalidArgumentError } from 'commander';
 import { CliError, UsageError } from '../errors.js';
 import { parseMoment } from '../text/times.js';
 
-/** An end of each partition, an offset, or so many offsets before the end. */
+/** The start or end of each partition, an absolute offset, or a distance from the end. */
 export type OffsetFlag = 'earliest' | 'latest' | { readonly offset: number } | { readonly beforeEnd: number };
 
 export function offsetFlag(text: string): OffsetFlag {
@@ -82,7 +82,7 @@ export async function placed(
   return partitions.map(({ topic, partition }) => ({ topic, partition, position }));
 }
 
-/** So many offsets before the end of each partition, or where it begins. */
+/** A position that many offsets before the end of each partition, but not before its start. */
 async function beforeEnds(
   consumer: Consumer,
   partitions: readonly TopicPartition[],

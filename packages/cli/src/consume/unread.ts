@@ -13,7 +13,7 @@ export async function* batchesToEnds(
     ends.every(({ topic, partition, offset }) => consumer.position({ topic, partition }) >= offset);
   if (isAtEnds()) return;
   let isWoken = false;
-  // Markers of transactions, and what compaction has emptied, bring no batch: only the position tells.
+  // Transaction markers and compacted ranges deliver no batch, so only the position reveals that the end was reached.
   const looking = setInterval(() => {
     if (isWoken || !isAtEnds()) return;
     isWoken = true;
@@ -22,7 +22,7 @@ export async function* batchesToEnds(
   try {
     for await (const batch of consumer.batches()) {
       yield batch;
-      // Woken, this loop must end by that, or the next one would.
+      // After a wakeup, let the wakeup end this loop. Otherwise it would end the next one.
       if (!isWoken && isAtEnds()) return;
     }
   } finally {

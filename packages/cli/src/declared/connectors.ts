@@ -14,7 +14,7 @@ interface Validated {
 export function connectorsAt(url: string): Connectors {
   return {
     async get(name) {
-      // A name that is not there is no failure here.
+      // A connector that does not exist is not an error here.
       const all = await callWorker<readonly string[]>(url, 'GET', '/connectors');
       return all.includes(name) ? callWorker<Config>(url, 'GET', `${connectorPath(name)}/config`) : undefined;
     },
@@ -29,7 +29,7 @@ export function connectorsAt(url: string): Connectors {
         const run = await callWorker<Partial<NonNullable<Run>>>(url, 'GET', `${connectorPath(name)}/status`);
         return run.connector && { ...run, connector: run.connector, tasks: run.tasks ?? [] };
       } catch (error) {
-        // One that has just been made has none yet.
+        // A newly created connector has no status yet.
         if (error instanceof WorkerRefusal && error.status === 404) return undefined;
         throw error;
       }

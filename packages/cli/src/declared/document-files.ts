@@ -18,7 +18,7 @@ export async function readFiles(context: CommandContext, names: readonly string[
   return texts;
 }
 
-/** A directory with all below it, but for hidden files, in the order of names. */
+/** Lists a directory recursively in name order, excluding hidden files. */
 function filesOf(name: string): readonly string[] {
   let isDirectory: boolean;
   try {
@@ -33,7 +33,7 @@ function filesOf(name: string): readonly string[] {
     .flatMap((entry) => filesOf(path.join(name, entry.name)));
 }
 
-/** Files are found from where the document is, Secrets among the documents. */
+/** Files are resolved relative to the document, and Secrets among the documents. */
 export function sourcesOf(
   context: CommandContext,
   { secrets }: ReadDocuments,

@@ -38,7 +38,7 @@ export function connectSections(): readonly Section[] {
   ];
 }
 
-/** Those in the box. */
+/** The bundled connectors. */
 function connectors(): readonly Section[] {
   return box().flatMap((module) =>
     Object.entries((createRequire(__filename)(module) as ConnectorModule).connectors).map(
@@ -54,7 +54,7 @@ function connectors(): readonly Section[] {
 const keysOf = (kinds: typeof TRANSFORMS | typeof PREDICATES) =>
   [...kinds].map(([className, { keys }]) => [className, keys] as const);
 
-/** Transforms of one side exist twice, with the same keys. */
+/** Key and value variants of a transform share their configuration keys. */
 function classes(
   all: readonly (readonly [className: string, keys: readonly ConfigKey[]])[],
   about: string,

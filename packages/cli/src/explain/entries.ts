@@ -18,7 +18,7 @@ export interface KeyEntry extends Common {
   readonly dynamic: boolean;
 }
 
-/** Of a program that uses one of the libraries. */
+/** An option of one of the libraries. */
 export interface OptionEntry extends Common {
   readonly kind: 'option';
   /** Empty where the option has none. */
@@ -44,7 +44,7 @@ export interface MetricEntry extends Common {
   readonly kafka: readonly string[];
 }
 
-/** A metric of Kafka's that is found in another way. */
+/** A Kafka metric that has no direct equivalent. */
 export interface KafkaMetricEntry extends Common {
   readonly kind: 'kafka-metric';
 }
@@ -52,7 +52,7 @@ export interface KafkaMetricEntry extends Common {
 /** A command line tool of Kafka's. */
 export interface KafkaToolEntry extends Common {
   readonly kind: 'kafka-tool';
-  /** What does its job; undefined where no command does. */
+  /** The equivalent command, if there is one. */
   readonly command?: string;
 }
 

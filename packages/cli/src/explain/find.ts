@@ -11,7 +11,7 @@ export interface Match {
 }
 
 export interface Found {
-  /** The names are these, or else only parts of them. */
+  /** Whether the names match exactly rather than partially. */
   readonly isExact: boolean;
   readonly matches: readonly Match[];
   /** Keys whose names end with an exact one: log.retention.ms for retention.ms. */
@@ -71,19 +71,19 @@ function some(sections: readonly Section[], isMeant: (entry: Entry) => boolean, 
 
 const namesOf = ({ name, aliases = [] }: Entry | Section): readonly string[] => [name, ...aliases];
 
-/** Case and what stands between words do not count: an environment variable has underscores for dots. */
+/** Ignores case and separators, since environment variables use underscores for dots. */
 const plain = (name: string): string =>
   name
     .trim()
     .toLowerCase()
     .replaceAll(/[._\s-]+/g, '.');
 
-/** What may stand around a name where people find it. */
+/** Variants of a name without the prefixes and suffixes that it may have been copied with. */
 function spellingsOf(asked: string): ReadonlySet<string> {
   const name = asked.trim();
   const [, variable = name] = /^BARNABAS_([A-Z0-9_]+)$/.exec(name) ?? [];
   const [, ofListener = name] = /^listener\.name\.\w+\.(.+)$/i.exec(name) ?? [];
-  // A series has labels, and a histogram's has an end of its own.
+  // Strip a series' labels and a histogram's suffix.
   const metric = name.replace(/\{.*$/, '');
   const histogram = metric.replace(/_(bucket|sum|count)$/, '');
   return new Set([name, variable, ofListener, metric, histogram].map(plain));

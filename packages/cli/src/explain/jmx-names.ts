@@ -4,7 +4,7 @@
  */
 
 const OBJECT = /^[\w.-]+:\s*type=([^,:\s]+)(.*)$/s;
-/** What exporters put behind a name to say which of its figures this is. */
+/** Suffixes that exporters append to identify a statistic. */
 const FIGURE =
   /_(total|count|value|rate|mean|min|max|avg|stddev|\d+thpercentile|(one|five|fifteen)minuterate|meanrate|percent|created)$/;
 
@@ -13,7 +13,7 @@ export function namesInJmx(text: string): readonly string[] {
   const [, type = '', rest = ''] = OBJECT.exec(text) ?? [];
   if (type === '') return namesInSeries(text.toLowerCase());
   const name = /\bname=([^,:\s]+)/.exec(rest)?.[1];
-  // An attribute stands behind the object: `…,client-id=a:records-lag-max`, or `… Attribute: records-lag-max`.
+  // An attribute follows the object name: `…,client-id=a:records-lag-max`, or `… Attribute: records-lag-max`.
   const attribute = /[:\s]([\w-]+)\s*$/.exec(rest)?.[1];
   // Quotas have these types, which are everyday words.
   const meant = /^(?:Produce|Fetch|Request)$/.test(type) ? 'throttle-time' : type;

@@ -70,7 +70,7 @@ function entryText(entry: Entry, { name }: Section, columns: number): string {
   return [`${entry.name} (${name})`, ...lines].join('\n');
 }
 
-/** Breaks lines between words; `indent` stands before all but the first. */
+/** Wraps at word boundaries, and prefixes all lines but the first with `indent`. */
 function wrapped(text: string, columns: number, indent: string): string {
   const lines: string[] = [];
   let line = '';
@@ -114,7 +114,7 @@ function sectionMarkdown({ section, entries, isWhole }: Match): string {
   ].join('\n');
 }
 
-/** What stands in backticks is left alone, but for what ends a cell. */
+/** Escapes Markdown. Within backticks, only cell separators are escaped. */
 function escaped(text: string): string {
   const parts = text.replaceAll('|', '\\|').split('`');
   return parts.map((part, index) => (index % 2 === 0 ? part.replaceAll(/[<*]|(?<!\w)_/g, '\\$&') : part)).join('`');
@@ -129,7 +129,7 @@ export function asJson(matches: readonly Match[]): readonly object[] {
   );
 }
 
-/** What there is to look up. */
+/** Lists the available sections. */
 export function overview(sections: readonly Section[], columns: number): string {
   const lines = CHAPTERS.map((chapter) => {
     const names = sections.filter((section) => section.chapter === chapter).map(({ name }) => name);

@@ -23,7 +23,7 @@ export function offsetsTable(groups: readonly GroupLag[]): TableParts {
   return [OFFSETS_HEAD, rows];
 }
 
-/** The epoch of a static member that has stopped, and has its place until its session is over. */
+/** The epoch of a static member that has stopped and keeps its assignment until its session expires. */
 const AWAY = -2;
 
 export function membersTable(groups: readonly GroupDescription[]): TableParts {
@@ -77,7 +77,7 @@ export interface GroupTotals {
   readonly lag: number;
   /** Of the partition that is furthest behind in time. */
   readonly lagMs: number;
-  /** Partitions of which one of the two is not known. */
+  /** The number of partitions whose lag in records or time is unknown. */
   readonly unknown: number;
 }
 

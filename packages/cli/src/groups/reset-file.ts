@@ -60,7 +60,7 @@ interface Columns {
 const OF_ONE: Columns = { group: -1, topic: 0, partition: 1, offset: 2 };
 const OF_SEVERAL: Columns = { group: 0, topic: 1, partition: 2, offset: 3 };
 
-/** With the columns that the titles name, or else those of Kafka's order. What stands above the titles is no data. */
+/** Uses the header's columns, or Kafka's column order without a header. Rows above the header are ignored. */
 function dataOf(rows: readonly CsvRow[]): readonly { readonly row: CsvRow; readonly columns: Columns }[] {
   const titles = rows.findIndex((row) => titledColumns(row) !== undefined);
   const named = titles === -1 ? undefined : titledColumns(rows[titles]);

@@ -14,9 +14,9 @@ export interface PartitionFacts {
   readonly partition: number;
   /** Undefined: nothing is committed. */
   readonly committed: number | undefined;
-  /** Any, unless `needsStart`. */
+  /** Meaningful only if `needsStart` is true. */
   readonly logStartOffset: number;
-  /** Any, unless `needsEnd`. */
+  /** Meaningful only if `needsEnd` is true. */
   readonly logEndOffset: number;
   /** `time`: the first record at or after it; undefined where there is none. */
   readonly found?: number | undefined;
@@ -27,21 +27,21 @@ export interface PlannedOffset {
   readonly partition: number;
   readonly committed: number | undefined;
   readonly offset: number;
-  /** What the person who asked might not expect. */
+  /** Explains a result that the user might not expect. */
   readonly warning: string | undefined;
 }
 
-/** Whether the start of the log has a say. */
+/** Whether the reset depends on the log start offset. */
 export function needsStart({ to }: Reset): boolean {
   return to === 'earliest' || to === 'offset' || to === 'shift';
 }
 
-/** Whether its end has. */
+/** Whether the reset depends on the log end offset. */
 export function needsEnd({ to }: Reset, committed: number | undefined): boolean {
   return to === 'current' ? committed === undefined : to !== 'earliest';
 }
 
-/** Undefined where the reset says nothing of the partition: a shift of what is not committed. */
+/** Returns undefined for a shift of a partition that has no committed offset. */
 export function planOffset(reset: Reset, facts: PartitionFacts): PlannedOffset | undefined {
   const { topic, partition, committed, logStartOffset, logEndOffset } = facts;
   const name = `${topic}-${partition}`;

@@ -6,19 +6,16 @@ import type { Finding } from './judge.js';
 export interface ShownCertificate {
   readonly validFromMs: number;
   readonly validToMs: number;
-  /** Why it does not hold for the name under which the node was called; undefined if it does. */
+  /** Why the certificate is not valid for the node's host name, or undefined if it is. */
   readonly wrongName: string | undefined;
 }
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const DAY_MS = 86_400_000;
-/** As the alert BarnabasCertificateExpires. */
+/** The same threshold as the BarnabasCertificateExpires alert. */
 const LEAST_DAYS = 14;
 
-/**
- * The certificate that a server shows. Does not check which authority signed it: clients do that. Rejects with an error
- * that has a code.
- */
+/** Fetches a server's certificate without verifying its CA, which clients do. Rejects with an error that has a code. */
 export function certificateOf(address: string): Promise<ShownCertificate> {
   const at = address.lastIndexOf(':');
   const host = address.slice(0, at).replace(/^\[(.*)\]$/, '$1');

@@ -4,7 +4,7 @@ import type { Admin } from '@barnabas/client';
 import { minIsrOf } from '../topics/replication-state.js';
 import type { ClusterFacts } from './judge.js';
 
-/** A cluster that is ill answers late, or not at all. */
+/** An unhealthy cluster responds late or not at all. */
 const ANSWER_MS = 8_000;
 
 export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { readonly clusterId: string }> {

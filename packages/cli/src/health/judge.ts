@@ -11,11 +11,11 @@ import type {
 import { count } from '../text/quantities.js';
 import { isUnderReplicated } from '../topics/replication-state.js';
 
-/** `critical`: something does not work now. `warning`: it works, and one failure more may end that. */
+/** `critical`: something is failing now. `warning`: it works, but one more failure may break it. */
 export type Severity = 'critical' | 'warning';
 
 export interface Finding {
-  /** A word for machines. */
+  /** A machine-readable identifier. */
   readonly check: string;
   readonly severity: Severity;
   readonly text: string;
@@ -32,17 +32,17 @@ export interface ClusterFacts {
   readonly topics: readonly TopicDescription[];
   /** min.insync.replicas of topics; empty if it could not be asked. */
   readonly minIsr: ReadonlyMap<string, number>;
-  /** What leaders say of themselves; absent if they could not be asked. */
+  /** Partitions that their leaders report as offline. Absent if the leaders could not be queried. */
   readonly offline?: readonly OfflinePartition[];
   /** Background work without progress; absent if the brokers could not be asked. */
   readonly stalled?: readonly (StalledCleanup & { readonly brokerId: number })[];
 }
 
-/** A controller that has not been heard of for so long counts as down. */
+/** A controller that has been silent for this long counts as down. */
 const SILENT_MS = 10_000;
 const SHOWN_ITEMS = 5;
 
-/** What is wrong, the worst first. */
+/** Returns the findings, most severe first. */
 export function judge(facts: ClusterFacts): readonly Finding[] {
   const { brokers, topics, minIsr } = facts;
   const partitions = topics.flatMap(({ name, partitions: all }) =>
@@ -184,7 +184,7 @@ function quorumFindings({ quorum, quorumError }: ClusterFacts): readonly Finding
   );
 }
 
-/** Nothing where it concerns nothing. */
+/** Builds a finding about the items, or none if there are no items. */
 export function about(
   items: readonly string[],
   noun: string,

@@ -9,7 +9,7 @@ import type { ShownCertificate } from './certificates.js';
 import { formatBytes } from '../text/quantities.js';
 import type { Finding } from './judge.js';
 
-/** A node that is asked, by the name under which it is known. */
+/** A node to probe, with its display name. */
 export interface NodePlace {
   /** `broker 1`, for example. */
   readonly name: string;
@@ -19,11 +19,11 @@ export interface NodePlace {
 export interface ReachedNode extends NodePlace {
   /** Why it cannot be reached from here; undefined if it can. */
   readonly problem: 'name' | 'connection' | undefined;
-  /** A code of the system. */
+  /** A system error code. */
   readonly code: string | undefined;
-  /** What it shows who comes by TLS; undefined without TLS. */
+  /** The node's certificate, or undefined without TLS. */
   readonly certificate?: ShownCertificate | undefined;
-  /** By how much its clock is ahead of this machine's: somewhere between the two. Undefined if it has not told. */
+  /** Lower and upper bounds on how far the node's clock is ahead of this machine's. Undefined if unknown. */
   readonly clockMs: readonly [from: number, to: number] | undefined;
 }
 
@@ -46,7 +46,7 @@ export async function reach(place: NodePlace, isTls = false): Promise<ReachedNod
       return { ...place, problem: undefined, code: undefined, certificate, clockMs: undefined };
     }
     const { dateMs } = await askNode(place.address);
-    // The date is cut to the second, and was written somewhere between question and answer.
+    // The date is truncated to the second, and was generated between the request and the response.
     const clockMs = dateMs === undefined ? undefined : ([dateMs - Date.now(), dateMs + 1_000 - before] as const);
     return { ...place, problem: undefined, code: undefined, clockMs };
   } catch (error) {
@@ -54,7 +54,7 @@ export async function reach(place: NodePlace, isTls = false): Promise<ReachedNod
   }
 }
 
-/** Members of groups, transactions and times of records bear less than this. */
+/** Group sessions, transactions and record timestamps tolerate less skew than this. */
 const CLOCK_LIMIT_MS = 5_000;
 
 export function judgeReach(nodes: readonly ReachedNode[]): readonly Finding[] {

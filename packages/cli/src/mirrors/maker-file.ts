@@ -16,11 +16,11 @@ export interface MakerLink {
 
 export interface MakerPlan {
   readonly links: readonly MakerLink[];
-  /** What became of keys that no link has, a sentence for each reason. */
+  /** Notes on the keys that were not imported, one per reason. */
   readonly notes: readonly string[];
 }
 
-/** MirrorMaker's own, where the file has none. */
+/** MirrorMaker's defaults, used if the file sets none. */
 const EXCLUDED = {
   'topics.exclude': '.*[-.]internal, .*\\.replica, __.*',
   'groups.exclude': 'console-consumer-.*, connect-.*, __.*',
@@ -111,7 +111,7 @@ function prefixOf(flow: (key: string) => string | undefined, source: string): st
   throw new UsageError(`${policy} is not supported. Remove it from the file, and use --set topic.prefix=…`);
 }
 
-/** One interval serves for all that a link looks at: the shortest. */
+/** A link has a single refresh interval, so the shortest one is used. */
 function intervalOf(file: Keys, flow: string): string | undefined {
   const seconds = Object.entries(file)
     .map(([key, value]) => [key.startsWith(flow) ? key.slice(flow.length) : key, Number(value)] as const)
@@ -120,7 +120,7 @@ function intervalOf(file: Keys, flow: string): string | undefined {
   return seconds.length === 0 ? undefined : String(Math.max(LEAST_INTERVAL_MS, Math.min(...seconds) * 1000));
 }
 
-/** What a person has to prepare on the brokers. */
+/** Rejects settings that require the user to prepare files on the brokers. */
 function check(name: string, settings: Keys): void {
   if (settings['bootstrap.servers'] === undefined) throw new UsageError(`The file has no ${name}.bootstrap.servers`);
   const isLogin = settings['sasl.username'] !== undefined && settings['sasl.password.location'] === undefined;

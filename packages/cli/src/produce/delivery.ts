@@ -16,7 +16,7 @@ export class Delivery {
   #failure: unknown;
   #hasFailed = false;
 
-  /** With a condition records wait for `append`. */
+  /** For a conditional append, records are buffered until `append` is called. */
   readonly #gathered: OutgoingRecord[] = [];
 
   constructor(

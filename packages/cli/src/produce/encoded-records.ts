@@ -40,7 +40,7 @@ export class EncodedRecords {
   }
 }
 
-/** Nothing stays nothing: it deletes. */
+/** A null value stays null, because it is a tombstone. */
 function encoded<B extends Uint8Array | null | undefined>(
   bytes: B,
   writer: SchemaWriter | undefined,

@@ -32,7 +32,7 @@ const EXTENSIONS = ['.yaml', '.yml', '.properties'] as const;
 const KNOWN_KEYS = ['bootstrap.servers', 'client.id'];
 const SECURITY_KEY = /^(security|ssl|sasl)\./;
 
-/** The person's own directory first. A path that is not absolute counts for nothing, as the XDG rules say. */
+/** The user's own directory comes first. Relative paths are ignored, as the XDG specification requires. */
 export function profileDirectories(environment: Variables): readonly string[] {
   const { HOME = '', XDG_CONFIG_HOME = '', XDG_CONFIG_DIRS = '' } = environment;
   const own = path.isAbsolute(XDG_CONFIG_HOME) ? XDG_CONFIG_HOME : HOME === '' ? '' : path.join(HOME, '.config');
@@ -73,7 +73,7 @@ export function readProfile(name: string, environment: Variables): Profile {
   return { ...found, settings: Object.fromEntries(settings) };
 }
 
-/** Throws for settings that would not be kept to: a connection without them is not what the profile means. */
+/** Throws for unknown settings, because ignoring them would connect differently than the profile intends. */
 export function connectionOf({ name, file, settings }: Profile): ProfileConnection {
   const security: Record<string, string> = {};
   for (const [key, value] of Object.entries(settings)) {
@@ -121,7 +121,7 @@ export function writeProfile(
   if (existing !== undefined && !(mayReplace && existing.file === file)) {
     throw new CliError(`Profile ${name} already exists. Edit ${existing.file}, or add --replace.`);
   }
-  // A text of JSON is one of YAML.
+  // A JSON string is valid YAML.
   const lines = Object.entries(settings).map(([key, value]) => {
     const kept = key.endsWith('.location') ? path.resolve(value) : value;
     return `${key}: ${JSON.stringify(kept)}\n`;

@@ -14,7 +14,7 @@ import type { Move } from './throttles.js';
 export interface BeginOptions {
   /** Bytes a second that each broker may copy. */
   readonly throttle?: number | undefined;
-  /** Also beside other moves. */
+  /** Allows the plan to run alongside other reassignments. */
   readonly additional?: boolean;
   readonly forbidReplicationFactorChange?: boolean;
 }
@@ -28,7 +28,7 @@ export async function begin(
   const moves = plan.map((one) => ({ ...one, before: (before.get(nameOf(one)) ?? missing(one)).settled }));
   const ongoing = await admin.listPartitionReassignments();
   if (!additional) mustBeAlone(ongoing);
-  // First: a broker makes the logs that it does not have yet where it was told.
+  // Set the directories first, so that brokers create new logs in the requested place.
   const directories = plan.flatMap(directoriesOf);
   if (directories.length > 0) await admin.alterReplicaLogDirs(directories);
   if (throttle !== undefined) {
@@ -38,7 +38,7 @@ export async function begin(
   try {
     await admin.alterPartitionReassignments(plan, { forbidReplicationFactorChange });
   } catch (error) {
-    // Nothing moves: nothing is to be throttled either.
+    // The reassignment did not start, so remove the throttle.
     if (throttle !== undefined && !(error instanceof PartialFailureError)) await unthrottle(admin, plan);
     throw error;
   }
@@ -51,7 +51,7 @@ function directoriesOf({ topic, partition, replicas, logDirs = [] }: PartitionRe
   });
 }
 
-/** As Kafka's tool does: who does not know of other moves would be surprised by what they take of disks and network. */
+/** As in Kafka's tool, rejects concurrent reassignments, whose disk and network load the user may not expect. */
 function mustBeAlone(ongoing: readonly OngoingReassignment[]): void {
   if (ongoing.length === 0) return;
   const advice =
@@ -61,7 +61,7 @@ function mustBeAlone(ongoing: readonly OngoingReassignment[]): void {
   );
 }
 
-/** Moves under way beside the plan, of its topics: a topic lists all of its throttled replicas in one value. */
+/** Other ongoing moves of the plan's topics. A topic lists all its throttled replicas in one value. */
 function besides(plan: readonly PartitionReplicas[], ongoing: readonly OngoingReassignment[]): readonly Move[] {
   const topics = new Set(plan.map(({ topic }) => topic));
   const planned = new Set(plan.map(nameOf));
@@ -88,7 +88,7 @@ export interface PlanState {
 }
 
 export async function standings(admin: Admin, plan: readonly PartitionReplicas[]): Promise<PlanState> {
-  // In this order: one that ends between the two answers is seen as complete, not as never begun.
+  // Query in this order, so that a move that finishes between the two responses is seen as complete.
   const ongoing = new Set((await admin.listPartitionReassignments()).map(nameOf));
   const places = await currentPlaces(admin, plan);
   return {
@@ -102,12 +102,12 @@ export async function standings(admin: Admin, plan: readonly PartitionReplicas[]
 
 function standingOf(one: PartitionReplicas, place: Place | undefined, isOngoing: boolean): Standing {
   if (place === undefined) return 'no such partition';
-  // The node that told the place may not have heard yet that the move is over.
+  // The node that returned the assignment may not know yet that the move has finished.
   if (isOngoing || place.isMoving) return 'under way';
   return isEqual(place.replicas, one.replicas) ? 'complete' : 'not begun';
 }
 
-/** Where nothing else moves, rates are taken from all brokers; else only the topics of the plan are set free. */
+/** Removes the throttles of the plan's topics, and the brokers' rates too if no other move is in progress. */
 export async function unthrottle(admin: Admin, plan: readonly { readonly topic: string }[]): Promise<void> {
   const others = await admin.listPartitionReassignments();
   const brokers = others.length > 0 ? [] : (await admin.describeCluster()).brokers.map(({ id }) => id);

@@ -19,7 +19,7 @@ import { machineOf } from '@barnabas/common';
 import type { PartitionReplicas, PlannedBroker } from '@barnabas/state/replicas';
 
 export interface BalancedBroker extends PlannedBroker {
-  /** What logs may take there at most, all together; undefined: it is not known. */
+  /** The total capacity for logs on the broker, or undefined if unknown. */
   readonly diskBytes: number | undefined;
 }
 
@@ -27,13 +27,13 @@ export interface PartitionLoad extends PartitionReplicas {
   readonly sizeBytes: number;
   /** Written to the partition, once. */
   readonly bytesPerSecond: number;
-  /** It has other work with its replicas now: it counts, and stays. */
+  /** The partition's replicas are busy: it counts toward the load, but is not moved. */
   readonly isBusy: boolean;
 }
 
 export interface BalanceOptions {
   readonly brokers: readonly BalancedBroker[];
-  /** Deviation from the mean that is even enough, as a share of it. */
+  /** The allowed deviation from the mean, as a fraction of it. */
   readonly tolerance: number;
   /** Bytes of logs that may be copied. */
   readonly maxBytes: number;
@@ -90,7 +90,7 @@ class Balancer {
   readonly #racks: ReadonlyMap<number, string>;
   readonly #machines: ReadonlyMap<number, string>;
   readonly #loads: Map<number, number[]>;
-  /** What is even: 0 where it is not looked at. For disks it is a share of each one. */
+  /** The target of each load kind, or 0 if it is ignored. For disks it is a fraction of the capacity. */
   readonly #means: readonly number[];
   readonly #capacities: ReadonlyMap<number, number>;
   readonly #changed = new Set<Draft>();
@@ -133,13 +133,13 @@ class Balancer {
     return { changes, copiedBytes: this.#copiedBytes };
   }
 
-  /** Makes the changes that gain most for what is farthest from even. */
+  /** Applies the most effective changes for the most unbalanced load. */
   improve(): boolean {
     for (const { kind, broker } of this.#uneven()) {
       const found = this.#bestOfEach(kind, broker).sort((one, other) => rank(other) - rank(one));
       const least = Math.max(LEAST_GAIN, (found[0]?.gain ?? 0) / 2);
       let hasImproved = false;
-      // Each makes those behind it worth less.
+      // Each change reduces the gain of the later ones.
       for (const { draft, replicas } of found) {
         const change = this.#change(draft, replicas);
         if (change === undefined || change.gain < least) break;
@@ -220,10 +220,10 @@ class Balancer {
     });
   }
 
-  /** Undefined: there is no room for it, or too much to copy. */
+  /** Returns undefined if the change exceeds the free space or the copy limit. */
   #change(draft: Draft, replicas: readonly number[]): Change | undefined {
     const { current, sizeBytes, replicas: original } = draft;
-    // Back to where a replica is costs nothing, and what was to be copied instead is not copied then.
+    // Moving a replica back to its original broker is free, and cancels the planned copy.
     const copies = (of: readonly number[]) => of.filter((id) => !original.includes(id)).length;
     const copiedBytes = (copies(replicas) - copies(current)) * sizeBytes;
     if (this.#copiedBytes + copiedBytes > this.options.maxBytes) return undefined;

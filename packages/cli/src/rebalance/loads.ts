@@ -9,11 +9,13 @@ import type { BalancedBroker, PartitionLoad } from './balancer.js';
 export interface ClusterLoads {
   readonly brokers: readonly BalancedBroker[];
   readonly partitions: readonly PartitionLoad[];
-  /** Brokers that take no part: they are silent, stopping, or being emptied. */
+  /** Excluded brokers: unresponsive, shutting down or being decommissioned. */
   readonly leftOut: readonly number[];
 }
 
-/** Watches for `measureMs` how much is written. Brokers count that serve at its end: one may just have been started. */
+/**
+ * Measures write rates for `measureMs`. Uses the brokers that are serving at the end, since one may just have started.
+ */
 export async function measureLoads(admin: Admin, measureMs: number, signal: AbortSignal): Promise<ClusterLoads> {
   const written = await writtenRecords(admin, measureMs, signal);
   const [cluster, topics, directories] = await Promise.all([

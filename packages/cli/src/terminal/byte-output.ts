@@ -17,7 +17,7 @@ export interface TableView {
   /** Of the terminal; undefined: there is none. */
   readonly columns: number | undefined;
   readonly paint: Paint;
-  /** A line beside the output. */
+  /** Prints an informational line to standard error. */
   readonly note: (text: string) => void;
 }
 
@@ -95,7 +95,7 @@ export class ByteOutput implements ByteSink {
     this.line(JSON.stringify(value));
   }
 
-  /** The stream has as much as it wants: await drained() before writing on. */
+  /** The stream is applying backpressure: await drained() before writing more. */
   get full(): boolean {
     return this.#stream.writableNeedDrain && !this.#closed.signal.aborted;
   }

@@ -4,7 +4,7 @@ import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
 
 export interface ConfirmFlags {
-  /** Do it without a question. */
+  /** Skips the prompt. */
   readonly yes?: boolean;
 }
 
@@ -13,7 +13,7 @@ export function asksFirst({ terminal }: CommandContext, { yes = false }: Confirm
   return !yes && terminal.stdinIsTerminal === true && terminal.stderrIsTerminal && !terminal.environment['CI'];
 }
 
-/** Throws unless the person agrees. `what`: what will be gone, as in "delete topic clicks". */
+/** Throws unless the user confirms. `what` describes the action, as in "delete topic clicks". */
 export async function mustConfirm(
   context: CommandContext,
   flags: ConfirmFlags,
@@ -40,7 +40,7 @@ function firstLine({ stdin, interrupted }: CommandContext['terminal']): Promise<
     });
     lines.once('close', () => {
       interrupted.removeEventListener('abort', end);
-      // Ctrl-D and Ctrl-C are no yes.
+      // Ctrl-D and Ctrl-C mean no.
       resolve('');
     });
   });

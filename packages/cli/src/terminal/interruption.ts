@@ -1,7 +1,7 @@
 /** Makes waits interruptible by Ctrl-C. */
 import { CliError, EXIT_INTERRUPTED } from '../errors.js';
 
-/** Resolves when the work is done or the signal is aborted, whichever is first; a failure behind that is dropped. */
+/** Resolves when the work completes or the signal is aborted. A later failure is ignored. */
 export async function unlessAborted(work: Promise<unknown>, signal: AbortSignal): Promise<void> {
   if (signal.aborted) {
     work.catch(() => undefined);
@@ -20,7 +20,7 @@ export async function unlessAborted(work: Promise<unknown>, signal: AbortSignal)
   }
 }
 
-/** The work's result. Fails when `graceMs` are over since the signal was aborted, and the work goes on then. */
+/** Returns the work's result, or rejects `graceMs` after the signal is aborted, leaving the work running. */
 export async function interruptible<T>(work: Promise<T>, signal: AbortSignal, graceMs: number): Promise<T> {
   let stop = (): void => undefined;
   const over = new Promise<never>((_, reject) => {

@@ -10,7 +10,7 @@ type Line = Readonly<Record<string, unknown>> & { readonly level?: string; reado
 
 const COLOURS: Readonly<Record<string, Colour>> = { warn: 'yellow', error: 'red' };
 const NAMES: Readonly<Record<string, string>> = { warn: 'warning: ', error: 'error: ' };
-/** Said in other places, or of no use to who started the process. */
+/** Fields that are printed elsewhere in the line, or are of no use on a terminal. */
 const LEFT_OUT = new Set(['level', 'time', 'msg', 'action', 'error', 'role', 'nodeId', 'clusterId']);
 
 export function commandLogger(terminal: Terminal, level: PinoLoggerOptions['level']): Logger {

@@ -8,13 +8,13 @@ export type TableParts = readonly [head: Row, rows: readonly Row[], essential?: 
 
 const GAP = '  ';
 const NUMBER = /^-?[\d.,]+%?$/;
-/** Characters that take no place: marks on the letter before, and joiners. */
+/** Zero-width characters: combining marks and joiners. */
 const NO_PLACE = /[\p{M}\u200b-\u200d\ufeff]/gu;
-/** Characters of East Asia and pictures, which take two. */
+/** Double-width characters: East Asian scripts and emoji. */
 const TWO_PLACES =
   /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]|\p{Emoji_Presentation}/gu;
 
-/** Lines of a table with its head in capitals. Columns of nothing but numbers stand to the right. */
+/** Formats a table with an uppercase header. Numeric columns are right-aligned. */
 export function formatTable(head: Row, rows: readonly Row[]): string {
   const titles = head.map((title) => title.toUpperCase());
   const widths = columnWidths(titles, rows);
@@ -23,7 +23,7 @@ export function formatTable(head: Row, rows: readonly Row[]): string {
   return [line(titles), ...rows.map(line)].join('\n');
 }
 
-/** How many places each column takes. */
+/** The display width of each column. */
 export function columnWidths(head: Row, rows: readonly Row[]): readonly number[] {
   return head.map((title, column) =>
     rows.reduce((most, row) => Math.max(most, widthOf(row[column] ?? '')), widthOf(title)),

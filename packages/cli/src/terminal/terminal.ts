@@ -10,7 +10,7 @@ export interface Terminal {
   readonly stdout: Writable;
   readonly stderr: Writable;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Aborted by the first Ctrl-C or SIGTERM: the command ends in good order. */
+  /** Aborted by the first Ctrl-C or SIGTERM, which asks the command to stop gracefully. */
   readonly interrupted: AbortSignal;
   /** A person types standard input. */
   readonly stdinIsTerminal?: boolean;
@@ -20,7 +20,7 @@ export interface Terminal {
 }
 
 export interface ProcessTerminal extends Terminal {
-  /** Gives the signals back to their default. */
+  /** Restores the default signal handlers. */
   release(): void;
 }
 

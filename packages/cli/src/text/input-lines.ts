@@ -17,9 +17,9 @@ export class InputError extends Error {
 }
 
 const CARRIAGE_RETURN = 0x0d;
-/** First bytes of the marks. */
+/** The first bytes of the byte order marks. */
 const MARK_STARTS = new Set([0xef, 0xfe, 0xff, 0]);
-/** So many bytes of characters with a NUL beside each are UTF-16 and no accident. */
+/** This many bytes of characters paired with NULs identify UTF-16. */
 const SURE_BYTES = 8;
 
 /** The name of an encoding in its usual spelling; undefined if there is none of this name. */
@@ -29,7 +29,7 @@ export function encodingOf(name: string): string | undefined {
 
 export class InputLines {
   readonly #splitter: LineSplitter;
-  /** Undefined until the first bytes have told. */
+  /** Undefined until the first bytes have determined the encoding. */
   #decode: ((chunk: Buffer, isLast: boolean) => Buffer) | undefined;
   #start: Buffer = Buffer.alloc(0);
   /** Whether a carriage return before a newline belongs to the line end; undefined before the first line. */
@@ -38,7 +38,7 @@ export class InputLines {
   #firstKept = 0;
   #isBinary = false;
   #holdsReturns = false;
-  /** Of the first line that is text and no UTF-8; 0 without one. */
+  /** The first line that is text but not valid UTF-8, or 0 if there is none. */
   #firstForeign = 0;
 
   /** `encoding` as encodingOf gives it. */
@@ -144,7 +144,7 @@ export class InputLines {
   }
 }
 
-/** What the reader of text refuses, with what helps here. */
+/** Adds the command line remedy to a decoding error. */
 function explained<Result>(read: () => Result): Result {
   try {
     return read();
@@ -155,12 +155,12 @@ function explained<Result>(read: () => Result): Result {
   }
 }
 
-/** What text does not have, but for tabs. */
+/** Whether a byte is a control character other than a tab. */
 function isControl(byte: number): boolean {
   return byte < 0x20 && byte !== 0x09;
 }
 
-/** Whether the next bytes may still say that this is UTF-16 or has a mark. Never so once there is a whole line. */
+/** Whether more bytes could still reveal UTF-16 or a byte order mark. Never true after a complete line. */
 function mayTellMore(start: Buffer): boolean {
   if (start.length < 4 && MARK_STARTS.has(start[0] ?? 0) && detectEncoding(start) === undefined) return true;
   return start.length < SURE_BYTES && unmarkedUtf16(start) !== undefined;

@@ -100,7 +100,7 @@ function fieldReaders(orNull: (bytes: Buffer) => Buffer | null): Readonly<Record
     h: (draft, field) => void (draft.headers = readHeaders(field, orNull)),
     T: (draft, field) => void (draft.timestamp = timestampOf(field.toString())),
     p: (draft, field) => void (draft.partition = partitionOf(field.toString())),
-    // Where a record was is read over: the cluster says where it comes to be.
+    // The source topic and offset are skipped, because the destination determines them.
     t: () => undefined,
     o: () => undefined,
   };

@@ -5,7 +5,7 @@ import type { Terminal } from '../terminal/terminal.js';
 
 const MAX_CHARACTERS = 1_000_000;
 
-/** Fewer if the input ends before. Reads no further than it must: what writes the lines may go on. */
+/** Returns fewer lines if the input ends first. Reads no further than needed, since the writer may continue. */
 export async function typedLines(terminal: Terminal, count: number): Promise<readonly string[]> {
   // What is typed comes line by line, and an empty line is too short to tell an encoding.
   const reader = new TextReader(terminal.stdinIsTerminal === true ? 'utf-8' : 'auto');

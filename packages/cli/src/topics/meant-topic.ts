@@ -5,7 +5,7 @@ import { CliError, hasCode } from '../errors.js';
 
 const LOOK_MS = 2_000;
 
-/** The error, or a better one. */
+/** Adds a topic name suggestion to an unknown topic error, and returns other errors unchanged. */
 export async function withMeantTopic(client: BarnabasClient, error: unknown): Promise<unknown> {
   if (!hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION')) return error;
   const [, topic] = /^topic "?([\w.-]+)"? does not exist/i.exec((error as Error).message) ?? [];

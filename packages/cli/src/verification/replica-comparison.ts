@@ -23,9 +23,9 @@ interface Entry {
   readonly offset: number;
   readonly lastOffset: number;
   readonly epoch: number;
-  /** Equal contents have equal ones. */
+  /** Equal for equal contents. */
   readonly digest: string;
-  /** What is wrong with it whatever the other side has. */
+  /** A defect of the entry itself, independent of the other replica. */
   readonly fault?: string;
   readonly event?: KeyEvent | undefined;
 }
@@ -78,7 +78,7 @@ export class ReplicaComparison {
     }
   }
 
-  /** The next batches of one side, and the offset behind them. */
+  /** Adds the next batches of one side, and the offset after them. */
   add(side: Side, batches: Buffer, nextOffset: number): void {
     const progress = this.#sides[side];
     for (const slice of splitBatches(batches)) this.#read(side, slice);

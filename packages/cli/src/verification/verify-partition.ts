@@ -33,7 +33,7 @@ export interface ReplicaVerdict {
   readonly error?: Error;
 }
 
-/** What a broker has from an offset on; ends when it sends nothing more. */
+/** Streams a broker's batches from an offset until the broker stops sending. */
 export type ReadReplica = (brokerId: number, offset: number) => AsyncIterable<ReplicaBatches>;
 
 /** Rejects where the leader cannot be read, and with OFFSET_OUT_OF_RANGE if records were deleted before they were read. */
@@ -128,13 +128,13 @@ class Source {
       if (done === true) return undefined;
       this.hasAnswered = true;
       this.nextOffset = value.nextOffset;
-      // An empty replica says that it is there, and that is all.
+      // An empty replica responds once to confirm that it exists.
       this.isOver = value.nextOffset >= this.partition.endOffset;
       return value;
     } catch (error) {
       if (hasCode(error, 'OFFSET_OUT_OF_RANGE') && !this.partition.isLastAttempt) throw error;
       this.isOver = true;
-      // It follows, and has not come to where the comparison begins.
+      // OFFSET_NOT_AVAILABLE means that the follower has not yet reached the start of the comparison.
       if (!hasCode(error, 'OFFSET_NOT_AVAILABLE')) this.error = error as Error;
       return undefined;
     }
