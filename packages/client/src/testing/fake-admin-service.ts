@@ -1,4 +1,4 @@
-/** AdminService of a fake node: topics and replica sets for real, configurations and the quorum as plain tables. */
+/** AdminService of a fake node. Topics and replica sets are modeled; configurations and the quorum are plain tables. */
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { refuseAll, service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
@@ -9,18 +9,18 @@ import type { FakeReplicaSets } from './fake-replica-sets.js';
 export interface FakeAdminPorts {
   /** Throws TOPIC_ALREADY_EXISTS or INVALID_PARTITIONS. Returns the topic's id. */
   readonly createTopic: (name: string, replicaSets: readonly (readonly number[])[], validateOnly: boolean) => string;
-  /** Where the replicas of so many partitions go by themselves. Throws INVALID_REPLICATION_FACTOR. */
+  /** Chooses the default replica placement for new partitions. Throws INVALID_REPLICATION_FACTOR. */
   readonly place: (partitions: number, replicationFactor: number) => readonly (readonly number[])[];
   /** Throws UNKNOWN_TOPIC_OR_PARTITION. Returns the topic's id. */
   readonly deleteTopic: (name: string) => string;
   readonly addPartitions: (name: string, totalCount: number, validateOnly: boolean) => void;
-  /** Entries of a resource, to read and to change. Throws UNKNOWN_TOPIC_OR_PARTITION. */
+  /** Returns the mutable configuration of a resource. Throws UNKNOWN_TOPIC_OR_PARTITION. */
   readonly configs: (resource: v1.ConfigResource) => Map<string, string>;
   readonly metadataOffset: () => number;
   readonly clusterId: string;
   readonly replicas: FakeReplicaSets;
   readonly quorum: FakeQuorum;
-  /** Forgets a broker. */
+  /** Unregisters a broker. */
   readonly unregister: (brokerId: number) => void;
 }
 

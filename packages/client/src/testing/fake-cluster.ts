@@ -1,10 +1,9 @@
 /**
- * A cluster in memory, in the test's own process: partitions, leaders that move, brokers that stop and
- * come back, a gateway; and every request can be intercepted. Serves the real services over the local
- * network of @barnabas/rpc, so that whatever talks to a cluster can be tested against it.
+ * An in-memory cluster that runs in the test's process, with partitions, leader changes, broker restarts and a gateway.
+ * It serves the real APIs over the local network of @barnabas/rpc, and every request can be intercepted.
  *
- * One copy of each partition: what is appended is readable and survives its broker. The rules about
- * sequences, sizes and leadership are those of a real broker.
+ * Each partition has a single copy: appended records are readable immediately and survive their broker. Sequence, size
+ * and leadership checks match those of a real broker.
  */
 import { assert, present } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
@@ -27,7 +26,7 @@ import { FakeTransactions } from './fake-transaction-service.js';
 import type { Interception, Interceptor } from './interception.js';
 
 export interface FakeClusterOptions {
-  /** Brokers, with ids from 1. Default 1. */
+  /** Number of brokers, with ids from 1. Default 1. */
   readonly brokers?: number;
   /** Topics that exist from the start, with their partition counts. */
   readonly topics?: Readonly<Record<string, number>>;
@@ -35,13 +34,13 @@ export interface FakeClusterOptions {
   readonly autoCreateTopics?: boolean;
   /** message.max.bytes. Default 1 MiB. */
   readonly maxMessageBytes?: number;
-  /** Brokers that do not lead say who does. Default true. */
+  /** Whether a broker that is not the leader names the leader in its error. Default true. */
   readonly namesLeaders?: boolean;
-  /** Of topics created by themselves. Default 1. */
+  /** Partition count of auto-created topics. Default 1. */
   readonly defaultPartitions?: number;
   /**
-   * For the deadlines of calls, the system's if absent; and lets heartbeats of groups be held until there is news,
-   * which without it are answered at once.
+   * Timers for call deadlines and for holding group heartbeats until there is an update. If absent, deadlines use
+   * system timers and heartbeats get an immediate response.
    */
   readonly timers?: Timers;
 }
@@ -62,15 +61,15 @@ const BROKER_PORT = 7700;
 
 export class FakeCluster {
   readonly clusterId = 'fake-cluster';
-  /** Who holds which partition. */
+  /** The replica assignment of each partition. */
   readonly replicas: FakeReplicaSets;
   /** The controllers, and features. */
   readonly quorum = new FakeQuorum();
   readonly transactions = new FakeTransactions();
-  /** Groups, their members, and what they have committed. */
+  /** Groups, their members and their committed offsets. */
   readonly groups: FakeGroups;
   readonly network: LocalNetwork;
-  /** Reaches the cluster's addresses. Closed by `close`. */
+  /** Connects to the cluster's addresses. Closed by `close`. */
   readonly connector: Connector;
   readonly gatewayAddress = GATEWAY_ADDRESS;
   readonly #options: FakeClusterOptions;
@@ -78,7 +77,7 @@ export class FakeCluster {
   readonly #stopped = new Set<number>();
   readonly #unregistered = new Set<number>();
   readonly #topics = new Map<string, FakeTopic>();
-  /** Clients may not see them any more. */
+  /** Topics that clients are no longer authorized to see. */
   readonly #hidden = new Set<string>();
   readonly #brokerConfigs = new Map<string, Map<string, string>>();
   readonly #interceptors = new Set<Interceptor>();
@@ -128,7 +127,7 @@ export class FakeCluster {
     for (const { address } of this.#nodes.values()) this.network.unregister(address);
   }
 
-  // ---- what there is
+  // ---- state
 
   createTopic(name: string, partitions = 1): void {
     this.#createTopic(name, this.#placement(partitions, 1), false);
@@ -145,7 +144,7 @@ export class FakeCluster {
     this.#changed();
   }
 
-  /** Its leader has another log of that name and number; returns the one that it had. */
+  /** Replaces the log of a partition, and returns the previous log. */
   replacePartition(name: string, replacement: FakePartition): FakePartition {
     const { partitions } = this.#topic(name);
     const before = this.partition(name, replacement.partition);
@@ -161,12 +160,12 @@ export class FakeCluster {
     return this.#topic(topic).partitions.length;
   }
 
-  /** What the partition holds, decoded. */
+  /** Returns the decoded records of a partition. */
   records(topic: string, partition = 0): readonly StoredRecord[] {
     return this.partition(topic, partition).records();
   }
 
-  // ---- what happens to it
+  // ---- faults and changes
 
   moveLeader(topic: string, partition: number, brokerId: number): void {
     const moved = this.partition(topic, partition);
@@ -176,7 +175,7 @@ export class FakeCluster {
     this.#leadershipChanged.call();
   }
 
-  /** Its connections break and new ones are refused. It keeps its leaderships, and comes back with `startBroker`. */
+  /** Closes the broker's connections and rejects new ones until `startBroker`. The broker keeps its leaderships. */
   stopBroker(brokerId: number): void {
     this.#setReachable(brokerId, false);
     this.#stopped.add(brokerId);
@@ -189,7 +188,9 @@ export class FakeCluster {
     this.#changed();
   }
 
-  /** The node runs, and is served by the gateway, but clients do not reach its address. */
+  /**
+   * Controls whether clients can connect to the node directly. It keeps running, and the gateway can still reach it.
+   */
   setReachable(nodeId: number, isReachable: boolean): void {
     this.#setReachable(nodeId, isReachable);
   }
@@ -199,7 +200,7 @@ export class FakeCluster {
     this.#node(nodeId).disconnect();
   }
 
-  /** Until `thawMetadata` nodes say what they know now: leaders move unheard. */
+  /** Freezes the metadata that nodes report until `thawMetadata`, so that clients do not learn of leader changes. */
   freezeMetadata(): void {
     this.#frozen = this.#metadata();
   }
@@ -209,7 +210,7 @@ export class FakeCluster {
     this.#metadataChanged.call();
   }
 
-  /** Takes the right to a topic away: its readers are cut off, and nothing tells of it. */
+  /** Revokes access to a topic: its consumers are cut off, and it disappears from metadata. */
   hideTopic(name: string): void {
     this.#hidden.add(name);
     this.#changed();
@@ -221,7 +222,10 @@ export class FakeCluster {
     this.#changed();
   }
 
-  /** Sees every request from now on; of those that want to do something the one added last prevails. Returns what ends it. */
+  /**
+   * Adds an interceptor for all later requests, and returns a function that removes it. If several return an action,
+   * the one added last wins.
+   */
   intercept(interceptor: Interceptor): () => void {
     this.#interceptors.add(interceptor);
     return () => this.#interceptors.delete(interceptor);
@@ -377,7 +381,7 @@ export class FakeCluster {
     return placed;
   }
 
-  /** Round the brokers, one further with each partition. */
+  /** Places replicas round-robin, starting one broker further for each partition. */
   #placement(partitions: number, replicationFactor: number): readonly (readonly number[])[] {
     const count = this.#brokers().length;
     if (replicationFactor > count) {

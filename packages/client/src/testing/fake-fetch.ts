@@ -1,6 +1,6 @@
 /**
- * Fetch of a fake node: pushes what there is within the credit, overdrawing it by one message at most.
- * min_bytes and max_wait_ms are not simulated: data is sent as soon as there is any.
+ * Fetch of a fake node. It pushes available records within the credit, which it exceeds by at most one message.
+ * min_bytes and max_wait_ms are not simulated: data is sent immediately.
  */
 import { BarnabasError, errorToProto, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -22,9 +22,9 @@ interface Subscription {
 
 export interface FakeFetchPorts {
   readonly find: FindPartition;
-  /** The same, also at a follower that serves readers of the rack. */
+  /** Like the leader lookup, but also succeeds on a follower that serves consumers in the given rack. */
   readonly findReadable: (node: FakeNode, topic: string, partition: number, rack?: string) => FakePartition;
-  /** Tells of changes of leadership, after which subscriptions are looked at again. */
+  /** Registers a listener for leadership changes, after which subscriptions are rechecked. */
   readonly onLeadership: (listener: () => void) => () => void;
 }
 
@@ -131,7 +131,7 @@ class FakeFetchSession {
     }
   }
 
-  /** Sends in the turn after: several appends of one turn share a message. */
+  /** Sends on the next turn, so that appends from the same turn share a message. */
   #pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
@@ -185,7 +185,7 @@ function stateOf({ logEndOffset, logStartOffset, leaderEpoch }: FakePartition) {
   return { highWatermark: logEndOffset, lastStableOffset: logEndOffset, logStartOffset, leaderEpoch };
 }
 
-/** As a real leader judges it. */
+/** Detects log divergence by the same rules as a real leader. */
 function partingOf(partition: FakePartition, { offset, lastFetchedEpoch = -1 }: v1.FetchSubscribe) {
   if (lastFetchedEpoch < 0 || offset <= partition.logStartOffset) return undefined;
   const found = partition.endOffsetForEpoch(lastFetchedEpoch);

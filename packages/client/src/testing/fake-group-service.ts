@@ -1,7 +1,7 @@
 /**
- * GroupService of a fake node: groups in memory that survive their coordinators. A broker serves the groups
- * whose partition of __consumer_offsets it leads, a gateway all. Heartbeats that may wait are held until
- * there is news, if the cluster has timers; otherwise they are answered at once.
+ * GroupService of a fake node, with in-memory groups that survive their coordinators. A broker serves the groups whose
+ * __consumer_offsets partition it leads, and a gateway serves all groups. If the cluster has timers, heartbeats that
+ * allow it are held until there is an update; otherwise they get an immediate response.
  */
 import type { Timers } from '@barnabas/common';
 import {
@@ -22,15 +22,15 @@ import type { FakeTransactions } from './fake-transaction-service.js';
 import type { Interception } from './interception.js';
 
 export interface FakeGroupPorts {
-  /** Everything that groups may read. */
+  /** All partitions that groups can consume. */
   readonly topics: () => readonly FakeTopicPartition[];
-  /** Partitions of __consumer_offsets; makes it with `create`. */
+  /** Returns the partition count of __consumer_offsets. Creates the topic if `create` is set. */
   readonly offsetsPartitions: (create: boolean) => number;
-  /** Throws NOT_LEADER_OR_FOLLOWER, with the leader, where the node does not lead the partition. */
+  /** Throws NOT_LEADER_OR_FOLLOWER, naming the leader, if the node does not lead the partition. */
   readonly checkLeads: (node: FakeNode, partition: number) => void;
   readonly leaderOf: (partition: number) => { readonly id: number; readonly address: string };
   readonly timers: Timers | undefined;
-  /** Have the offsets that a transaction commits. */
+  /** Holds transactional offset commits until their transactions end. */
   readonly transactions: FakeTransactions;
 }
 
@@ -61,7 +61,7 @@ export class FakeGroups {
     return commits.find((one) => one.topic === topic && one.partition === partition)?.offset;
   }
 
-  /** What was committed of a topic goes with it. */
+  /** Deletes the committed offsets of a deleted topic. */
   forgetTopic(topicId: string): void {
     for (const { commits, deletedTopics } of this.#groups.values()) {
       for (const [key, commit] of commits) {
@@ -72,13 +72,13 @@ export class FakeGroups {
     }
   }
 
-  /** The member's session is over. */
+  /** Expires the member's session. */
   remove(groupId: string, memberId: string): void {
     this.group(groupId).remove(memberId);
     this.nudge();
   }
 
-  /** Answers held heartbeats that have something to say now. */
+  /** Responds to the held heartbeats that now have an update. */
   nudge(): void {
     for (const held of [...this.#held]) if (this.group(held.groupId).hasNews(held.request)) held.answer();
   }

@@ -1,7 +1,7 @@
 /**
- * A group as a small model of a coordinator keeps it: the rules of docs/protocols/groups.md that a member
- * can tell apart, without records, racks, sessions and patterns beyond JavaScript's. Members are removed
- * when a test says so. Pure: the same model judges the member's core.
+ * A small model of a coordinator's group. It follows the rules of docs/protocols/groups.md that a member can observe,
+ * but has no records, racks or sessions, and uses JavaScript patterns. Members are removed only when a test asks. The
+ * model is pure, so the tests of the member's core use it too.
  */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 
@@ -24,7 +24,7 @@ export interface FakeGroupMember {
   clientId: string;
   clientHost: string;
   assignor: string;
-  /** It has said that it will be back. */
+  /** Whether the member has left temporarily. */
   isAway: boolean;
   assigned: Map<string, FakeTopicPartition & { readonly since: number }>;
   pending: Map<string, FakeTopicPartition & { readonly since: number }>;
@@ -40,13 +40,13 @@ export interface FakeCommit extends FakeTopicPartition {
 export const FAKE_INTERVAL_MS = 5_000;
 export const FAKE_SESSION_MS = 45_000;
 
-/** What there is to read: every partition of every topic. */
+/** Returns every partition of every topic. */
 export type FakeTopics = () => readonly FakeTopicPartition[];
 
 export class FakeGroup {
   readonly members = new Map<string, FakeGroupMember>();
   readonly commits = new Map<string, FakeCommit>();
-  /** Names of those that it had read. */
+  /** Names of deleted topics that the group had consumed. */
   readonly deletedTopics = new Set<string>();
   epoch = 0;
   readonly #topics: FakeTopics;
@@ -57,7 +57,7 @@ export class FakeGroup {
     this.#topics = topics;
   }
 
-  /** Who owns what, by `topic-partition`, what is being given up included. */
+  /** Returns the owner of each `topic-partition`, including partitions pending revocation. */
   owners(): Map<string, string> {
     const owners = new Map<string, string>();
     for (const { id, assigned, pending } of this.members.values()) {
@@ -68,7 +68,7 @@ export class FakeGroup {
     return owners;
   }
 
-  /** Every member has its assignment: none waits for a partition. */
+  /** Whether every member has its full assignment. */
   get isStable(): boolean {
     this.#refresh();
     return [...this.members.values()].every(
@@ -76,12 +76,12 @@ export class FakeGroup {
     );
   }
 
-  /** As when its session is over, or it was late to give partitions up. */
+  /** Removes a member, as after a session timeout or a late revocation. */
   remove(memberId: string): void {
     if (this.members.delete(memberId)) this.#retarget();
   }
 
-  /** There is something to know of it. */
+  /** Whether the group has any state. */
   get exists(): boolean {
     return this.members.size > 0 || this.commits.size > 0;
   }
@@ -108,7 +108,7 @@ export class FakeGroup {
     }));
   }
 
-  /** Refuses what members subscribe to. */
+  /** Deletes offsets. Rejects partitions of topics that members subscribe to. */
   deleteOffsets(partitions: readonly v1.GroupPartition[]): (BarnabasError | undefined)[] {
     return partitions.map((asked) => {
       const found = this.#find(asked);
@@ -304,9 +304,9 @@ export class FakeGroup {
     return member;
   }
 
-  // --- who gets what ---
+  // --- assignment ---
 
-  /** As reconciliation.ts of the coordinator: gives partitions that no member owns, takes those outside the target. */
+  /** Assigns unowned partitions and revokes those outside the target, like the coordinator's reconciliation.ts. */
   #reconcile(member: FakeGroupMember, report: ReadonlySet<string> | undefined): void {
     const mayOwn = (key: string): boolean => report === undefined || report.has(key);
     if ([...member.pending.keys()].some(mayOwn)) return;
@@ -337,7 +337,7 @@ export class FakeGroup {
     return [...this.#target].some(([key, owner]) => owner === member.id && !member.assigned.has(key));
   }
 
-  /** Topics have come, grown or gone. */
+  /** Accounts for topics that were created, expanded or deleted. */
   #refresh(): void {
     const layout = this.#topics().map(keyOf).join();
     if (layout === this.#layout) return;
@@ -345,7 +345,10 @@ export class FakeGroup {
     this.#retarget();
   }
 
-  /** As members ask for: in ranges, or balanced within one among those who subscribe alike, where what can stay stays. */
+  /**
+   * Computes the target assignment with the requested assignor: range, or sticky and balanced to within one partition
+   * among members with the same subscription.
+   */
   #retarget(): void {
     this.epoch++;
     if ([...this.members.values()].some(({ assignor }) => assignor === 'range')) this.#target = this.#ranges();

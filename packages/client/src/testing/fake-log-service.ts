@@ -1,4 +1,4 @@
-/** LogService of a fake node. `Consume` is not served: it is a gateway's own work, tested there. */
+/** LogService of a fake node. It does not serve `Consume`, which the gateway implements and tests. */
 import { BarnabasError, errorToProto, toBarnabasError, toConsumed, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';

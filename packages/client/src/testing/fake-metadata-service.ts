@@ -1,10 +1,10 @@
-/** MetadataService of a fake node: what the cluster says, or, while metadata is frozen, said before. */
+/** MetadataService of a fake node. It reports the current metadata, or an earlier snapshot while metadata is frozen. */
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { MessageStream, ServiceRegistration } from '@barnabas/rpc';
 import type { FakeNode } from './fake-node.js';
 
-/** A cluster at a point of its history. */
+/** A snapshot of the cluster's metadata. */
 export interface FakeMetadata {
   readonly clusterId: string;
   readonly metadataOffset: number;
@@ -15,12 +15,12 @@ export interface FakeMetadata {
 }
 
 export interface FakeMetadataPorts {
-  /** What nodes know now. */
+  /** Returns the metadata that nodes currently report. */
   readonly current: () => FakeMetadata;
   readonly onChange: (listener: () => void) => () => void;
-  /** Clients may not see the topic. */
+  /** Whether clients are not authorized to see the topic. */
   readonly isHidden: (topic: string) => boolean;
-  /** Creates the topic if the cluster creates topics by itself. */
+  /** Creates the topic if auto-creation is enabled. */
   readonly autoCreate: (topic: string) => void;
 }
 
@@ -65,7 +65,7 @@ function find({ isHidden }: FakeMetadataPorts, topics: readonly v1.Topic[], name
   return topics.find((topic) => topic.name === name) ?? v1.Topic.create({ name, error: errorToProto(error) });
 }
 
-/** Sends the whole state first, and then what differs from what was sent last. */
+/** Sends the full state first, and deltas after that. */
 function watcher(
   ports: FakeMetadataPorts,
   request: v1.WatchMetadataRequest,

@@ -1,6 +1,6 @@
 /**
- * What all services of one fake node share: its interceptors, and its live streams, which break when
- * the node stops or a test cuts them.
+ * State shared by the services of one fake node: its interceptors and its open streams. The streams break when the node
+ * stops or a test disconnects it.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Interception } from './interception.js';
@@ -26,7 +26,7 @@ export class FakeNode implements NodeContext {
     return this.interceptRequest(this.nodeId, method, message);
   }
 
-  /** A stream, or a call that is held, that lives on this node; returns what to call when it is over. */
+  /** Registers a stream or a held call on this node. Returns a function to call when it ends. */
   addStream(stream: { cancel(): void }): () => void {
     this.#streams.add(stream);
     return () => this.#streams.delete(stream);
@@ -38,7 +38,7 @@ export class FakeNode implements NodeContext {
     this.#streams.clear();
   }
 
-  /** A unary call through the interceptors. */
+  /** Runs a unary call through the interceptors. */
   async unary<Req, Res>(
     method: string,
     request: Req,

@@ -1,6 +1,6 @@
 /**
- * A partition in memory that checks what a leader checks: size, CRC, and the sequences of idempotent
- * producers, of which it remembers the last five batches as a real log does. One copy, readable at once.
+ * An in-memory partition that validates batches as a leader does: size, CRC and producer sequence numbers. Like a real
+ * log, it remembers the last five batches of each idempotent producer. Appended records are readable immediately.
  */
 import { BarnabasError, decodeRecords, patchBatch, splitBatches, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
@@ -29,7 +29,7 @@ export interface FakePartitionOptions {
 export class FakePartition {
   leader: number;
   leaderEpoch = 0;
-  /** Followers that serve readers of a rack: rack to broker id. */
+  /** Maps each rack to the id of the follower that serves its consumers. */
   readonly readers = new Map<string, number>();
   readonly #options: FakePartitionOptions;
   #batches: StoredBatch[] = [];
@@ -52,7 +52,7 @@ export class FakePartition {
     return this.#options.topicId;
   }
 
-  /** Throws for who means another topic of this name. */
+  /** Throws if the id belongs to another topic with the same name. */
   checkTopicId(asked = ''): void {
     if (asked === '' || asked === this.topicId) return;
     throw new BarnabasError('INCONSISTENT_TOPIC_ID', `${this.topic} has id ${this.topicId} here, not ${asked}`);
@@ -62,7 +62,7 @@ export class FakePartition {
     return this.#logStartOffset;
   }
 
-  /** Also the high watermark: what is appended is readable. */
+  /** The log end offset, which is also the high watermark. */
   get logEndOffset(): number {
     return this.#logEndOffset;
   }
@@ -72,13 +72,16 @@ export class FakePartition {
     return this.#batches.map(({ bytes }) => bytes);
   }
 
-  /** Everything there is, decoded; control batches left out. */
+  /** Returns all records, decoded, without control batches. */
   records(): readonly StoredRecord[] {
     const data = this.#batches.filter(({ header }) => !header.isControl);
     return data.flatMap(({ bytes }) => decodeRecords(bytes)).filter(({ offset }) => offset >= this.#logStartOffset);
   }
 
-  /** Appends batches as a leader does; all or nothing. Returns where the first went, or went the first time. */
+  /**
+   * Appends batches atomically, as a leader does. Returns the offset of the first, or its original offset if it is a
+   * duplicate.
+   */
   append(bytes: Buffer, condition?: WireCondition): AppendResult {
     const slices = [...splitBatches(bytes)];
     for (const { at } of slices) validateBatch(bytes, at, { maxBatchBytes: this.#options.maxMessageBytes });
@@ -93,7 +96,7 @@ export class FakePartition {
     return { baseOffset: first ?? this.#logEndOffset, logAppendTimeMs: -1, logStartOffset: this.#logStartOffset };
   }
 
-  /** Stores bytes as they are, offsets excepted: control batches, damaged batches. */
+  /** Stores bytes unchanged except for their offsets. Use it for control batches and corrupt batches. */
   appendUnchecked(bytes: Buffer, recordCount: number): void {
     const copy = Buffer.from(bytes);
     patchBatch(copy, 0, { baseOffset: this.#logEndOffset, partitionLeaderEpoch: this.leaderEpoch });
@@ -124,7 +127,7 @@ export class FakePartition {
     return this.records().find((record) => record.timestamp >= timestamp);
   }
 
-  /** Where the largest epoch that is not above the given one ends; undefined when the log knows of none. */
+  /** Returns the end of the largest epoch that does not exceed the given one, or undefined if the log has none. */
   endOffsetForEpoch(leaderEpoch: number): { readonly leaderEpoch: number; readonly endOffset: number } | undefined {
     const headers = this.#batches.map(({ bytes }) => splitBatches(bytes).next().value?.header);
     const last = headers.findLast((header) => (header?.partitionLeaderEpoch ?? 0) <= leaderEpoch);
@@ -136,7 +139,7 @@ export class FakePartition {
     this.#batches = this.#batches.filter(({ header }) => header.lastOffset >= this.#logStartOffset);
   }
 
-  /** As after an unclean election: the end of the log is gone, with what it said of producers. */
+  /** Truncates the log and its producer state, as after an unclean election. */
   truncateTo(offset: number): void {
     this.#batches = this.#batches.filter(({ header }) => header.lastOffset < offset);
     this.#logEndOffset = Math.max(this.#logStartOffset, (this.#batches.at(-1)?.header.lastOffset ?? -1) + 1);
@@ -144,12 +147,12 @@ export class FakePartition {
     for (const { header } of this.#batches) this.#remember(header, header.baseOffset);
   }
 
-  /** As after producer.id.expiration.ms, with the records still there. */
+  /** Drops producer state but keeps the records, as after producer.id.expiration.ms. */
   forgetProducers(): void {
     this.#producers = new Map();
   }
 
-  /** Another producer has written with this producer id and a later epoch. */
+  /** Simulates a write by another producer with the same producer id and a later epoch. */
   bumpProducerEpoch(producerId: number): void {
     const state = this.#producers.get(producerId);
     if (state !== undefined) this.#producers.set(producerId, { epoch: state.epoch + 1, batches: [] });
@@ -170,7 +173,7 @@ export class FakePartition {
     });
   }
 
-  /** The offset of the first append if the batch is a duplicate; throws if it may not follow. */
+  /** Returns the original offset if the batch is a duplicate. Throws if it is out of sequence. */
   #checkSequence(header: BatchHeader): number | undefined {
     const { producerId, producerEpoch, baseSequence } = header;
     if (producerId < 0) return undefined;

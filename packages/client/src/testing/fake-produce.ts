@@ -15,7 +15,7 @@ export function produceHandler(node: FakeNode, find: FindPartition) {
     node.unary('Produce', request, () => append(node, find, request, node.intercept('ProduceEntries', request)));
 }
 
-/** Handles messages one after the other: one that is held holds those behind it, as one connection does. */
+/** Handles messages in order. As on a real connection, a held message blocks those after it. */
 export function produceStreamHandler(
   node: FakeNode,
   find: FindPartition,

@@ -1,4 +1,4 @@
-/** The controllers of a fake cluster and its features, as plain tables that tests fill and administrators change. */
+/** The controllers and features of a fake cluster, as plain tables that tests fill and admin calls change. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 

@@ -1,7 +1,6 @@
 /**
- * The replicas of a fake cluster's partitions, and what administrators do with them: reassignments,
- * elections, decommissioning. Nothing is copied between fake brokers, so a reassignment is over when
- * the test says so.
+ * The replicas of a fake cluster's partitions, and the admin operations on them: reassignment, election and
+ * decommissioning. Fake brokers copy no data, so a reassignment completes when the test completes it.
  */
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { FakePartition } from './fake-partition.js';
@@ -10,11 +9,11 @@ export interface FakeReplicaSet {
   replicas: readonly number[];
   isr: readonly number[];
   eligibleLeaderReplicas: readonly number[];
-  /** What a reassignment is after; undefined if none is under way. */
+  /** The target replicas of a reassignment, or undefined if none is in progress. */
   target: readonly number[] | undefined;
-  /** The replicas before it. */
+  /** The replicas before the reassignment. */
   before: readonly number[];
-  /** Records that a replica has not; 0 unless the test says otherwise. */
+  /** The lag of each replica in records. It is 0 unless the test sets it. */
   readonly lag: Map<number, number>;
 }
 
@@ -23,13 +22,13 @@ export interface FakeReplicaPorts {
   /** Ids of all brokers that are registered. */
   readonly brokers: () => readonly number[];
   readonly isRunning: (brokerId: number) => boolean;
-  /** Metadata have changed; leaders too, if so. */
+  /** Called after a metadata change. `leadersToo` is true if leaders changed. */
   readonly changed: (leadersToo: boolean) => void;
 }
 
 export class FakeReplicaSets {
   readonly decommissioning = new Set<number>();
-  /** Partitions that cannot leave a broker that is decommissioned. */
+  /** Partitions that cannot be moved off a decommissioned broker. */
   readonly stuck: { readonly topic: string; readonly partition: number }[] = [];
   readonly #sets = new WeakMap<FakePartition, FakeReplicaSet>();
 
@@ -59,7 +58,7 @@ export class FakeReplicaSets {
     return target === undefined ? [] : before.filter((id) => !target.includes(id));
   }
 
-  /** Ends the reassignments under way, or that of one partition, as when all that were coming are in sync. */
+  /** Completes all reassignments, or that of one partition, as if all new replicas were in sync. */
   completeReassignments(only?: FakePartition): void {
     for (const partition of this.ports.partitions()) {
       const { target } = this.of(partition);
@@ -70,7 +69,7 @@ export class FakeReplicaSets {
     this.ports.changed(true);
   }
 
-  // ---- as AdminService has it
+  // ---- AdminService operations
 
   alter({ partitions }: v1.AlterPartitionReassignmentsRequest): v1.PartitionReassignmentResult[] {
     const results = partitions.map(({ topic, partition, replicas }) => ({
@@ -107,7 +106,7 @@ export class FakeReplicaSets {
     return this.#selected(topics).map((partition) => this.#describe(partition));
   }
 
-  /** One for each broker that runs, on a disk that nothing is known of. */
+  /** Returns one log directory for each running broker, without disk usage. */
   logDirs(): v1.BrokerLogDirs[] {
     return this.ports.brokers().map((brokerId) => {
       const held = this.ports.partitions().filter((one) => this.of(one).replicas.includes(brokerId));
@@ -132,7 +131,7 @@ export class FakeReplicaSets {
     return { remainingPartitions: this.#held(brokerId), stuck };
   }
 
-  /** Throws unless the broker does not run and holds nothing. */
+  /** Throws if the broker is running or holds replicas. */
   checkGone(brokerId: number): void {
     this.#broker(brokerId);
     if (this.ports.isRunning(brokerId)) {

@@ -1,6 +1,6 @@
 /**
- * TransactionService of a fake node, as far as producers need it: identities, and how transactions end. Every node
- * coordinates all ids. Records are visible when they are written; offsets of groups wait for the end of the transaction.
+ * The parts of TransactionService that producers need: producer identities and transaction outcomes. Every node
+ * coordinates all ids. Records are visible as soon as they are written, but group offsets only after the commit.
  */
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -10,9 +10,9 @@ import type { FakeNode } from './fake-node.js';
 interface FakeTransaction {
   readonly producerId: number;
   producerEpoch: number;
-  /** Of the epoch before; undefined: a producer has begun since. */
+  /** The outcome of the previous epoch. Undefined if a producer has initialized since. */
   wasCommitted: boolean | undefined;
-  /** What a commit does. */
+  /** The actions to run on commit. */
   parts: (() => void)[];
 }
 

@@ -1,4 +1,4 @@
-/** A fake cluster, a client of it in virtual time, and the clean-up of both. */
+/** Sets up and tears down a fake cluster and a client that runs in virtual time. */
 import { BarnabasClient } from '../client.js';
 import type { ClientOptions } from '../options/client-options.js';
 import { FakeCluster } from './fake-cluster.js';
@@ -10,7 +10,7 @@ const STEP_MS = 10;
 
 export interface HarnessOptions extends FakeClusterOptions {
   readonly seed?: number;
-  /** Whom the client asks first. Default all brokers. */
+  /** The client's bootstrap addresses. Default: all brokers. */
   readonly bootstrap?: 'brokers' | 'gateway';
   readonly client?: ClientOptions;
 }
@@ -32,12 +32,12 @@ export class Harness {
     });
   }
 
-  /** Moves time until the promise is settled, and gives what it gave. */
+  /** Advances time until the promise settles, and returns its result. */
   run<T>(promise: Promise<T>): Promise<T> {
     return runUntil(this.environment, promise);
   }
 
-  /** Moves time in small steps until it is so; says how long that took. */
+  /** Advances time in small steps until the condition holds, and returns the elapsed time. */
   async until(isSo: () => boolean, limitMs = 100_000): Promise<number> {
     const { time } = this.environment;
     const begun = time.monotonic();
@@ -50,7 +50,7 @@ export class Harness {
     return time.monotonic() - begun;
   }
 
-  /** Lets so much time pass, in steps in which everything has its turn. */
+  /** Advances time by `ms`, running pending work after each step. */
   async pass(ms: number): Promise<void> {
     const untilMs = this.environment.time.monotonic() + ms;
     await this.until(() => this.environment.time.monotonic() >= untilMs, ms + STEP_MS);

@@ -1,4 +1,4 @@
-/** A cluster in memory for tests of whatever talks to one. */
+/** An in-memory cluster for testing code that connects to Barnabas. */
 export { FakeCluster, GATEWAY_ID } from './fake-cluster.js';
 export type { FakeClusterOptions } from './fake-cluster.js';
 export { FakeGroups } from './fake-group-service.js';

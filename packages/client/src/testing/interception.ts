@@ -1,4 +1,4 @@
-/** How a test reaches into a fake cluster: every request of every node may be looked at, failed, held, lost or cut off. */
+/** Fault injection for the fake cluster. A test can inspect, fail, hold, drop or disconnect any request to any node. */
 import { readBatchHeader } from '@barnabas/protocol';
 import type { BatchHeader, ErrorName, v1 } from '@barnabas/protocol';
 
@@ -12,31 +12,31 @@ export interface InterceptedRequest {
 }
 
 export type Interception =
-  /** The request as a whole is refused; a stream goes on where its protocol allows that. */
+  /** Rejects the whole request. A stream stays open if its protocol allows that. */
   | { readonly kind: 'error'; readonly error: ErrorName }
-  /** ProduceStream and Produce: entries for which a name is given are refused, the others appended. */
+  /** ProduceStream and Produce: rejects the entries for which `error` returns a name, and appends the others. */
   | { readonly kind: 'entries'; readonly error: (entry: v1.ProduceEntry) => ErrorName | undefined }
-  /** CommitOffsets: offsets of partitions for which a name is given are refused, the others committed. */
+  /** CommitOffsets: rejects the partitions for which `error` returns a name, and commits the others. */
   | { readonly kind: 'offsets'; readonly error: (partition: v1.GroupPartition) => ErrorName | undefined }
-  /** Handled when the promise resolves, as `then` says; on a stream everything behind it waits too. */
+  /** Holds the request until the promise resolves, then applies `then`. On a stream, later messages wait too. */
   | { readonly kind: 'hold'; readonly until: Promise<void>; readonly then?: Interception }
-  /** Handled now, answered when the promise resolves. */
+  /** Handles the request now, and responds when the promise resolves. */
   | { readonly kind: 'hold-answer'; readonly until: Promise<void> }
-  /** Handled now; the first entry is answered now, the others when the promise resolves. */
+  /** Handles the request and responds to its first entry now. Responds to the others when the promise resolves. */
   | { readonly kind: 'answer-in-parts'; readonly until: Promise<void> }
-  /** Never handled, never answered. */
+  /** Drops the request without handling it. */
   | { readonly kind: 'drop' }
-  /** Handled, never answered. */
+  /** Handles the request, but drops the response. */
   | { readonly kind: 'drop-answer' }
-  /** The connection breaks before it is handled. */
+  /** Breaks the connection before the request is handled. */
   | { readonly kind: 'disconnect' }
-  /** The connection breaks after it was handled and before the answer. */
+  /** Breaks the connection after the request is handled, before the response is sent. */
   | { readonly kind: 'disconnect-after' };
 
-/** Returns what to do with the request; undefined leaves it to others, and in the end to the cluster. */
+/** Returns the action for a request, or undefined to leave it to other interceptors and finally to the cluster. */
 export type Interceptor = (request: InterceptedRequest) => Interception | undefined;
 
-/** The interceptor for the first `count` requests that match, after which it does nothing. */
+/** Applies an interceptor to the first `count` matching requests only. */
 export function times(count: number, interceptor: Interceptor): Interceptor {
   let left = count;
   return (request) => {
@@ -47,19 +47,19 @@ export function times(count: number, interceptor: Interceptor): Interceptor {
   };
 }
 
-/** The same for every request of one method. */
+/** Applies the same action to every request of one method. */
 export function onMethod(method: string, action: Interception): Interceptor {
   return (request) => (request.method === method ? action : undefined);
 }
 
-/** Refuses the first `count` entries of produce streams. */
+/** Rejects the first `count` entries on produce streams. */
 export function refuseEntries(count: number, error: ErrorName): Interceptor {
   let left = count;
   return ({ method }) =>
     method === 'ProduceStream' ? { kind: 'entries', error: () => (left-- > 0 ? error : undefined) } : undefined;
 }
 
-/** Batches in the order in which they are sent from now on, those sent again included. */
+/** Records the batches sent from now on, in order, including retries. */
 export function watchBatches(cluster: { intercept(interceptor: Interceptor): unknown }): BatchHeader[] {
   const seen: BatchHeader[] = [];
   cluster.intercept(({ method, message }) => {

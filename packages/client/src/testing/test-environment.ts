@@ -1,4 +1,4 @@
-/** Surroundings for tests: virtual time that moves when told to, seeded randomness, no logs. */
+/** A test environment with manually advanced virtual time, seeded randomness and no logging. */
 import { noMetrics, SeededRandom, silentLogger, VirtualTime } from '@barnabas/common';
 import type { Environment } from '@barnabas/rpc';
 
@@ -11,14 +11,14 @@ export function testEnvironment(seed = 1): TestEnvironment {
   return { time, clock: time, timers: time, random: new SeededRandom(seed), logger: silentLogger, metrics: noMetrics };
 }
 
-/** Lets everything that is under way in this process run until it waits for time or for nothing. */
+/** Runs pending work in this process until it is finished or waits for a timer. */
 export async function settle(turns = 5): Promise<void> {
   for (let turn = 0; turn < turns; turn++) await new Promise<void>((resolve) => setImmediate(resolve));
 }
 
 /**
- * Moves virtual time in steps until the promise is settled, and returns what it gave. Fails after
- * `limitMs` of virtual time.
+ * Advances virtual time in steps until the promise settles, and returns its result. Fails after `limitMs` of virtual
+ * time.
  */
 export async function runUntil<T>(
   { time }: TestEnvironment,

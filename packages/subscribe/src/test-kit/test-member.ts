@@ -1,4 +1,4 @@
-/** Nodes that serve Subscribe in front of a cluster in memory, in virtual time, and clients of theirs. For this package's tests. */
+/** Test nodes that serve Subscribe in front of an in-memory cluster, and their clients, in virtual time. */
 import { assert, noMetrics } from '@barnabas/common';
 import type { MetricOptions, Metrics } from '@barnabas/common';
 import { Harness, settle } from '@barnabas/client/testing';
@@ -13,7 +13,7 @@ export const BUFFER_BYTES = 4 * 1024 * 1024;
 export class Nodes {
   readonly harness: Harness;
   readonly faults: unknown[] = [];
-  /** What a ping does that a node sends to its clients; undefined: nodes cannot ask. Of streams opened later. */
+  /** Handles a node's ping to a client, for streams opened later. If undefined, nodes cannot ping. */
   onPing: (() => Promise<void>) | undefined;
   readonly #services = new Map<number, SubscribeService>();
   readonly #counters = new Map<string, number>();
@@ -23,18 +23,18 @@ export class Nodes {
     for (const node of [1, 2]) this.#serve(node);
   }
 
-  /** What was counted, over all labels. */
+  /** Returns a counter's total over all labels. */
   counted(name: string): number {
     return this.#counters.get(`barnabas_gateway_subscribe_${name}`) ?? 0;
   }
 
-  /** A client's stream to a node; it says nothing by itself but its start. */
+  /** Opens a client stream to a node, and sends only the start message. */
   open(start: Partial<v1.SubscribeStart> = {}, node = 1): TestMember {
     const stream = this.harness.cluster.connector.channel(address(node)).client(v1.GroupServiceDefinition).subscribe();
     return new TestMember(stream, start);
   }
 
-  /** The node stops. */
+  /** Stops the node. */
   stop(node: number): void {
     this.#services
       .get(node)
@@ -53,7 +53,7 @@ export class Nodes {
     return this.harness.cluster.groups.committed(group, topic, partition);
   }
 
-  /** Who owns what, by the coordinator. */
+  /** Returns the owner of each partition according to the coordinator. */
   owners(group = 'g'): Record<string, string> {
     return Object.fromEntries(this.harness.cluster.groups.group(group).owners());
   }
@@ -62,12 +62,12 @@ export class Nodes {
     return this.harness.cluster.groups.group('g').members.size;
   }
 
-  /** The member has been given so many; four are all that there are. */
+  /** Waits until the member has been assigned this many partitions. There are four in total. */
   async joined(member: TestMember, partitions = 4): Promise<void> {
     await this.until(() => member.positions.size === partitions);
   }
 
-  /** The clients end their streams in good order. */
+  /** Ends the clients' streams gracefully. */
   async leave(...members: readonly TestMember[]): Promise<void> {
     for (const { stream } of members) stream.end();
     await this.until(() => members.every(({ isOver }) => isOver));
@@ -127,12 +127,12 @@ const DEFAULTS: Partial<v1.SubscribeStart> = {
 
 type Response = NonNullable<v1.SubscribeResponse['response']>;
 
-/** A client: keeps what it hears. */
+/** A client that records the messages it receives. */
 export class TestMember {
   readonly heard: Response[] = [];
-  /** Values of records, in the order in which they came. */
+  /** Record values in order of arrival. */
   readonly values: string[] = [];
-  /** What it owns, and where it is, by partition: as nodes give it. */
+  /** The position of each owned partition, as reported by the nodes. */
   readonly positions = new Map<number, v1.SubscribePosition>();
   joined: v1.SubscribeJoined | undefined;
   epoch = 0;
@@ -140,7 +140,7 @@ export class TestMember {
   error: BarnabasError | undefined;
   /** Acknowledges each message at once. */
   acknowledges = false;
-  /** Lets go what is revoked at once. */
+  /** Releases revoked partitions immediately. */
   releases = true;
 
   constructor(
@@ -173,7 +173,7 @@ export class TestMember {
     this.say({ $case: 'seek', seek: { correlationId, positions: [positionOf(partition, offset)] } });
   }
 
-  /** What it needs to go on elsewhere: an attempt later each time. */
+  /** Returns the state needed to resume on another node, for the given attempt. */
   resumption(attempt = 1): v1.SubscribeResume {
     const { memberId = '', incarnation = 0 } = this.joined ?? {};
     return {

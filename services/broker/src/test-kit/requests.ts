@@ -1,4 +1,4 @@
-/** Short ways to write the requests of tests, and streams whose messages can be awaited. */
+/** Request builders for tests, and streams whose messages can be awaited. */
 import { deferred } from '@barnabas/common';
 import { BatchBuilder, v1 } from '@barnabas/protocol';
 import type { BarnabasError, ProducerState } from '@barnabas/protocol';
@@ -43,7 +43,7 @@ export function errorCodeOf(error: v1.Error | undefined): string | undefined {
   return error === undefined ? undefined : v1.ErrorCode[error.code];
 }
 
-/** The client's end of a stream: everything that arrived, and a way to wait for more. */
+/** The client's end of a stream. It records all received messages, and can wait for more. */
 export class Recorded<In, Out> {
   readonly messages: In[] = [];
   closed: { readonly error: BarnabasError | undefined } | undefined;

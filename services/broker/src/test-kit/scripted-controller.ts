@@ -1,4 +1,4 @@
-/** A controller whose every decision a test makes: a metadata log in memory, followed over the local network. */
+/** A test-controlled controller, with an in-memory metadata log that brokers follow over the local network. */
 import { MetadataDelta, emptyImage, randomUuid } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { Random } from '@barnabas/common';
@@ -22,20 +22,20 @@ export class ScriptedController {
   readonly registrations = new Map<number, Registration>();
   readonly heartbeats: internal.BrokerHeartbeatRequest[] = [];
   readonly registerRequests: internal.RegisterBrokerRequest[] = [];
-  /** What the next registrations are refused with. */
+  /** Errors for the next registrations. */
   readonly refusals: BarnabasError[] = [];
-  /** Heartbeats are answered with this while it is set. */
+  /** While set, heartbeats fail with this error. */
   heartbeatError: BarnabasError | undefined;
   mayLeave = true;
-  /** In-sync sets that brokers have proposed. */
+  /** The ISR changes that brokers have proposed. */
   readonly proposals: internal.AlterPartitionEntry[] = [];
-  /** What the next proposals are refused with; undefined: it is done. */
+  /** Errors for the next proposals. Undefined accepts a proposal. */
   readonly proposalErrors: (BarnabasError | undefined)[] = [];
   readonly offlineReports: internal.OfflineReplica[] = [];
   producerIdBlocks = 0;
-  /** What brokers have asked to be made. */
+  /** The internal topics that brokers have asked to create. */
   readonly internalTopicRequests: internal.CreateInternalTopicRequest[] = [];
-  /** What the next of them are refused with. */
+  /** Errors for the next requests to create an internal topic. */
   readonly internalTopicErrors: BarnabasError[] = [];
   readonly #followers = new Set<Follower>();
 
@@ -54,7 +54,7 @@ export class ScriptedController {
     this.network.unregister(CONTROLLER_ADDRESS);
   }
 
-  /** Commits records: every follower hears of them. */
+  /** Commits records and sends them to every follower. */
   append(...records: Record[]): void {
     const baseOffset = this.records.length;
     const added = records.map((record) => ({ record }));
@@ -128,7 +128,7 @@ export class ScriptedController {
     };
   }
 
-  /** Does what a leader asks, unless the test has said otherwise. */
+  /** Applies a leader's proposal, unless the test has queued an error. */
   #alter(entry: internal.AlterPartitionEntry): internal.AlterPartitionResult {
     this.proposals.push(entry);
     const error = this.proposalErrors.shift();
@@ -147,7 +147,7 @@ export class ScriptedController {
     });
   }
 
-  /** Led by broker 1, in one replica. */
+  /** Creates the topic with a single replica on broker 1. */
   #createInternalTopic(request: internal.CreateInternalTopicRequest): internal.CreateInternalTopicResponse {
     this.internalTopicRequests.push(request);
     const { name, partitions, configs } = request;
@@ -164,7 +164,7 @@ export class ScriptedController {
     return { result, metadataOffset: this.records.length, created: !exists && error === undefined };
   }
 
-  /** What the log says. */
+  /** Returns the image of the metadata log. */
   image(): MetadataImage {
     const delta = new MetadataDelta(emptyImage);
     for (const record of this.records) delta.replay(record);

@@ -1,4 +1,4 @@
-/** A broker over memory disks and the local network, beside a scripted controller. */
+/** A broker with in-memory disks and a scripted controller, on the local network. */
 import { SeededRandom, silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { systemClock, systemTimers } from '@barnabas/common/node';
@@ -21,7 +21,7 @@ export interface TestBrokerOptions {
   readonly disks?: MemoryStoreFactory;
   readonly logger?: Logger;
   readonly interBrokerListener?: string;
-  /** Of the local network: write() is false from here on. */
+  /** The number of buffered bytes at which write() returns false on the local network. */
   readonly writeHighWaterBytes?: number;
 }
 
@@ -104,7 +104,7 @@ export class TestBroker {
     return topicId;
   }
 
-  /** The broker has applied everything that the controller has committed. */
+  /** Waits until the broker has applied everything that the controller has committed. */
   async caughtUp(): Promise<void> {
     for (;;) {
       const { metadataOffset } = await this.metadata.getMetadata(v1.GetMetadataRequest.create({ brokersOnly: true }));

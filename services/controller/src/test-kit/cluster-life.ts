@@ -1,11 +1,10 @@
 /**
- * A random life of a cluster around the controller's core: brokers come, stop, crash and lose what they
- * had not synced; leaders append, followers copy, and ISRs change by the rules of
- * docs/protocols/replication.md; replicas fail, move and are emptied. All brokers know the newest
- * metadata at once: what late knowledge does is the cluster simulator's business.
+ * A randomized run of a cluster around the controller's core. Brokers start, stop, crash and lose unsynced data.
+ * Leaders append, followers replicate, and ISRs change by the rules of docs/protocols/replication.md. Replicas fail,
+ * move and are emptied. All brokers see new metadata immediately; the cluster simulator covers stale metadata.
  *
- * Checked after every step: PC1 to PC4 of core/partition-change.ts, epochs, and that each leader holds
- * everything that was committed. For tests.
+ * After every step, it checks PC1 to PC4 of core/partition-change.ts, the epochs, and that each leader has all
+ * committed records.
  */
 import { InvariantError, SeededRandom, assert } from '@barnabas/common';
 import { NO_LEADER } from '@barnabas/metadata';
@@ -26,7 +25,7 @@ import {
 } from '../core/index.js';
 import { CoreCluster, SESSION_TIMEOUT_MS } from './core-cluster.js';
 
-/** What the replicas of one partition hold, and what was promised of it. */
+/** The logs of one partition's replicas, and its committed records. */
 interface Data {
   readonly topic: string;
   readonly lazy: boolean;
@@ -40,7 +39,7 @@ interface Data {
 export interface LifeOptions {
   readonly brokers?: number;
   readonly steps?: number;
-  /** Rules of replication to break, to see that a check fails. */
+  /** A replication bug to inject, to confirm that a check detects it. */
   readonly plant?: 'watermark-below-min-isr' | 'early-admission' | undefined;
 }
 
@@ -53,10 +52,10 @@ export class ClusterLife {
   readonly #data = new Map<string, Data>();
   #next = 1;
   #previous: MetadataImage;
-  /** Those that did not stop by themselves. */
+  /** Brokers that did not shut down cleanly. */
   readonly #crashed = new Set<number>();
   #history: string[] = [];
-  /** Clean elections so far, by what the new leader was. */
+  /** Elections so far, by where the new leader came from. */
   readonly elections = { isr: 0, elr: 0, unclean: 0 };
   endedReassignments = 0;
 
@@ -79,7 +78,7 @@ export class ClusterLife {
     this.#previous = this.core.image;
   }
 
-  /** Throws when something is wrong, with the seed and the last steps. */
+  /** Runs the steps. Throws on a violation, with the seed and the last steps. */
   run(): void {
     try {
       for (let step = 0; step < (this.options.steps ?? 150); step++) {
@@ -131,7 +130,7 @@ export class ClusterLife {
     return `append at ${leader} of ${at.name}, log end ${log.length}`;
   }
 
-  /** A follower cuts off what its leader does not have, and copies some of what follows. */
+  /** A follower truncates records that its leader lacks, then replicates some of the leader's log. */
   #replicate(): string {
     const at = this.#pick();
     const { leader, replicas, offlineReplicas } = at.partition;
@@ -146,7 +145,7 @@ export class ClusterLife {
     return `${follower} copies ${at.name} to ${end}`;
   }
 
-  /** A leader asks for a follower that has reached the watermark and the start of the epoch. */
+  /** A leader proposes a follower for the ISR once it has reached the high watermark and the start of the epoch. */
   #admit(): string {
     const at = this.#pick();
     const { leader, isr, replicas } = at.partition;
@@ -180,7 +179,7 @@ export class ClusterLife {
     const id = this.#one(running);
     if (id === undefined) return 'no broker to crash';
     this.#silence([id, ...(this.#random.below(6) === 0 ? running : [])]);
-    // What was not synced is lost with the power.
+    // A power loss discards unsynced data.
     for (const data of this.#data.values()) {
       if (data.lazy && this.#random.below(2) === 0) loseSome(data, id, this.#random);
     }
@@ -202,7 +201,7 @@ export class ClusterLife {
     return this.#restart(id);
   }
 
-  /** A new incarnation; whatever did not stop in good order has lost some of what it had not synced. */
+  /** Starts a new incarnation. A broker that did not shut down cleanly has lost some unsynced data. */
   #restart(id: number): string {
     const broker = this.core.broker(id);
     const crashed = this.#crashed.delete(id);
@@ -219,7 +218,7 @@ export class ClusterLife {
     return `${id} returns ${clean ? 'after a clean stop' : 'after a crash'}`;
   }
 
-  /** A last replica in sync that was not synced may have lost what was committed: that is what was chosen. */
+  /** Accepts that the last in-sync replica may have lost committed records if it was configured not to sync them. */
   #acceptLosses(id: number): void {
     for (const at of this.#all()) {
       const { isr, leader } = at.partition;
@@ -239,7 +238,7 @@ export class ClusterLife {
     return `${id} shuts down`;
   }
 
-  /** A disk fills up, or has room again. */
+  /** Fills a disk, or frees space on it. */
   #fill(): string {
     const id = this.#one(this.#brokers.filter((broker) => this.#serves(broker)));
     if (id === undefined) return 'no disk to fill';
@@ -265,7 +264,7 @@ export class ClusterLife {
     return `${id} is fenced by its own wish`;
   }
 
-  /** A log is corrupt: it is reported, and emptied once no replica counts on it. */
+  /** Corrupts a log. It is reported, and emptied once no replica depends on it. */
   #failReplica(): string {
     const at = this.#pick();
     const id = this.#one(at.partition.replicas.filter((replica) => this.#runs(replica)));
@@ -328,19 +327,19 @@ export class ClusterLife {
     return `election of ${at.name}`;
   }
 
-  /** Another controller takes over: it finds everything in order. */
+  /** Fails over to another controller, which must find nothing to repair. */
   #failOver(): string {
     const { core } = this;
     core.sessions.activate(core.image, core.now);
     core.full.forget();
     const { units } = core.cluster.repair(core.image);
-    // A lower min.insync.replicas may have made a member that shuts down dispensable; it goes soon anyway.
+    // A lower min.insync.replicas may have made a member that is shutting down dispensable. It leaves soon anyway.
     const isSettled = units.length === 0 || this.#brokers.some((id) => this.#runs(id) && !this.#serves(id));
     assert(isSettled, 'there is nothing to repair between two decisions', { units: JSON.stringify(units) });
     return 'another controller';
   }
 
-  /** All brokers come back, and copy: then every partition has a leader, and reassignments end. */
+  /** Restarts all brokers and replicates. Every partition must then have a leader, and reassignments must complete. */
   #heal(): void {
     const { core } = this;
     this.#history.push('heal');
@@ -348,7 +347,7 @@ export class ClusterLife {
       core.run(cancelDecommission(core.image, id, { defaults: core.settings.defaults, random: this.#random }));
       this.#look();
     }
-    // All of them: one that is the last in sync and could not use its replica is tried again.
+    // Restart all of them, so that a last in-sync replica that was offline is retried.
     for (const id of this.#brokers) {
       this.#history.push(this.#restart(id));
       this.#look();
@@ -370,7 +369,7 @@ export class ClusterLife {
     }
   }
 
-  // From here on: what is checked.
+  // The methods below are checks.
 
   #look(): void {
     const { image } = this.core;
@@ -411,7 +410,7 @@ export class ClusterLife {
     if (!isReassigning(before) || isReassigning(partition)) return;
     this.endedReassignments++;
     const ends = [targetOf(before), originalOf(before)];
-    // Another target may begin and end in one decision.
+    // A new reassignment may start and complete in one decision.
     const isNewTarget = / to |^decommission/.test(this.#history.at(-1) ?? '');
     const own = isNewTarget || ends.some((end) => sameMembers(end, partition.replicas));
     const isTarget =
@@ -453,7 +452,7 @@ export class ClusterLife {
     if (watermark > data.committed.length) data.committed = log.slice(0, watermark);
   }
 
-  /** As the leader moves it: replication.md, R2. */
+  /** Advances the high watermark as a leader does (replication.md, R2). */
   #watermark(data: Data, { isr, leader, eligibleLeaderReplicas, replicas }: PartitionImage): number {
     const rules = new TopicRules(this.core.image, data.topic, this.core.settings.defaults);
     const standsStill = isr.length < rules.minIsr(replicas.length) || eligibleLeaderReplicas.length > 0;

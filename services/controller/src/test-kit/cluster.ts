@@ -1,4 +1,4 @@
-/** A controller in memory with real Raft under it, and what a broker or a gateway would use to talk to it. For tests. */
+/** An in-memory controller on real Raft, with the clients that a broker or a gateway would use to call it. */
 import { silentLogger } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { noMetrics, SeededRandom, VirtualTime } from '@barnabas/common';
@@ -27,7 +27,7 @@ export interface TestControllerOptions {
 const ADDRESS = { host: '127.0.0.1', port: 7800 };
 const VOTERS = [{ id: 1, ...ADDRESS }];
 
-/** A clock that tests move, with timers that really fire: Raft's ticks need no time to pass. */
+/** Creates an environment with a test-controlled clock and real timers, so Raft ticks without the clock advancing. */
 export function environmentFor(clock: Clock = new VirtualTime()): Environment {
   return { clock, timers: systemTimers, random: new SeededRandom(1), logger: silentLogger, metrics: noMetrics };
 }

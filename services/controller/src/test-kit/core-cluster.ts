@@ -1,4 +1,4 @@
-/** The controller's core alone, with time moved by hand: each decision is replayed at once. For tests. */
+/** The controller's core on its own, with manually advanced time. Each decision is applied immediately. */
 import { SeededRandom } from '@barnabas/common';
 import { announcedFeatures, randomUuid } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage, PartitionImage } from '@barnabas/metadata';
@@ -40,7 +40,7 @@ export class CoreCluster {
     return this.timeline.committed;
   }
 
-  /** Commits a decision and gives its answer. */
+  /** Commits a decision and returns its response. */
   run<R>({ units, response }: Decision<R>): R {
     for (const unit of units) {
       this.timeline.stage(unit, 1);
@@ -69,7 +69,7 @@ export class CoreCluster {
     return response;
   }
 
-  /** A heartbeat of the broker's present registration, which has applied everything. */
+  /** Sends a heartbeat for the broker's current registration, reporting that it has applied all metadata. */
   heartbeat(brokerId: number, change: Partial<internal.BrokerHeartbeatRequest> = {}): internal.BrokerHeartbeatResponse {
     const brokerEpoch = this.image.brokers.get(brokerId)?.epoch ?? -1;
     const metadataOffset = this.image.offset;
@@ -83,7 +83,7 @@ export class CoreCluster {
     return this.run(this.cluster.heartbeat(this.image, request, this.now));
   }
 
-  /** Registers a broker and lets it serve. */
+  /** Registers and unfences a broker. */
   join(brokerId: number, change: Partial<internal.RegisterBrokerRequest> = {}): void {
     this.register(this.registration(brokerId, change));
     this.heartbeat(brokerId);
@@ -112,7 +112,7 @@ export class CoreCluster {
     this.write({ record: { $case: 'topic', topic: { name, topicId } } }, ...records);
   }
 
-  /** The leader of a partition asks for an ISR, on what the partition is now. */
+  /** Proposes an ISR as the partition's leader, based on the partition's current state. */
   alterPartition(
     topic: string,
     partition: number,
@@ -129,7 +129,7 @@ export class CoreCluster {
     return result;
   }
 
-  /** A broker cannot use its replica of a partition. */
+  /** Reports a broker's replica of a partition as offline. */
   reportOffline(
     brokerId: number,
     topic: string,
@@ -153,7 +153,7 @@ export class CoreCluster {
     return state;
   }
 
-  /** A partition in one line: who leads at which epoch, who is in sync, and what else there is. */
+  /** Formats a partition on one line: leader, leader epoch, ISR, and any eligible or offline replicas. */
   show(topic: string, partition = 0): string {
     const { leader, leaderEpoch, isr, eligibleLeaderReplicas, offlineReplicas } = this.partition(topic, partition);
     const more = [

@@ -36,12 +36,12 @@ export class FakeStream<Out> implements ResponseStream<Out> {
     this.#listener?.onDrain?.();
   }
 
-  /** The other side is gone. */
+  /** Simulates a disconnect by the peer. */
   close(): void {
     this.#listener?.onClose(undefined);
   }
 
-  /** What has been written since this was asked last. */
+  /** Returns the messages written since the previous call. */
   take(): Out[] {
     return this.written.splice(0);
   }

@@ -1,4 +1,4 @@
-/** An image as plain data, for comparing images in tests: the records that make it. */
+/** Converts a metadata image to the plain records that produce it, so that tests can compare images. */
 import { snapshotRecords } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * A broker as a gateway sees it: partitions in memory, produce and fetch streams, and hooks by which a
- * test makes it refuse, fall silent or go away. For this service's own tests.
+ * A fake broker for the gateway's tests. It has in-memory partitions, produce and fetch streams, and hooks that make it
+ * reject requests, stop responding or disconnect.
  */
 import {
   BarnabasError,
@@ -53,14 +53,17 @@ interface Reader {
 export class FakeBroker {
   readonly #partitions = new Map<string, FakePartition>();
   readonly #readers = new Set<Reader>();
-  /** Answers of produce requests that are held back. */
+  /** Produce responses that are being held. */
   #held: (() => void)[] | undefined;
   #toHold = 0;
-  /** What appends to a partition are refused with; asked once a request, since a real broker decides about all of it in one turn. */
+  /**
+   * Returns the error for appends to a partition. Called once per request, because a real broker decides a whole
+   * request in one turn.
+   */
   refuse: ((topic: string, partition: number) => BarnabasError | undefined) | undefined;
-  /** What a batch with such a value is refused with, as a whole. */
+  /** Returns the error for a whole batch that contains this value. */
   refuseValue: ((value: string) => BarnabasError | undefined) | undefined;
-  /** Its log append time, as of a topic with LogAppendTime; -1 for none. */
+  /** The log append time to report, as for a topic with LogAppendTime, or -1 for none. */
   logAppendTimeMs = -1;
   /** Every subscription asked for, as `topic-partition@offset`. */
   readonly subscribed: string[] = [];
@@ -92,7 +95,7 @@ export class FakeBroker {
     this.#pushAll();
   }
 
-  /** From now on produce requests are appended and not answered, until `release`; only so many, if that is said. */
+  /** Holds the responses to the next `count` produce requests until `release`. Their records are still appended. */
   hold(count = Infinity): void {
     this.#held = [];
     this.#toHold = count;
@@ -104,7 +107,7 @@ export class FakeBroker {
     for (const answer of held) answer();
   }
 
-  /** Ends every subscription of a partition, as a broker does that leads it no more. */
+  /** Ends every subscription, as a broker does when it loses leadership. */
   endSubscriptions(error: BarnabasError): void {
     for (const reader of this.#readers) {
       for (const id of [...reader.subscriptions.keys()]) this.#end(reader, id, error);

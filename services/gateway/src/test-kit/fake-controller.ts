@@ -1,6 +1,6 @@
 /**
- * A controller as a gateway sees it, without Raft: a metadata log in memory that tests write, followed
- * by any number of streams. For this service's own tests.
+ * A fake controller for the gateway's tests, without Raft. Tests write its in-memory metadata log, which any number of
+ * streams can follow.
  */
 import { errorToProto, BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { refuseAll, service } from '@barnabas/rpc';
@@ -16,11 +16,11 @@ export class FakeController {
   readonly #followers = new Set<Follower>();
   readonly #topicIds = new Map<string, string>();
   #topicsMade = 0;
-  /** How automatic creation is done; absent: it is refused. */
+  /** Handles topic auto-creation. If undefined, auto-creation is rejected. */
   autoCreate: ((name: string) => void) | undefined;
-  /** Until when the answer to automatic creation is held back; the log shows the topic at once. */
+  /** Delays the response to an auto-creation. The topic appears in the log immediately. */
   autoCreateAnswer: Promise<void> | undefined;
-  /** Requests of the admin API that were passed on to here. */
+  /** The admin requests that were forwarded to this controller. */
   readonly adminRequests: string[] = [];
 
   constructor() {
@@ -87,7 +87,7 @@ export class FakeController {
     this.write(this.#removal(name));
   }
 
-  /** Deletes and creates in one step of the log. */
+  /** Deletes and recreates a topic in one batch of the log. */
   recreateTopic(name: string, leaders: readonly number[]): void {
     this.write(this.#removal(name), ...this.#creation(name, leaders));
   }

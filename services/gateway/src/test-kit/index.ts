@@ -1,4 +1,4 @@
-/** A gateway in front of a controller and brokers that are tests' own, all in one process. For this service's own tests. */
+/** A gateway in front of a fake controller and fake brokers, all in one process, for the gateway's tests. */
 import { deferred, silentLogger } from '@barnabas/common';
 import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
 import { BatchBuilder, v1 } from '@barnabas/protocol';
@@ -18,7 +18,7 @@ export { CLUSTER_ID, FakeController } from './fake-controller.js';
 const GATEWAY_ADDRESS = 'gateway.invalid:7600';
 const CONTROLLER_ADDRESS = 'controller.invalid:7800';
 
-/** A running gateway; `log` and the others are its public API as a client has it. */
+/** A running gateway. `log` and the other service fields are clients of its public API. */
 export class TestCluster {
   readonly local = new LocalNetwork();
   readonly controller = new FakeController();
@@ -52,7 +52,7 @@ export class TestCluster {
     });
   }
 
-  /** Starts with so many brokers, from id 1. */
+  /** Starts the cluster with this many brokers, with ids from 1. */
   async start(brokers: number): Promise<this> {
     for (let id = 1; id <= brokers; id += 1) this.addBroker(id);
     this.local.register(GATEWAY_ADDRESS, this.gateway.services);
@@ -74,7 +74,7 @@ export class TestCluster {
     return broker;
   }
 
-  /** The broker's process is gone; the controller has not noticed. */
+  /** Kills a broker without the controller noticing. */
   kill(broker: FakeBroker): void {
     this.local.unregister(`broker-${broker.id}.invalid:7700`);
   }
@@ -87,7 +87,7 @@ export class TestCluster {
     return this.connector.channel(GATEWAY_ADDRESS).client(v1.LogServiceDefinition);
   }
 
-  /** The gateway's API over a connection of its own. */
+  /** Returns clients of the gateway's API on a new connection. */
   client(clientId: string) {
     const connector = createConnector({ local: this.local, clientId });
     this.#others.push(connector);
@@ -102,7 +102,7 @@ export class TestCluster {
     return this.connector.channel(GATEWAY_ADDRESS).client(v1.AdminServiceDefinition);
   }
 
-  /** The gateway behind a real gRPC server, as a client in another process reaches it. */
+  /** Serves the gateway over real gRPC, as a client in another process would reach it. */
   async overGrpc() {
     this.#server ??= await serve({ listen: { host: '127.0.0.1', port: 0 }, services: this.gateway.services });
     this.#overGrpc ??= createConnector();
@@ -143,7 +143,7 @@ export function request(...entries: v1.ProduceEntry[]): v1.ProduceRequest {
   return { acks: v1.Acks.ALL, timeoutMs: 0, entries, transactionalId: undefined, requestId: undefined };
 }
 
-/** Collects what comes on a stream. */
+/** Collects the messages of a stream. */
 export class Inbox<In, Out> {
   readonly messages: In[] = [];
   readonly #closed = deferred<BarnabasError | undefined>();
@@ -168,7 +168,7 @@ export class Inbox<In, Out> {
   }
 }
 
-/** The event loop has gone round often enough for everything in this process to have arrived. */
+/** Waits for enough event loop turns that all in-process messages have arrived. */
 export async function settled(): Promise<void> {
   for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 }

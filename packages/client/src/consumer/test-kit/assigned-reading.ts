@@ -1,4 +1,4 @@
-/** A consumer that is told what to read, over a cluster in memory and in virtual time. For tests. */
+/** Test helpers for a consumer with manual assignment, on an in-memory cluster in virtual time. */
 import { BatchBuilder } from '@barnabas/protocol';
 import type { BarnabasError, CompressionType } from '@barnabas/protocol';
 import type { ConsumerOptions } from '../../options/consumer-options.js';
@@ -8,7 +8,7 @@ import type { HarnessOptions } from '../../testing/index.js';
 import type { ConsumerBatch } from '../consumer-batch.js';
 import type { Consumer } from '../consumer.js';
 
-/** Of the test that runs: `start` makes it, and the test closes it. */
+/** The harness of the current test. `start` creates it, and the test closes it. */
 export let harness: Harness;
 
 export function start(options: ConsumerOptions = {}, cluster: HarnessOptions = {}): Consumer {
@@ -16,7 +16,7 @@ export function start(options: ConsumerOptions = {}, cluster: HarnessOptions = {
   return harness.client.consumer(options);
 }
 
-/** Appends a batch of records, numbers from the partition's end on. */
+/** Appends a batch of records, numbered from the partition's end offset. */
 export function append(
   count: number,
   options: { partition?: number; timestamp?: number; compression?: CompressionType } = {},
@@ -41,7 +41,7 @@ export function from(position: Assignment['position'], partition = 0): Assignmen
   return position === undefined ? { topic: 't', partition } : { topic: 't', partition, position };
 }
 
-/** Takes so many records and leaves the loop. */
+/** Consumes `count` records and exits the loop. */
 export async function take(consumer: Consumer, count: number): Promise<ConsumerRecord[]> {
   const taken: ConsumerRecord[] = [];
   if (count === 0) return taken;
@@ -78,7 +78,7 @@ export function failureOf(promise: Promise<unknown>): Promise<BarnabasError> {
   );
 }
 
-/** Nothing has come when everything has had its turn. */
+/** Whether the promise is still pending after all pending work has run. */
 export async function isPending(promise: Promise<unknown>): Promise<boolean> {
   let isSettled = false;
   const mark = (): void => {

@@ -1,4 +1,4 @@
-/** Consumers in groups over a cluster in memory, whose coordinator is a small model, in virtual time. For tests. */
+/** Test helpers for group consumers, on an in-memory cluster with a model coordinator, in virtual time. */
 import { BatchBuilder } from '@barnabas/protocol';
 import type { ConsumerOptions } from '../../options/consumer-options.js';
 import type { ConsumerRecord } from '../../records.js';
@@ -6,7 +6,7 @@ import { Harness } from '../../testing/index.js';
 import type { FakeGroup, HarnessOptions } from '../../testing/index.js';
 import type { Consumer } from '../consumer.js';
 
-/** Of the test that runs: `start` makes it, and the test file that calls `start` closes it. */
+/** The harness of the current test. `start` creates it, and the test file that calls `start` closes it. */
 export let harness: Harness;
 
 export function start(options: HarnessOptions = {}): void {
@@ -17,7 +17,7 @@ export function consumer(options: ConsumerOptions = {}): Consumer {
   return harness.client.consumer({ groupId: 'g', autoOffsetReset: 'earliest', ...options });
 }
 
-/** Appends records to a partition: its number and theirs. */
+/** Appends records whose values contain the partition number and the record number. */
 export function append(partition: number, count: number, key?: (index: number) => string): void {
   const log = harness.cluster.partition('t', partition);
   const builder = new BatchBuilder({ maxBytes: 1_000_000 });
@@ -62,7 +62,7 @@ export function gate(): { readonly open: () => void; readonly whenOpen: Promise<
   return { open: () => open(), whenOpen };
 }
 
-/** Reads in a loop until it ends; each record waits for `handle`. */
+/** Consumes in a loop until it ends, and awaits `handle` for each record. */
 export class Reader {
   readonly records: ConsumerRecord[] = [];
   readonly told: string[] = [];

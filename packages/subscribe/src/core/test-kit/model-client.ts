@@ -1,6 +1,6 @@
 /**
- * A subscription between a client, a coordinator and leaders that are a model: does what the subscription
- * asks for when told to, and checks at every push, release and message that it may.
+ * Runs a subscription against a model of the client, the coordinator and the leaders. It executes the subscription's
+ * effects on request, and checks that every push, release and message is allowed.
  */
 import { assert, present } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -29,11 +29,11 @@ export const SETTINGS: SubscriptionSettings = {
   resumed: [],
 };
 
-/** Where every log of the model begins and ends. */
+/** The start and end offsets of every log in the model. */
 export const LOG = { start: 20, end: 80 } as const;
-/** In one stretch of time. */
+/** Maximum number of ticks for one advance of time. */
 const MAX_TICKS = 1_000;
-/** The most that one parcel holds. */
+/** Maximum number of records in one parcel. */
 const PARCEL_RECORDS = 4;
 
 export class ModelRecords implements FetchedRecords {
@@ -64,16 +64,16 @@ export class ModelRecords implements FetchedRecords {
   }
 }
 
-/** A partition as the client has it. */
+/** The client's view of a partition. */
 interface Held {
-  /** The next offset that may come. */
+  /** The next expected offset. */
   next: number;
-  /** The most that it has been, seeks back included. */
+  /** The highest position so far, even after a backward seek. */
   highest: number;
   acknowledged: number;
   isRevoked: boolean;
   isPaused: boolean;
-  /** Between a seek and its sought nothing may come. */
+  /** No records may arrive between a seek and its sought response. */
   isSeeking: boolean;
 }
 
@@ -83,7 +83,7 @@ interface Fetch {
   next: number;
 }
 
-/** And in which of the partition's times it was asked for. */
+/** An offset to commit, with the period of ownership in which it was requested. */
 type CommittedInTenure = OffsetToCommit & { readonly tenure: number };
 interface Commit {
   readonly commitId: number;
@@ -102,18 +102,18 @@ export class ModelClient {
   readonly messages: v1.SubscribeResponse['response'][] = [];
   readonly pushes: Push[] = [];
   readonly released: string[] = [];
-  /** What the coordinator has. */
+  /** The offsets committed at the coordinator. */
   readonly committed = new Map<string, number>();
-  /** How often the group has gone back in what is committed. */
+  /** How many times the group has rewound each committed offset. */
   readonly rewinds = new Map<string, number>();
-  /** Positions of commits without an answer, which may arrive yet; refused once the partition is assigned again. */
+  /** Commits that got no response and may still arrive. They are rejected once the partition is assigned again. */
   readonly #late: CommittedInTenure[] = [];
   readonly #tenures = new Map<string, number>();
-  /** What the member owns, as its coordinator sees it. */
+  /** The partitions that the member owns according to its coordinator. */
   readonly owned = new Set<string>();
-  /** Given up by the membership, since the grace was over, and not by the subscription yet. */
+  /** Partitions that the membership released when the grace period expired, but that the subscription still holds. */
   readonly #overdue = new Set<string>();
-  /** Whose last commit failed: what they acknowledged may be lost. */
+  /** Partitions whose last commit failed, so their acknowledgements may be lost. */
   readonly failed = new Set<string>();
   left: (Effect & { readonly kind: 'leave' }) | undefined;
   #records: number;
@@ -136,12 +136,12 @@ export class ModelClient {
     return { records: this.#records, bytes: this.#bytes };
   }
 
-  /** Batches fetched and not let go. */
+  /** Number of batches that were fetched and not yet released. */
   get fetchedAndKept(): number {
     return this.#delivered - this.#dropped;
   }
 
-  /** Does all that is to be done now. */
+  /** Runs all work that is due. */
   run(): void {
     for (;;) {
       for (const effect of this.subscription.takeEffects()) this.#do(effect);
@@ -160,7 +160,7 @@ export class ModelClient {
   assign(partitions: readonly NamedPartition[]): void {
     for (const partition of partitions) {
       this.owned.add(keyOf(partition));
-      // A partition that was being given up, and comes back, is a new one.
+      // A partition that is reassigned during its revocation counts as new.
       if (this.#overdue.delete(keyOf(partition))) this.#give(keyOf(partition));
       this.#tenures.set(keyOf(partition), this.#tenureOf(partition) + 1);
     }
@@ -178,7 +178,7 @@ export class ModelClient {
     this.run();
   }
 
-  /** The grace is over: the member has given it up, whatever the subscription still does about it. */
+  /** Expires the grace period: the member releases the partition, regardless of the subscription's state. */
   giveUpOverdue(partition: TopicPartition): void {
     assert(this.held.get(keyOf(partition))?.isRevoked === true, 'it was to be given up');
     this.owned.delete(keyOf(partition));
@@ -219,7 +219,7 @@ export class ModelClient {
     this.say({ $case: 'ack', ack: { positions: [v1.SubscribePosition.create({ ...partition, offset })] } });
   }
 
-  /** Records come for a fetch. */
+  /** Delivers records to a fetch. */
   deliver(generation: number, records: number, recordBytes = 10, isRotten = false): void {
     const fetch = present(this.fetches.get(generation), 'the fetch');
     const from = fetch.next;
@@ -229,7 +229,7 @@ export class ModelClient {
     this.run();
   }
 
-  /** Records for whatever is fetched of the partition now. */
+  /** Delivers records to the partition's current fetch. */
   deliverTo(partition: TopicPartition, records: number, recordBytes = 10): void {
     this.deliver(present(this.fetchOf(partition), `a fetch of ${keyOf(partition)}`).generation, records, recordBytes);
   }
@@ -244,7 +244,7 @@ export class ModelClient {
     this.run();
   }
 
-  /** Answers the first look-up. */
+  /** Responds to the first offset lookup. */
   locate(): void {
     const lookup = this.lookups.shift();
     if (lookup === undefined) return;
@@ -253,14 +253,18 @@ export class ModelClient {
     this.run();
   }
 
-  /** The coordinator answers the commit that is on its way: takes it, refuses it, does not know the topic, or does not answer. */
+  /**
+   * Completes the in-flight commit: the coordinator accepts it, rejects it, does not know the topic, or does not
+   * respond.
+   */
   answerCommit(how: 'taken' | 'refused' | 'unknown' | 'failed' = 'taken'): void {
     const commit = this.commits.shift();
     if (commit === undefined) return;
     const refusal = new BarnabasError(how === 'unknown' ? 'UNKNOWN_TOPIC_ID' : 'STALE_MEMBER_EPOCH', 'not so');
     const errors = commit.offsets.map((offset) => {
       if (how === 'failed') this.#late.push(offset);
-      // A commit is of the time in which it was asked for, also when the partition has come back meanwhile.
+      // A commit belongs to the period of ownership in which it was requested, even if the partition was reassigned
+      // since.
       const isTaken = how === 'taken' && offset.tenure === this.#tenureOf(offset);
       if (isTaken) this.#take(offset);
       if (isTaken) this.failed.delete(keyOf(offset));
@@ -272,14 +276,14 @@ export class ModelClient {
     this.run();
   }
 
-  /** The newest of what was not answered, or the oldest, reaches the coordinator after all. */
+  /** Delivers the newest or the oldest unanswered commit to the coordinator late. */
   arriveLate(isNewest: boolean): void {
     const late = isNewest ? this.#late.pop() : this.#late.shift();
     if (late === undefined || !this.owned.has(keyOf(late)) || late.tenure !== this.#tenureOf(late)) return;
     this.#take(late);
   }
 
-  /** As the coordinator does: what is committed only grows, by how often the group has gone back and then by the offset. */
+  /** As at the coordinator, a commit only moves forward, ordered by rewind count and then by offset. */
   #take({ offset, rewinds: counted, ...partition }: OffsetToCommit): void {
     const key = keyOf(partition);
     const before = this.rewinds.get(key) ?? 0;
@@ -310,7 +314,7 @@ export class ModelClient {
     this.run();
   }
 
-  /** The messages of one kind, and nothing of them any more. */
+  /** Removes and returns the received messages of one kind. */
   heard(kind: string): v1.SubscribeResponse['response'][] {
     const found = this.messages.filter((message) => message?.$case === kind);
     this.messages.splice(0, this.messages.length, ...this.messages.filter((message) => message?.$case !== kind));
@@ -383,7 +387,7 @@ export class ModelClient {
       case 'lost':
         for (const partition of message.lost.partitions) this.#give(keyOf(partition));
         assert(this.held.size === 0, 'AS3: all of it is lost');
-        // A commit of a membership that is over is not answered to anybody.
+        // A commit of an ended membership gets no response.
         this.commits.length = 0;
         return;
       case 'sought':
@@ -456,7 +460,7 @@ export class ModelClient {
   }
 
   #release(key: string): void {
-    // The membership passes over what it has given up by itself.
+    // The membership ignores partitions that it has already released.
     assert(this.owned.delete(key) || this.#overdue.delete(key), 'only what is owned is released', { key });
     const held = this.held.get(key);
     if (held !== undefined && held.acknowledged >= 0 && this.settings.autoCommitIntervalMs !== undefined) {
@@ -510,7 +514,7 @@ export class ModelClient {
   }
 }
 
-/** Unless a test gives an id, a topic is the only one of its name. */
+/** Derives the topic id from the name, unless the test gives one. */
 function identified({ topic, topicId = `id of ${topic}`, partition }: NamedPartition): IdentifiedPartition {
   return { topic, topicId, partition };
 }

@@ -1,13 +1,13 @@
 /**
- * Several replica managers, one partition, a lossy network, a controller and a client, in one place:
- * real cores, everything around them a model. What happens next is a matter of dice.
+ * A randomized model of one replicated partition. The replica managers are real cores; the lossy network, the
+ * controller and the client are models.
  *
- * After every step it holds, or `check` throws:
- *   MCL1  what some leader has committed, no leader's committed prefix contradicts
- *   MCL2  everybody in the controller's ISR and eligible replicas has all of it on disk
- *   MCL3  what was acknowledged with acks=all is in it
- * Streams are ordered, at most once, and break losing what is on their way; calls to the controller come in
- * any order, or too late, or never; disks keep of what is not synced as much as they like.
+ * `check` verifies these invariants after every step:
+ *   MCL1  no leader's committed prefix contradicts what any leader has committed
+ *   MCL2  every member of the controller's ISR and every eligible replica has all committed records on disk
+ *   MCL3  every record acknowledged with acks=all is committed
+ * Streams are ordered and deliver at most once; when they break, messages in flight are lost. Calls to the controller
+ * may be reordered, delayed or lost. Disks may lose any amount of unsynced data.
  */
 import type { Random } from '@barnabas/common';
 import { positionOf } from '../follow.js';
@@ -19,7 +19,7 @@ import { ModelController } from './model-controller.js';
 import { LAG_MS, Node, Stream } from './model-node.js';
 import type { Entry, ToFollower, ToLeader, Token } from './model-node.js';
 
-/** What happens, as often as it stands here. */
+/** The possible actions, weighted by how often each is listed. */
 const DEEDS = [
   'produce',
   ...(['sync', 'sync', 'push', 'push'] as const),
@@ -40,22 +40,22 @@ export interface ModelOptions {
   readonly random: Random;
   readonly replicas?: readonly number[];
   readonly minIsr?: number;
-  /** Watches the cores' effects, or changes them: for planted bugs. */
+  /** Observes or changes the cores' effects, to inject bugs. */
   readonly meddle?: (effect: ReplicaEffect<Token>, node: Node) => ReplicaEffect<Token> | undefined;
   readonly plant?: ModelPlant;
 }
 
-/** Bugs of what surrounds the core. */
+/** Bugs to inject into the code around the core. */
 export interface ModelPlant {
-  /** Followers acknowledge what their disks do not have yet. */
+  /** Followers acknowledge records that are not yet on disk. */
   readonly acknowledgesUnsynced?: boolean;
   /** A corrupt log is replaced by an empty one at once. */
   readonly rebuildsAtOnce?: boolean;
-  /** A leader takes a proposal for refused that is still on its way. */
+  /** A leader treats an in-flight proposal as rejected. */
   readonly forgetsProposals?: boolean;
-  /** Followers believe that they agree with whatever leader they ask. */
+  /** Followers assume that their logs match any leader's. */
   readonly agreesBlindly?: boolean;
-  /** A restarted broker takes part with an image of before. */
+  /** A restarted broker participates with a stale metadata image. */
   readonly startsWithOldImage?: boolean;
 }
 
@@ -70,7 +70,7 @@ export class ModelCluster {
   readonly #afterTurn: (() => void)[] = [];
   #values = 0;
   #sessions = 0;
-  /** Faults are over. */
+  /** Whether fault injection has ended. */
   #isCalm = false;
 
   constructor(private readonly options: ModelOptions) {
@@ -79,7 +79,7 @@ export class ModelCluster {
     for (const id of replicas) this.#begin(id, this.controller.broker(id).epoch, []);
   }
 
-  /** Something happens. */
+  /** Runs one random step. */
   step(): void {
     this.counts.steps += 1;
     const node = this.#anyNode();
@@ -90,7 +90,7 @@ export class ModelCluster {
     this.check();
   }
 
-  /** Faults end: in the end every replica has every record, and more can be written. */
+  /** Ends all faults, and checks that every replica eventually has every record and that writes succeed. */
   heal(): void {
     this.#isCalm = true;
     for (let round = 0; round < 8000; round++) {
@@ -155,7 +155,7 @@ export class ModelCluster {
     ].join('\n  ');
   }
 
-  // --- what can happen ---
+  // --- actions ---
 
   #act(node: Node, action: (typeof DEEDS)[number] | (typeof FAULTS)[number]): void {
     const { random } = this.options;
@@ -196,7 +196,7 @@ export class ModelCluster {
 
   #produce(node: Node): void {
     const { partition } = node;
-    // Bounded, so that checks stay cheap; a leader alone must not write without end either.
+    // Bound the log so that checks stay cheap, even if a leader writes without followers.
     if (partition === undefined || node.log.length > 80) return;
     const value = ++this.#values;
     const acks: 'leader' | 'all' = this.options.random.below(3) === 0 ? 'leader' : 'all';
@@ -205,7 +205,7 @@ export class ModelCluster {
     this.#send(node, { type: 'produce', partition, input });
   }
 
-  /** The disk catches up. */
+  /** Syncs the disk. */
   #sync(node: Node): void {
     const { partition } = node;
     if (partition?.log.kind !== 'online' || node.stable >= node.log.length) return;
@@ -213,7 +213,7 @@ export class ModelCluster {
     this.#send(node, { type: 'stable', partition, endOffset: node.stable });
   }
 
-  /** Metadata arrives, one state or several at once. */
+  /** Delivers one or more metadata updates. */
   #hear(node: Node): void {
     const left = this.controller.offset - node.heard;
     if (left === 0) return;
@@ -232,7 +232,7 @@ export class ModelCluster {
     this.#send(node, { type: 'caughtUp', metadataOffset: node.heard });
   }
 
-  /** One message of some stream arrives. */
+  /** Delivers one message on a random stream. */
   #deliver(node: Node): void {
     const { random } = this.options;
     if (random.below(2) === 0) {
@@ -249,7 +249,7 @@ export class ModelCluster {
     }
   }
 
-  /** A leader sends what it has, or how far it is. */
+  /** Makes a leader send its batches or its position. */
   #push(node: Node): void {
     const { partition } = node;
     if (partition === undefined) return;
@@ -267,7 +267,7 @@ export class ModelCluster {
     }
   }
 
-  /** A stream that is wanted is opened, or one on its way arrives. */
+  /** Opens a requested stream, or delivers one that is connecting. */
   #link(node: Node): void {
     const { partition } = node;
     if (partition === undefined) return;
@@ -307,7 +307,7 @@ export class ModelCluster {
     }
   }
 
-  /** The power goes; the disk keeps some of what it had not synced. */
+  /** Simulates a power loss. The disk keeps part of its unsynced data. */
   #restart(node: Node): void {
     this.counts.restarts += 1;
     node.isOver = true;
@@ -320,7 +320,7 @@ export class ModelCluster {
   #break(node: Node): void {
     const stream = node.link;
     if (stream === undefined) return;
-    // What is on its way may still reach the leader; the follower goes on without it.
+    // Messages in flight may still reach the leader after the follower has abandoned the stream.
     stream.toLeader.length = this.options.random.below(stream.toLeader.length + 1);
     this.#loseLink(node);
   }
@@ -354,7 +354,7 @@ export class ModelCluster {
         return;
       }
       stream.served.set(handle, { sink, position: undefined });
-      // The session opens the log first; here it is open at once or refused.
+      // A real session opens the log first. In the model, the log opens immediately or the request is rejected.
       this.#send(leader, { type: 'wanted', partition });
       this.#send(leader, { type: 'followed', partition, follow, sink });
       return;
@@ -479,7 +479,7 @@ export class ModelCluster {
       case 'attach':
         node.wantsLink = effect.leader;
         if (node.link?.leader.id !== effect.leader) this.#loseLink(node);
-        // Only the leader's hello has come when there is nothing left of it on its way.
+        // The leader's hello has arrived only when it is no longer in flight.
         else if (node.link.accepted && node.link.toFollower[0]?.kind !== 'hello') {
           this.#send(node, { type: 'linked', partition: effect.partition });
         }
@@ -597,7 +597,7 @@ export class ModelCluster {
       },
       true,
     );
-    // The call times out while the request is still on its way.
+    // The call times out while the request is still in flight.
     if (this.#isCalm || this.options.random.below(4) > 0) return;
     this.#callLater(node, () => {
       if (isAnswered) return;
@@ -606,7 +606,7 @@ export class ModelCluster {
     });
   }
 
-  /** `outlives`: it is on its way to the controller, whatever becomes of its sender. */
+  /** With `outlives`, the request reaches the controller even if its sender dies. */
   #callLater(sender: Node, run: () => void, outlives = false): void {
     this.#calls.push({
       sender,
@@ -616,12 +616,12 @@ export class ModelCluster {
     });
   }
 
-  // --- lives ---
+  // --- incarnations ---
 
   #begin(id: number, brokerEpoch: number, log: Entry[]): void {
     const node = new Node(id, brokerEpoch, log);
     this.nodes.set(id, node);
-    // It has seen itself registered before it takes part (race 19).
+    // A broker sees its own registration before it participates (race 19).
     const isOld = this.options.plant?.startsWithOldImage === true;
     node.heard = this.controller.offset - 1 - (isOld ? Math.min(2, this.controller.offset - 1) : 0);
     this.#hear(node);
@@ -636,7 +636,7 @@ export class ModelCluster {
     return node;
   }
 
-  /** The last one, whose log is corrupt: its loss is a fact, which no protocol mends. */
+  /** Whether this is the last replica and its log is corrupt. No protocol can recover from that loss. */
   #isKnownLoss(id: number): boolean {
     const { isr } = this.controller.assignment;
     return isr.length === 1 && isr[0] === id && this.nodes.get(id)?.partition?.log.kind === 'offline';

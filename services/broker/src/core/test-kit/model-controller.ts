@@ -1,7 +1,6 @@
 /**
- * The controller's rules for one partition, as small as they can be: what replication relies on
- * (docs/protocols/replication.md, section 6) and nothing else. Every state it has had is kept, for brokers to
- * hear of it whenever they do.
+ * A minimal model of the controller's rules for one partition: only those that replication relies on
+ * (docs/protocols/replication.md, section 6). It keeps every past state, so that brokers can receive updates late.
  */
 import type { Assignment } from '../assignment.js';
 import type { IsrAnswer, IsrProposal } from '../isr.js';
@@ -44,7 +43,7 @@ export class ModelController {
     return this.#assignment;
   }
 
-  /** First state that brokers have not been told of. */
+  /** The first state that brokers have not been notified of. */
   get offset(): number {
     return this.states.length;
   }
@@ -67,7 +66,10 @@ export class ModelController {
     this.#elect(this.#assignment.isr, false);
   }
 
-  /** A broker starts again: fenced under a new epoch, and whatever it led has a later one. */
+  /**
+   * Registers a restarted broker. It is fenced under a new broker epoch, and a partition that it led gets a new leader
+   * epoch.
+   */
   register(id: number): number {
     const led = this.#assignment.leader === id;
     this.#offline.delete(id);
@@ -112,14 +114,17 @@ export class ModelController {
     this.#change({ replicas });
   }
 
-  /** A broker cannot use its replica. */
+  /** Marks a broker's replica as offline. */
   reportOffline(id: number): number {
     this.#offline.add(id);
     this.#elect(this.#assignment.isr, true);
     return this.offset;
   }
 
-  /** Elections and eligible replicas (KIP-966). `isNewEpoch`: a leader epoch begins, also under the same leader. */
+  /**
+   * Elects a leader and updates the eligible replicas (KIP-966). `isNewEpoch` bumps the leader epoch even if the leader
+   * stays.
+   */
   #elect(wanted: readonly number[], isNewEpoch: boolean): void {
     const { replicas, eligibleLeaderReplicas: elr, isr: before, leader, leaderEpoch } = this.#assignment;
     const serving = (id: number) => this.broker(id).serves && !this.#offline.has(id);
@@ -130,7 +135,7 @@ export class ModelController {
       next = isr[0] ?? eligible.find(serving) ?? -1;
       if (next !== -1 && !isr.includes(next)) isr = [next];
     }
-    // The last members of the ISR stay where no other replica is known to have everything.
+    // The last ISR members stay if no other replica is known to have all records.
     if (isr.length === 0) isr = before.filter((id) => !this.#offline.has(id));
     if (isr.length === 0) isr = [...before];
     eligible = isr.length >= Math.min(this.minIsr, replicas.length) ? [] : eligible.filter((id) => !isr.includes(id));

@@ -1,7 +1,6 @@
 /**
- * One life of a broker in the model cluster, and the streams between two such lives: the real core with
- * a log in memory, of which only what is synced is sure. Holds state; what happens to it is decided by
- * model-cluster.ts.
+ * One incarnation of a broker in the model cluster, and the streams between incarnations. A node is the real core with
+ * an in-memory log, of which only the synced part is durable. This file holds state; model-cluster.ts drives it.
  */
 import type { Follow, FollowPosition, FollowSink, LeaderMark } from '../follow.js';
 import type { Partition } from '../partition.js';
@@ -34,19 +33,19 @@ export type ToFollower =
   | { readonly kind: 'mark'; readonly handle: number; readonly mark: LeaderMark }
   | { readonly kind: 'ended'; readonly handle: number };
 
-/** What a leader serves under one handle. */
+/** The leader's state for one handle. */
 export interface Served {
   readonly sink: FollowSink;
   position: number | undefined;
 }
 
-/** One stream, from a life of a follower to a life of a leader. */
+/** A stream from one incarnation of a follower to one incarnation of a leader. */
 export class Stream {
   readonly toLeader: ToLeader[] = [];
   readonly toFollower: ToFollower[] = [{ kind: 'hello' }];
   readonly served = new Map<number, Served>();
   accepted = false;
-  /** Each end may have given it up without the other knowing. */
+  /** Either end may have closed the stream without the other knowing. */
   leaderGone = false;
   followerGone = false;
 
@@ -58,7 +57,7 @@ export class Stream {
   ) {}
 }
 
-/** One life of a broker. */
+/** One incarnation of a broker. */
 export class Node {
   readonly manager: ReplicaManager<Token>;
   /** Log offsets begin at 0: nothing is deleted. */
@@ -69,7 +68,7 @@ export class Node {
   readonly incoming = new Map<number, Stream>();
   heard = 0;
   isOver = false;
-  /** File work that is on its way; undefined: none. */
+  /** The file operation in progress, if any. */
   fileWork: (() => void) | undefined;
 
   constructor(
@@ -89,7 +88,7 @@ export class Node {
     return this.log.at(-1)?.epoch ?? -1;
   }
 
-  /** As the real log has it: the largest epoch that is not above, and where it ends. */
+  /** Returns the largest epoch that does not exceed the given one, and its end offset, as the real log does. */
   endOffsetForEpoch(epoch: number): { leaderEpoch: number; endOffset: number } | undefined {
     const next = this.log.findIndex((entry) => entry.epoch > epoch);
     const endOffset = next === -1 ? this.log.length : next;

@@ -1,4 +1,4 @@
-/** A ReplicaManager whose disks, followers and clock are in the test's hand. Looks at every answer that it gives. */
+/** A ReplicaManager whose disks, followers and clock the test controls. The harness checks every response. */
 import { BarnabasError } from '@barnabas/protocol';
 import type {
   Acks,
@@ -24,16 +24,16 @@ export interface Request {
   endOffset: number;
 }
 
-/** A disk in the test's hand: appends take offsets at once and become stable when told to. */
+/** A test-controlled disk. Appends get offsets immediately, and become stable on request. */
 interface Disk {
   logEndOffset: number;
   stableEndOffset: number;
   failsAppends: boolean;
-  /** Why; default: a sequence out of order. */
+  /** The error for rejected appends. Default: an out-of-order sequence number. */
   refusal?: BarnabasError;
 }
 
-/** The runtime's part, played by the test: carries effects out and looks at every answer. */
+/** Stands in for the runtime: executes effects and checks every response. */
 export class Harness {
   readonly manager = new ReplicaManager<Request>(NODE);
   readonly requests: Request[] = [];
@@ -87,7 +87,7 @@ export class Harness {
     this.send({ type: 'opened', partition, logStartOffset: start, logEndOffset: end, highWatermark });
   }
 
-  /** A follower asks, and its logs are found to agree. */
+  /** Connects a follower whose log matches the leader's. */
   follow(partition: Partition<Request>, brokerId: number, change: Partial<Follow> = {}): FollowSink {
     const sink: FollowSink = { positioned: () => {}, ended: (error) => void this.ended.push(error), moved: () => {} };
     const { leaderEpoch, partitionEpoch } = partition;
@@ -207,7 +207,7 @@ export class Harness {
     expect(request.outcome).toBeUndefined();
     request.outcome = outcome;
     if (outcome.kind !== 'appended' || request.acks === 'none') return;
-    // The heart of it: an answer is a promise about disks.
+    // The key check: a response guarantees that the records are on disk.
     expect(request.endOffset).toBeGreaterThan(0);
     expect(this.disk(request.partition).stableEndOffset).toBeGreaterThanOrEqual(request.endOffset);
     if (request.acks === 'all') {

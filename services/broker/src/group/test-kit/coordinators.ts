@@ -1,6 +1,6 @@
 /**
- * Group coordinators of several brokers over a replicated partition of __consumer_offsets, in virtual
- * time, without brokers around them. The test says who leads.
+ * The group coordinators of several brokers on a replicated partition of __consumer_offsets, in virtual time and
+ * without the rest of the broker. The test chooses the leader.
  */
 import { VirtualTime, noMetrics, silentLogger } from '@barnabas/common';
 import type { Metrics } from '@barnabas/common';
@@ -18,9 +18,9 @@ import { FakePartition } from './fake-partition.js';
 export interface CoordinatorsOptions {
   readonly settings?: Partial<GroupSettings>;
   readonly commitTimeoutMs?: number;
-  /** Of broker 1. */
+  /** The metrics of broker 1. */
   readonly metrics?: Metrics;
-  /** Of __consumer_offsets; all but the first are empty and stay where they are. Default 1. */
+  /** Partition count of __consumer_offsets. All but the first are empty and never move. Default 1. */
   readonly partitions?: number;
 }
 
@@ -31,12 +31,12 @@ export class Coordinators {
   readonly metadata = new TestMetadata(['a', 'b', 'c']);
   readonly partition = new FakePartition();
   readonly faults: Error[] = [];
-  /** Partitions whose logs were opened, in order, and what opening waits for. */
+  /** The partitions whose logs were opened, in order. Opening waits for `openGate`. */
   readonly opened: number[] = [];
   openGate: Promise<void> | undefined;
   readonly all: ReadonlyMap<number, GroupCoordinator>;
   leader = 1;
-  /** Of brokers that cannot know whether they lead still; see GroupRunnerOptions. */
+  /** Delays brokers that cannot confirm their leadership; see GroupRunnerOptions. */
   whenSure: () => Promise<void> | undefined = () => undefined;
 
   constructor(private readonly options: CoordinatorsOptions = {}) {
@@ -45,7 +45,7 @@ export class Coordinators {
     this.all = new Map(NODES.map((nodeId) => [nodeId, this.#make(nodeId)]));
   }
 
-  /** Who leads, or the one that is named. */
+  /** Returns the coordinator of the given broker, by default the leader. */
   at(nodeId = this.leader): GroupCoordinator {
     const coordinator = this.all.get(nodeId);
     if (coordinator === undefined) throw new Error(`there is no broker ${nodeId}`);
@@ -71,7 +71,7 @@ export class Coordinators {
     for (const coordinator of this.all.values()) coordinator.metadataChanged(changes);
   }
 
-  /** Time passes, and everybody does what is due on the way. */
+  /** Advances time, running all work as it becomes due. */
   async pass(ms: number): Promise<void> {
     const end = this.time.monotonic() + ms;
     for (;;) {
@@ -84,7 +84,7 @@ export class Coordinators {
     await this.settle();
   }
 
-  /** Until nothing is left to be done at this time. */
+  /** Runs until no work is due at the current time. */
   async settle(): Promise<void> {
     for (let idle = 0; idle < 3; idle++) {
       await new Promise((resolve) => setImmediate(resolve));
@@ -131,7 +131,7 @@ export class Coordinators {
       clock: time,
       timers: time,
       logger: silentLogger,
-      // Of one broker: a process has no more.
+      // Only one broker gets the metrics, because a real process has only one.
       metrics: new GroupMetrics((nodeId === 1 ? this.options.metrics : undefined) ?? noMetrics),
       whenSure: () => this.whenSure(),
       onFault: (fault) => void this.faults.push(fault),

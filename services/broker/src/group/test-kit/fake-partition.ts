@@ -1,7 +1,6 @@
 /**
- * A replicated partition of __consumer_offsets in memory: who leads it, what is in its log, and how far it
- * is committed, all as a test says. A new leader begins with all that is committed, and with as much of the
- * rest as the test leaves it.
+ * An in-memory replicated partition of __consumer_offsets. The test controls its leader, its log and its high
+ * watermark. A new leader starts with all committed records, and with as many uncommitted ones as the test leaves.
  */
 import type { ReadRequest, ReadResult } from '@barnabas/log';
 import { BarnabasError, forEachBatch, patchBatch, readBatchHeader } from '@barnabas/protocol';
@@ -13,11 +12,11 @@ export class FakePartition {
   highWatermark = 0;
   /** Appends are committed at once. */
   commits = true;
-  /** What appends are refused with. */
+  /** The error that appends fail with. */
   refusal: BarnabasError | undefined;
-  /** How many more appends succeed before `refusal` holds. */
+  /** Number of appends that succeed before `refusal` applies. */
   appendsLeft = 0;
-  /** What reads fail with, one by one. */
+  /** Errors for the next reads, in order. */
   readonly readErrors: Error[] = [];
   /** Reads wait for this. */
   readGate: Promise<void> | undefined;

@@ -1,4 +1,4 @@
-/** A member that speaks to a coordinator over the wire, and does what it is told: one heartbeat a step. */
+/** A well-behaved member that calls a coordinator over RPC, and sends one heartbeat per step. */
 import { v1 } from '@barnabas/protocol';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import { errorCodeOf } from '../../test-kit/requests.js';
@@ -32,7 +32,7 @@ export class WireMember {
     });
   }
 
-  /** A heartbeat; what it brings is applied at once. */
+  /** Sends a heartbeat and applies the response immediately. */
   async beat(
     change: Partial<v1.ConsumerGroupHeartbeatRequest> = {},
     options?: CallOptions,
@@ -54,7 +54,7 @@ export class WireMember {
     return this.owned.map(({ partition }) => partition).sort((one, other) => one - other);
   }
 
-  /** What it commits of its partitions; the names of what was refused. */
+  /** Commits an offset for the member's partitions, and returns the names of any errors. */
   async commit(offset: number, change: Partial<v1.CommitOffsetsRequest> = {}): Promise<(string | undefined)[]> {
     const { groupId, id: memberId, epoch: memberEpoch, incarnation } = this;
     const offsets = this.owned.map((partition) => v1.OffsetToCommit.create({ partition, offset }));
@@ -65,7 +65,7 @@ export class WireMember {
   }
 }
 
-/** Heartbeats until nothing changes any more. */
+/** Sends heartbeats until nothing changes. */
 export async function settle(...members: readonly WireMember[]): Promise<void> {
   for (let round = 0; round < 20; round++) {
     const before = members.map(({ epoch, version }) => `${epoch}/${version}`).join();
@@ -75,7 +75,7 @@ export async function settle(...members: readonly WireMember[]): Promise<void> {
   throw new Error('the group does not settle');
 }
 
-/** By partition, what a group has committed; -1 where there is nothing. */
+/** Returns a group's committed offset for each partition, or -1 if there is none. */
 export async function committed(
   client: GroupClient,
   groupId: string,

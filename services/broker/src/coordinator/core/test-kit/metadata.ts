@@ -1,4 +1,4 @@
-/** Metadata for tests of groups: topics that come, grow and go, brokers in racks. */
+/** Metadata for group tests: topics that can be created, expanded and deleted, and brokers in racks. */
 import { MetadataDelta, emptyImage } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import { internal, v1 } from '@barnabas/protocol';
@@ -6,7 +6,7 @@ import { internal, v1 } from '@barnabas/protocol';
 export class TestMetadata {
   image: MetadataImage = emptyImage;
 
-  /** `racks`: of brokers 1, 2, … */
+  /** `racks` lists the racks of brokers 1, 2, and so on. */
   constructor(racks: readonly string[] = []) {
     for (const [index, rack] of racks.entries()) {
       const registration = { brokerId: index + 1, brokerEpoch: this.image.offset, rack };
@@ -15,7 +15,7 @@ export class TestMetadata {
     }
   }
 
-  /** Replicas by partition; one at broker 1 unless told. */
+  /** Adds a topic with the given replicas for each partition. Default: one replica on broker 1. */
   addTopic(
     name: string,
     partitions: number,
@@ -34,7 +34,7 @@ export class TestMetadata {
     return this.#replay(...partitionRecords(topic.id, topic.partitions.length, partitions, () => [1]));
   }
 
-  /** Makes another broker the leader, in a new leader epoch; -1: the partition has none. */
+  /** Moves leadership to another broker in a new leader epoch. -1 leaves the partition without a leader. */
   lead(name: string, partition: number, leader: number): ImageChanges {
     const topicId = this.topicId(name);
     const change = { topicId, partition, leader, isr: undefined, replicas: undefined };

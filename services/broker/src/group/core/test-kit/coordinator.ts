@@ -1,7 +1,6 @@
 /**
- * A coordinator in a test's hand: a shard, the log under it as bytes, and the rules of group-shard.ts
- * kept. `move` is another broker taking over: a new shard from the same bytes, or from those that a
- * cleaner would have left of them.
+ * A test-controlled coordinator: a shard and its encoded log, driven by the rules of group-shard.ts. `move` simulates a
+ * failover by loading a new shard from the same log, optionally compacted.
  */
 import type { ImageChanges } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
@@ -33,7 +32,7 @@ export class TestCoordinator {
     this.shard.loaded(this.now);
   }
 
-  /** What a decision answers, once its records stand in the log. `keep` cuts the append short, as a dying broker does. */
+  /** Appends a decision's records and returns its response. `keep` truncates the append, as a broker crash would. */
   take<R>(decision: Decision<R>, keep = Infinity): R {
     for (const record of decision.records.slice(0, keep)) {
       this.log.push(encodeGroupRecord(record));
@@ -66,7 +65,7 @@ export class TestCoordinator {
     for (const decision of this.shard.tick(this.now, this.metadata.image)) this.take(decision);
   }
 
-  /** Time passes in steps that an awake coordinator would take. */
+  /** Advances time in steps small enough that the coordinator does not appear to have stalled. */
   passAwake(ms: number): void {
     const step = this.settings.sessionTimeoutMs / 4;
     for (let left = ms; left > 0; left -= step) {
@@ -92,7 +91,7 @@ export function compacted(log: readonly EncodedGroupRecord[]): EncodedGroupRecor
   return log.filter(({ key }, index) => last.get(key.join()) === index);
 }
 
-/** With a topic `orders`. */
+/** Creates a coordinator with a topic `orders`. */
 export function coordinator(
   partitions = 4,
   settings: ConstructorParameters<typeof TestCoordinator>[0] = {},
@@ -102,7 +101,7 @@ export function coordinator(
   return made;
 }
 
-/** With which error; undefined if it was not. */
+/** Returns the name of the error that the call throws, or undefined if it succeeds. */
 export function refused(call: () => unknown): ErrorName | undefined {
   try {
     call();
@@ -113,7 +112,7 @@ export function refused(call: () => unknown): ErrorName | undefined {
   }
 }
 
-/** Of the group `g`. */
+/** Returns the state of group `g`. */
 export const state = (at: TestCoordinator): string => {
   const group = at.shard.group('g');
   return group === undefined ? 'Dead' : stateOf(group);

@@ -1,6 +1,6 @@
 /**
- * An instance of a stream processor as Kafka Streams' are: it gives up what it is told to, then says what it has. Works on
- * `in` by way of a repartition topic, with state.
+ * A stream processing instance that behaves like one of Kafka Streams: it releases revoked tasks, then reports the
+ * tasks that it owns. Its stateful topology reads `in` through a repartition topic.
  */
 import { STREAMS_VERSION } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
@@ -26,7 +26,7 @@ export const TOPOLOGY: v1.StreamsTopology = {
   ],
 };
 
-/** With all topics, of `partitions` partitions. */
+/** Creates a coordinator with all topics of the topology, each with `partitions` partitions. */
 export function streamsCoordinator(partitions = 4, settings: Partial<StreamsSettings> = {}): TestCoordinator {
   const own = { ...DEFAULT_STREAMS_SETTINGS, initialRebalanceDelayMs: 0, ...settings };
   const at = new TestCoordinator({ settings: { streamsOf: () => own } });
@@ -39,7 +39,7 @@ export function streamsCoordinator(partitions = 4, settings: Partial<StreamsSett
 
 export class TestInstance {
   epoch = 0;
-  /** As tasks.ts names them. */
+  /** The owned tasks, as keys from tasks.ts. */
   tasks: ReadonlySet<string> = new Set();
   statuses: readonly v1.StreamsStatusCode[] = [];
 
@@ -59,7 +59,7 @@ export class TestInstance {
     return this.say({ memberEpoch: 0, ...about, ...change });
   }
 
-  /** Says what it has, and takes over what it is told to have. */
+  /** Reports the owned tasks, and applies the assignment in the response. */
   beat(change: Partial<StreamsHeartbeat> = {}): StreamsAnswer {
     const lists = { active: 'active/', standby: 'standby/', warmup: 'warmup/' } as const;
     const owned = v1.StreamsTasks.create();
@@ -87,7 +87,7 @@ export class TestInstance {
   }
 }
 
-/** Until nobody is told anything new. */
+/** Sends heartbeats until no assignment changes. */
 export function settle(instances: readonly TestInstance[]): void {
   for (let round = 0; round < 20; round++) {
     const before = instances.map(({ epoch, tasks }) => `${epoch} ${[...tasks].sort().join(' ')}`).join('\n');

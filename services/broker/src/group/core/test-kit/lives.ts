@@ -1,13 +1,12 @@
 /**
- * The life of a group under faults: members join, leave, stall, crash, resume on another stream and
- * lie; requests and answers are lost, late and come twice; coordinators move and lose what was not
- * committed; topics grow. Judges from outside, by what members were told and do, never by the shard's
- * own bookkeeping:
+ * A randomized run of a group under faults. Members join, leave, stall, crash, resume on another stream and misreport
+ * their state. Requests and responses are lost, delayed and duplicated. Coordinators move and lose uncommitted records,
+ * and topics grow. The checks use only what members are told and do, never the shard's own state:
  *
- *   GL1  no two members work on a partition, unless one of them lies or has been removed from the group
- *   GL2  no commit is accepted for a partition that another member works on, if that one is neither
- *   GL3  an offset whose commit was answered does not go back, even when the coordinator moves
- *   GL4  once faults end, the group becomes stable, with every partition owned, balanced within one
+ *   GL1  no two members work on a partition, unless one of them misreports or has been removed from the group
+ *   GL2  no commit is accepted for a partition that another honest, current member works on
+ *   GL3  an acknowledged commit is never rolled back, even when the coordinator moves
+ *   GL4  once faults end, the group becomes stable, with every partition owned and loads balanced to within one
  */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -31,18 +30,18 @@ export interface LifeReport {
   readonly removals: number;
 }
 
-/** A consumer: works on partitions, sends one heartbeat at a time, tells the truth or not. */
+/** A consumer that works on partitions and sends one heartbeat at a time. It may misreport its state. */
 class Consumer {
   epoch = 0;
   version = -1;
   incarnation = 0;
-  /** What it works on, with its position. */
+  /** The partitions that it works on, with their positions. */
   readonly working = new Map<PartitionKey, number>();
-  /** What it has been told to own. */
+  /** The partitions assigned to it. */
   told = new Set<PartitionKey>();
   isStalled = false;
   isAlive = true;
-  /** The request whose answer it waits for. */
+  /** The request whose response it is waiting for. */
   waitingFor = 0;
 
   constructor(
@@ -80,11 +79,11 @@ export class GroupLife {
   readonly #consumers: Consumer[] = [];
   #letters: Letter[] = [];
   #commits: CommitLetter[] = [];
-  /** Committed by the quorum of the log: what no coordinator loses. */
+  /** The end of the committed part of the log, which survives coordinator changes. */
   #committedTo = 0;
-  /** Answered commits, for GL3. */
+  /** Acknowledged commits, for GL3. */
   readonly #answered = new Map<PartitionKey, number>();
-  /** Every partition that some member was told to own. */
+  /** Every partition that was ever assigned to a member. */
   readonly #seen = new Set<PartitionKey>();
   #sent = 0;
   #names = 0;
@@ -137,11 +136,11 @@ export class GroupLife {
     this.#consumers.push(new Consumer(`m${this.#names++}`, instance, isLiar));
   }
 
-  /** A heartbeat; the answer to an earlier one is not waited for any more. */
+  /** Sends a heartbeat, and stops waiting for the response to any earlier one. */
   #send(): void {
     const from = this.#pick(this.#alive().filter(({ isStalled }) => !isStalled));
     if (from === undefined) return;
-    // It stops what it need not own any more, when it gets round to it.
+    // The consumer stops working on revoked partitions after a random delay.
     if (this.#below(3) > 0) for (const key of from.working.keys()) if (!from.told.has(key)) from.working.delete(key);
     const id = ++this.#sent;
     from.waitingFor = id;
@@ -197,12 +196,12 @@ export class GroupLife {
     this.#letters.push({ id, from, request });
   }
 
-  /** It dies; or it comes back under its id, owning nothing, on a new stream. */
+  /** Kills a consumer, or restarts it with the same id, no partitions and a new stream. */
   #crash(): void {
     const from = this.#pick(this.#alive());
     if (from === undefined) return;
     if (this.#below(3) === 0) {
-      // A stream is lost, and the member goes on with another.
+      // The stream is lost, and the member resumes on a new one.
       from.incarnation++;
       from.version = -1;
       return;
@@ -240,7 +239,7 @@ export class GroupLife {
       return;
     }
     this.#note(`${from.id} e${request.memberEpoch} -> e${response.memberEpoch} v${response.assignment?.version}`);
-    // The answer may be lost, and one that is not waited for is thrown away.
+    // The response may be lost. One that the member no longer waits for is discarded.
     if (from.waitingFor !== letter.id || this.#below(8) === 0 || !from.isAlive) return;
     this.#hear(from, response);
   }
@@ -286,7 +285,7 @@ export class GroupLife {
     this.#commits = this.#commits.filter(() => this.#below(3) > 0);
   }
 
-  /** Any of them next; it may come once more later. */
+  /** Takes a random message, which may be delivered again later. */
   #takeLetter<T>(letters: readonly T[], leave: (letters: T[]) => void): T | undefined {
     const index = letters.length === 0 ? -1 : this.#below(letters.length);
     const letter = letters[index];
@@ -296,10 +295,10 @@ export class GroupLife {
 
   // --- the coordinator ---
 
-  /** True when the decision is committed and may be answered; the log may also have it and not say so. */
+  /** Returns true if the decision is known to be committed. Otherwise the log may still contain it. */
   #append(decision: Decision<unknown>): boolean {
     this.#at.take(decision);
-    // Everything before it is committed with it, or nothing is known of it.
+    // Either this decision commits together with all earlier ones, or its outcome is unknown.
     if (this.#below(12) === 0) return false;
     this.#committedTo = this.#at.log.length;
     return true;
@@ -313,12 +312,12 @@ export class GroupLife {
     }
   }
 
-  /** Another broker leads: it has what was committed, and any part of what came behind. */
+  /** Moves the coordinator. The new log has all committed records and a random prefix of the rest. */
   #move(): void {
     this.#counts.moves++;
     const lost = this.#at.log.length - this.#committedTo;
     this.#at.log = this.#at.log.slice(0, this.#at.log.length - this.#below(lost + 1));
-    // A cleaner has been over what is committed, as far as it got.
+    // Compact a random prefix of the committed records.
     const cleanTo = this.#below(2) === 0 ? 0 : this.#below(this.#committedTo + 1);
     const clean = compacted(this.#at.log.slice(0, cleanTo));
     this.#at.log = [...clean, ...this.#at.log.slice(cleanTo)];
@@ -335,7 +334,7 @@ export class GroupLife {
     this.#append(this.#at.shard.metadataChanged(this.#at.metadata.image, changes));
   }
 
-  // --- judgement ---
+  // --- checks ---
 
   /** The honest members that are in the group, by the partitions that they work on. */
   #workers(): Map<PartitionKey, Consumer> {
@@ -343,7 +342,8 @@ export class GroupLife {
     const workers = new Map<PartitionKey, Consumer>();
     for (const consumer of this.#consumers) {
       const member = group?.members.get(consumer.id);
-      // Removed, or its stream replaced: it will be told at its next heartbeat, and commits are refused.
+      // A member that was removed, or whose stream was replaced, finds out at its next heartbeat. Its commits are
+      // rejected.
       const isFenced =
         member === undefined || member.incarnation > consumer.incarnation || consumer.epoch > member.epoch;
       if (consumer.isLiar || isFenced) continue;
@@ -365,13 +365,13 @@ export class GroupLife {
     }
   }
 
-  /** Everybody behaves from here on. */
+  /** Ends all faults and misbehavior. */
   #heal(): void {
     this.#letters = [];
     this.#commits = [];
     const last = new Map<string, Consumer>();
     for (const consumer of this.#alive()) last.set(consumer.instanceId || consumer.id, consumer);
-    // One process for each instance id, as its operator sees to.
+    // Keep one process for each instance id, as an operator would.
     for (const consumer of this.#alive()) consumer.isAlive = last.get(consumer.instanceId || consumer.id) === consumer;
     if (this.#alive().length === 0) this.#consumers.push(new Consumer('last', '', false));
     for (let round = 0; round < 40; round++) {

@@ -1,4 +1,4 @@
-/** A member that does what it is told, for tests: one heartbeat a step. */
+/** A well-behaved group member for tests, which sends one heartbeat per step. */
 import { partitionKey } from '../../../coordinator/core/partition-key.js';
 import type { TopicPartitionId } from '../../../coordinator/core/partition-key.js';
 import type { HeartbeatRequest, HeartbeatResponse } from '../heartbeat-request.js';
@@ -31,7 +31,7 @@ export class TestMember {
     };
   }
 
-  /** A heartbeat, and what it brings is applied at once. */
+  /** Sends a heartbeat and applies the response immediately. */
   beat(change: Partial<HeartbeatRequest> = {}): HeartbeatResponse {
     const response = this.coordinator.heartbeat(this.request(change));
     this.epoch = response.memberEpoch;
@@ -58,7 +58,7 @@ export class TestMember {
   }
 }
 
-/** Heartbeats until nothing changes any more. */
+/** Sends heartbeats until nothing changes. */
 export function converge(...members: readonly TestMember[]): void {
   for (let round = 0; round < 20; round++) {
     const before = members.map(({ epoch, version }) => `${epoch}/${version}`).join();
