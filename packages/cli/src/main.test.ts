@@ -125,21 +125,21 @@ describe('start', () => {
     [
       ['--set', 'log.retention.m=1'],
       {},
-      'unknown configuration key "log.retention.m" in --set: the nearest known key is log.retention.ms',
+      'Unknown configuration key "log.retention.m" in --set: the nearest known key is log.retention.ms',
     ],
     [['--set', 'log.retention.ms'], {}, '--set "log.retention.ms" must be key=value'],
     [
       [],
       { BARNABAS_NUM_PARTITION: '3' },
-      'unknown environment variable BARNABAS_NUM_PARTITION: the nearest known variable is BARNABAS_NUM_PARTITIONS',
+      'Unknown environment variable BARNABAS_NUM_PARTITION: the nearest known variable is BARNABAS_NUM_PARTITIONS',
     ],
     [
       [],
       { BARNABAS_NUM_PARTITIONS: 'many' },
-      'configuration key num.partitions must be a whole number, at least 1: "many" is not (environment variable BARNABAS_NUM_PARTITIONS)',
+      'Configuration key num.partitions must be a whole number, at least 1, not "many" (environment variable BARNABAS_NUM_PARTITIONS)',
     ],
-    [['--config', '/nowhere/node.yaml'], {}, 'configuration file /nowhere/node.yaml does not exist'],
-    [['--role', 'broker'], {}, 'configuration key controller.quorum.voters must be given'],
+    [['--config', '/nowhere/node.yaml'], {}, 'Configuration file /nowhere/node.yaml does not exist'],
+    [['--role', 'broker'], {}, 'key controller.quorum.voters must be set'],
   ])('%j with %j is refused before anything starts', async (argv, environment, message) => {
     const { code, err } = await start(argv, environment);
     expect(err).toContain(message);

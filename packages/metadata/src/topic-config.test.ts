@@ -136,7 +136,7 @@ test.each([
   ['min.cleanable.dirty.ratio', '1.5', /between 0 and 1|0 to 1|at most 1/],
   ['message.timestamp.type', 'createtime', /one of CreateTime, LogAppendTime/],
   ['min.insync.replicas', '0', /at least 1/],
-  ['retention', '1', /unknown configuration key "retention": the nearest known key is retention\.(ms|bytes)/],
+  ['retention', '1', /Unknown configuration key "retention": the nearest known key is retention\.(ms|bytes)/],
   ['log.retention.ms', '1', /the nearest known key is retention.ms/],
 ])('%s=%s is refused for a topic', (key, value, message) => {
   const refused = expect(() => checkedConfigValue('topic', key, value));

@@ -26,7 +26,7 @@ test.each([
   [{ 'num.partitons': '1' }, /nearest known key is num.partitions/],
   [{ 'controller.listeners': 'A://:1,B://:2' }, /controller.listeners must be exactly one listener/],
   [{ 'controller.quorum.voters': '1@a:1,2@b:1' }, /cluster.id must be set to the same value on all controllers/],
-  [{ 'node.id': undefined }, /node.id must be given/],
+  [{ 'node.id': undefined }, /node.id is required/],
 ])('%j is refused', (change, message) => {
   expect(() => controllerConfig.parse({ ...required, ...change })).toThrow(message);
 });

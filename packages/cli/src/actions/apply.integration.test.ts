@@ -120,7 +120,7 @@ test('what cannot be done is named with its line, and holds up nothing else', as
   expect(out).toMatch(/^Topic good created: .*\n1 created, 3 failed, 2 invalid\n$/);
   expect(err.split('\n')).toEqual([
     `${where}:23: Topic mistyped: unknown field spec.partition; did you mean partitions?`,
-    `${where}:25: Topic mistyped: unknown configuration key "retention.m": the nearest known key is retention.ms`,
+    `${where}:25: Topic mistyped: Unknown configuration key "retention.m": the nearest known key is retention.ms`,
     expect.stringContaining(`${where}:2: Topic wide: spec.partitions is 2, but the topic has 3`),
     expect.stringContaining(`${where}:30: Topic unkept: `),
     `${where}:53: User nobody: environment variable NOT_SET is not set`,

@@ -180,7 +180,7 @@ test('a reader that goes away is no error', async () => {
 test.each([
   [
     ['nope'],
-    'topic nope does not exist. See "barnabas topics list", or create it with "barnabas topics create NAME". [UNKNOWN_TOPIC_OR_PARTITION]',
+    'Topic nope does not exist. See "barnabas topics list", or create it with "barnabas topics create NAME". [UNKNOWN_TOPIC_OR_PARTITION]',
   ],
   [['three', '--partition', '3'], 'Topic three has no partition 3. Choose from 0 to 2. [UNKNOWN_TOPIC_OR_PARTITION]'],
 ])('%j is an error that says what to do', async (argv, message) => {

@@ -118,7 +118,7 @@ describe('anything else', () => {
   test.each([
     ['retention.mss', 'did you mean retention.ms'],
     ['NOT_LEADER_OR_FOLOWER', 'did you mean NOT_LEADER_OR_FOLLOWER'],
-    ['broker.id', 'it is node.id here'],
+    ['broker.id', 'use node.id'],
     ['zookeeper.connect', 'there is no ZooKeeper here'],
     ['qqqqqqqq', 'run "barnabas explain"'],
     ['', 'run "barnabas explain"'],

@@ -301,8 +301,8 @@ describe('reset-offsets', () => {
   });
 
   test.each([
-    ['none,0,1', 'topic none does not exist'],
-    ['clicks,0,1\nnone,0,1', 'topic none does not exist'],
+    ['none,0,1', 'Topic none does not exist'],
+    ['clicks,0,1\nnone,0,1', 'Topic none does not exist'],
     ['clicks,7,1', 'Topic clicks has no partition 7. Choose from 0 to 1'],
     ['clicks,0,-1', 'standard input is not a valid offsets file: line 1 is "clicks,0,-1"'],
     ['', 'standard input is not a valid offsets file: it is empty'],

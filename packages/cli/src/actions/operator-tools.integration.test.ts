@@ -153,7 +153,7 @@ test.each([
     1,
     'log.dirs cannot be changed while the broker is running',
   ],
-  [['configs', 'alter', '--broker', '1', '--set', 'log.dir.s=/d'], 1, 'unknown configuration key "log.dir.s"'],
+  [['configs', 'alter', '--broker', '1', '--set', 'log.dir.s=/d'], 1, 'Unknown configuration key "log.dir.s"'],
 ])('%j is refused, and the argument named', async (argv, code, message) => {
   const answer = await barnabas(...argv);
   expect([answer.code, answer.out, answer.err]).toEqual([code, '', expect.stringContaining(message)]);

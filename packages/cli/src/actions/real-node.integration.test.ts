@@ -439,7 +439,7 @@ test('a queue’s share group: depth, dead letters sent back, a reset, and its e
     code: 0,
     out: expect.stringContaining('"records":0') as string,
   });
-  expect((await barnabas(['share-groups', 'delete', 'jobs'])).err).toMatch(/1 consumers?: stop them first/);
+  expect((await barnabas(['share-groups', 'delete', 'jobs'])).err).toMatch(/active consumers \(1\)/);
   await worker.close();
   const reset = ['share-groups', 'reset-offsets', 'jobs', '--to-earliest'];
   expect((await barnabas(reset)).err).toBe('dry run: nothing was changed; add --execute to apply\n');

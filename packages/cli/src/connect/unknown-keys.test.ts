@@ -4,7 +4,7 @@ const KNOWN = ['name', 'connector.class', 'topics', 'flush.size', 'value.convert
 
 test('a mistyped key is told with the nearest one', () => {
   expect(unknownKeys(['topics', 'flush.sise'], KNOWN)).toEqual([
-    'unknown configuration key "flush.sise": the nearest known key is flush.size',
+    'Unknown configuration key "flush.sise": the nearest known key is flush.size',
   ]);
 });
 
@@ -18,7 +18,7 @@ test('a worker’s file of Kafka Connect is taken, and told what does nothing', 
   const needless = ['offset.storage.file.filename', 'session.timeout.ms', 'plugin.discovery'];
   expect(unknownWorkerKeys([...known, ...needless, 'offset.flush.interval', 'access.control.allow.origin'])).toEqual([
     'these keys are not needed in Barnabas: offset.storage.file.filename, session.timeout.ms, plugin.discovery',
-    'unknown configuration key "offset.flush.interval": the nearest known key is offset.flush.interval.ms',
+    'Unknown configuration key "offset.flush.interval": the nearest known key is offset.flush.interval.ms',
     'access.control.allow.origin is not supported and has no effect',
   ]);
   expect(unknownWorkerKeys(known)).toEqual([]);

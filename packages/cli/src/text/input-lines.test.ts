@@ -83,7 +83,7 @@ test.each([
   [Buffer.from('key:1\n', 'utf16le'), 'auto', 'looks like UTF-16 without a byte order mark. Add --encoding utf-16le'],
   [utf16be('key:1\n'), 'auto', 'Add --encoding utf-16be'],
   [Buffer.from('a\nZ\xfcrich\n', 'latin1'), 'utf-8', 'line 2 is not UTF-8'],
-  [Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 'auto', 'it is UTF-32, which is not read'],
+  [Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 'auto', 'UTF-32 is not supported'],
 ])('%j as %s is refused', (input, encoding, message) => {
   expect(() => linesOf(input, encoding)).toThrow(message);
 });

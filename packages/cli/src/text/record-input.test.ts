@@ -99,13 +99,13 @@ test('fields with text between them', () => {
 });
 
 test.each<[InputFormat, string, string]>([
-  [{ format: 'json' }, '{"keys":"a"}', 'has "keys", which no record has'],
-  [{ format: 'json' }, '{"value":{"a":1}}', 'has {"a":1} for value, which is a text or null'],
+  [{ format: 'json' }, '{"keys":"a"}', 'unknown field "keys"'],
+  [{ format: 'json' }, '{"value":{"a":1}}', 'has {"a":1} for value, which must be a string or null'],
   [{ format: 'json' }, '{"value":"a","valueBase64":"YQ=="}', 'has both value and valueBase64'],
-  [{ format: 'json' }, '{"valueBase64":"a b"}', 'which is not base64'],
+  [{ format: 'json' }, '{"valueBase64":"a b"}', 'not valid base64'],
   [{ format: 'json' }, '{"timestamp":1.5}', 'has 1.5 for timestamp'],
-  [{ format: 'json' }, '[{"value":"a"}]', 'writes the elements of a list as lines'],
-  [{ format: 'json' }, '{', 'each record is one line'],
+  [{ format: 'json' }, '[{"value":"a"}]', 'each element of an array on its own line'],
+  [{ format: 'json' }, '{', 'each record must be on one line'],
   [{ format: '%k\\t%v' }, 'a b', 'does not match "%k\\\\t%v": "\\t" is missing after %k'],
   [{ format: '%p %v' }, 'x y', 'invalid partition "x"'],
   [{ keySeparator: '\\t' }, 'a b', 'has no key separator "\\\\t"'],

@@ -320,7 +320,7 @@ export class FakeCluster {
 
   #topic(name: string): FakeTopic {
     const topic = this.#topics.get(name);
-    if (topic === undefined) throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${name} does not exist`);
+    if (topic === undefined) throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist`);
     return topic;
   }
 

@@ -61,7 +61,7 @@ function getMetadata(ports: FakeMetadataPorts, request: v1.GetMetadataRequest): 
 function find({ isHidden }: FakeMetadataPorts, topics: readonly v1.Topic[], name: string): v1.Topic {
   const error = isHidden(name)
     ? new BarnabasError('TOPIC_AUTHORIZATION_FAILED', `topic ${name} may not be seen`)
-    : new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${name} does not exist`);
+    : new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist`);
   return topics.find((topic) => topic.name === name) ?? v1.Topic.create({ name, error: errorToProto(error) });
 }
 

@@ -167,13 +167,13 @@ test.each([
     'a key that only a restart changes',
     change(everyBroker, ['log.dir', SET, '/x']),
     ErrorCode.INVALID_CONFIG,
-    /unknown configuration key/,
+    /Unknown configuration key/,
   ],
   [
     'a wrong value',
     change(topic, ['retention.ms', SET, 'x']),
     ErrorCode.INVALID_CONFIG,
-    /must be a whole number, at least -1: "x" is not/,
+    /must be a whole number, at least -1, not "x"/,
   ],
   [
     'a value that is too long',
