@@ -4,7 +4,7 @@ import type { Logger } from '@barnabas/common';
 import { systemClock, systemRandom, systemTimers } from '@barnabas/common/system';
 import { BarnabasError } from '@barnabas/protocol';
 import { clientSecurity, createConnector } from '@barnabas/rpc';
-import type { ClientSecurity, ClientInterceptor, ClientTls, Connector, Environment } from '@barnabas/rpc';
+import type { ClientSecurity, ClientInterceptor, ClientLimits, ClientTls, Connector, Environment } from '@barnabas/rpc';
 import { Admin } from './admin/admin.js';
 import { countdown } from './cluster/backoff.js';
 import { ClusterRouter } from './cluster/cluster-router.js';
@@ -17,6 +17,7 @@ import type { HistoryOptions } from './consumer/key-history.js';
 import { consoleLogger } from './line-logger.js';
 import { resolveClientOptions } from './options/client-options.js';
 import type { ClientOptions } from './options/client-options.js';
+import type { ConnectionOptions } from './options/connection-options.js';
 import type { ConsumerOptions } from './options/consumer-options.js';
 import type { ProducerOptions } from './options/producer-options.js';
 import { Producer } from './producer/producer.js';
@@ -73,7 +74,7 @@ export class BarnabasClient {
         clientId,
         interceptors: [...secured.interceptors, ...interceptors],
         tls: secured.tls,
-        limits: { heartbeatIntervalMs: HEARTBEAT_INTERVAL_MS },
+        limits: limitsOf(options),
         logger,
       });
     this.#ownsConnector = connector === undefined;
@@ -188,6 +189,15 @@ export class BarnabasClient {
 const HOLD_MS = 60_000;
 /** An unresponsive node is detected after three intervals. */
 const HEARTBEAT_INTERVAL_MS = 5_000;
+const MIN_HEARTBEAT_INTERVAL_MS = 1_000;
+const HEDGING_DELAY_MS = 250;
+
+/** Through gateways, another attempt may reach another gateway, so the client gives up on a silent one sooner. */
+function limitsOf({ route, requestTimeoutMs }: ConnectionOptions): Partial<ClientLimits> {
+  if (route !== 'bootstrap') return { heartbeatIntervalMs: HEARTBEAT_INTERVAL_MS };
+  const intervalMs = Math.max(MIN_HEARTBEAT_INTERVAL_MS, Math.floor(requestTimeoutMs / 2));
+  return { heartbeatIntervalMs: Math.min(HEARTBEAT_INTERVAL_MS, intervalMs), hedgingDelayMs: HEDGING_DELAY_MS };
+}
 
 function systemEnvironment(logger: Logger): Environment {
   return {

@@ -76,6 +76,11 @@ export interface ClientLimits extends Limits {
    * intervals of silence. Default 10,000.
    */
   readonly heartbeatIntervalMs: number;
+  /**
+   * Set it if an address may be a proxy for several gateways. After a call has had no response, calls that are safe to
+   * repeat are sent again when they have waited this long (see grpc/hedging.ts). By default no call is hedged.
+   */
+  readonly hedgingDelayMs?: number;
 }
 
 const CALL_DEFAULTS: Limits = {

@@ -1,7 +1,9 @@
 /**
  * Makes calls to one address over one gRPC connection, which is opened by the first call and reopened after it breaks.
- * A call that a server may have seen is never retried here: only the caller knows whether that is safe.
+ * A call that a server may have seen is never retried here, because only the caller knows whether that is safe. The
+ * exception is hedging (hedging.ts), which the caller must enable.
  */
+import { systemTimers } from '@barnabas/common/system';
 import { BarnabasError } from '@barnabas/protocol';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import type { ChannelCredentials, ClientOptions, ServiceError } from '@grpc/grpc-js';
@@ -15,6 +17,7 @@ import { RenewableChannelCredentials } from '../tls/credentials.js';
 import type { ChannelTls } from '../tls/credentials.js';
 import { GrpcClientStream } from './client-stream.js';
 import { hasHeartbeats, HEARTBEAT_HEADER } from './heartbeats.js';
+import { Hedging } from './hedging.js';
 import { CONNECT_TIMEOUT_OPTION, isRefusedUnseen, tuneClients } from './insides.js';
 import './quiet.js';
 import { ServerProfile } from './server-profile.js';
@@ -33,6 +36,7 @@ export interface ClientTls {
 export class GrpcChannel {
   readonly #client: Client;
   readonly #server = new ServerProfile(() => performance.now());
+  readonly #hedging: Hedging | undefined;
   #openStreams = 0;
   #isClosed = false;
 
@@ -44,6 +48,12 @@ export class GrpcChannel {
   ) {
     tuneClients();
     this.#client = new Client(address, channelCredentials(tls), channelOptions(limits, tls));
+    if (limits.hedgingDelayMs === undefined) return;
+    this.#hedging = new Hedging(limits.hedgingDelayMs, {
+      timers: systemTimers,
+      nowMs: () => performance.now(),
+      sendHealthCheck: () => this.#sendHealthCheck(),
+    });
   }
 
   /** The number of open streams. */
@@ -57,10 +67,23 @@ export class GrpcChannel {
   }
 
   unary(call: OutgoingCall, request: unknown): Promise<unknown> {
+    const deadline = deadlineOf(call);
+    if (this.#hedging === undefined) return this.#unary(call, request, deadline);
+    return this.#hedging.unary(call.name, request, call.signal, (signal) =>
+      this.#unary({ ...call, signal }, request, deadline),
+    );
+  }
+
+  #sendHealthCheck(): void {
+    const deadline = Date.now() + HEALTH_CHECK_TIMEOUT_MS;
+    this.#client.makeUnaryRequest(HEALTH_CHECK_PATH, asBytes, asBytes, NOTHING, { deadline }, () => {});
+  }
+
+  #unary(call: OutgoingCall, request: unknown, deadline: SentCall['deadline']): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      if (call.signal?.aborted === true) throw cancelledHere();
+      if (call.signal?.aborted === true || this.#isClosed) throw cancelledHere();
       const bytes = encodeMessage(call.method.requestType, request, this.limits.maxMessageBytes);
-      const sent = { bytes, metadata: metadataOf(call), deadline: deadlineOf(call) };
+      const sent = { bytes, metadata: metadataOf(call), deadline };
       this.#send(call, sent, RESENDS, (error, answer) => {
         if (error !== undefined) reject(error);
         else settle(resolve, reject, () => decodeResponse(call.method.responseType, answer ?? NOTHING, call.name));
@@ -95,6 +118,7 @@ export class GrpcChannel {
     if (hasHeartbeats(call.name) && call.headers[HEARTBEAT_HEADER] === undefined) {
       metadata.set(HEARTBEAT_HEADER, String(this.limits.heartbeatIntervalMs));
     }
+    this.#hedging?.beforeSingleCall(call.name);
     const grpcCall = call.method.requestStream
       ? this.#client.makeBidiStreamRequest<Buffer, Buffer>(path, asBytes, asBytes, metadata, deadlineOf(call))
       : this.#client.makeServerStreamRequest<Buffer, Buffer>(
@@ -118,6 +142,7 @@ export class GrpcChannel {
       this.limits,
       call.classify,
       this.#server,
+      this.#hedging,
       () => call.signal?.removeEventListener('abort', onAbort),
     );
     if (call.signal?.aborted === true) onAbort();
@@ -128,6 +153,9 @@ export class GrpcChannel {
 
 /** Maximum number of resends of a call that a closing connection refused before any server processed it. */
 const RESENDS = 3;
+
+const HEALTH_CHECK_PATH = '/grpc.health.v1.Health/Check';
+const HEALTH_CHECK_TIMEOUT_MS = 1_000;
 
 interface SentCall {
   readonly bytes: Buffer;

@@ -13,13 +13,19 @@ import type { MethodDefinition } from '../types.js';
 import { fromWireStatus, isProxyReset } from '../wire-status.js';
 import { GrpcStream } from './grpc-stream.js';
 import { hasHeartbeats, HEARTBEAT_BYTES, HEARTBEAT_HEADER, MISSED_INTERVALS, parseInterval } from './heartbeats.js';
+import type { Hedging } from './hedging.js';
 import type { ServerProfile } from './server-profile.js';
 
 type ClientCall = ClientDuplexStream<Buffer, Buffer> | ClientReadableStream<Buffer>;
 
+/** While hedging is active, a stream waits for its headers for this many hedging delays. */
+const HEADER_DELAYS = 4;
+
 export class GrpcClientStream extends GrpcStream {
   /** The reason why this side aborted the call. grpc-js reports only a cancellation. */
   #failure: BarnabasError | undefined;
+  /** The wait for the headers is shortened, so its expiry is no evidence of a frozen gateway. */
+  #hasShortWait = false;
 
   constructor(
     private readonly call: ClientCall,
@@ -28,6 +34,7 @@ export class GrpcClientStream extends GrpcStream {
     limits: ClientLimits,
     classify: Classify,
     private readonly server: ServerProfile,
+    private readonly hedging: Hedging | undefined,
     private readonly onOver: () => void,
   ) {
     super(
@@ -52,8 +59,10 @@ export class GrpcClientStream extends GrpcStream {
     if (!hasHeartbeats(name)) return;
     call.once('metadata', (headers: Metadata) => this.#onHeaders(headers));
     // Headers come at once. Behind a proxy another attempt may reach another gateway, so it pays to give up early.
-    const missed = server.isProxy ? 1 : MISSED_INTERVALS;
-    if (server.sendsHeartbeats) this.#expectHeartbeats(limits.heartbeatIntervalMs, missed, undefined);
+    if (!server.sendsHeartbeats) return;
+    this.#hasShortWait = hedging?.isActive === true;
+    if (hedging !== undefined && this.#hasShortWait) this.#expectHeartbeats(hedging.delayMs, HEADER_DELAYS, undefined);
+    else this.#expectHeartbeats(limits.heartbeatIntervalMs, server.isProxy ? 1 : MISSED_INTERVALS, undefined);
   }
 
   get remainingBytes(): number {
@@ -72,6 +81,7 @@ export class GrpcClientStream extends GrpcStream {
     this.server.responded(String(headers.get('server')[0] ?? ''));
     // A proxy's error page says nothing about the gateways behind it.
     if (!String(headers.get('content-type')[0]).startsWith('application/grpc')) return;
+    this.#hasShortWait = false;
     this.server.sendsHeartbeats = intervalMs > 0;
     this.#expectHeartbeats(intervalMs, MISSED_INTERVALS, HEARTBEAT_BYTES);
   }
@@ -82,6 +92,7 @@ export class GrpcClientStream extends GrpcStream {
   }
 
   protected giveUp(error: BarnabasError): void {
+    if (!this.#hasShortWait) this.hedging?.activate();
     this.breakOff(error);
   }
 
