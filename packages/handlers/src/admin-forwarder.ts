@@ -9,12 +9,12 @@
  * Forwarded calls fail with the controller's errors, or with ControllerClient's if no controller responds.
  */
 import { v1 } from '@barnabas/protocol';
-import { service } from '@barnabas/rpc';
-import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
+import { REQUEST_ID_HEADER, service } from '@barnabas/rpc';
+import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { forControllerCalls } from '@barnabas/metadata/admin';
 import type { ControllerMethod } from '@barnabas/metadata/admin';
 import { describeClientQuotas } from '@barnabas/metadata';
-import type { AdminController } from '@barnabas/metadata/follower';
+import type { AdminController, ControllerCallOptions } from '@barnabas/metadata/follower';
 import { alterMirrors } from './alter-mirrors.js';
 import { describeConfigs } from './describe-configs.js';
 import type { DescribeConfigsOptions } from './describe-configs.js';
@@ -40,6 +40,12 @@ type AdminHandlers = Handlers<typeof v1.AdminServiceDefinition>;
 /** Maximum wait for a change to propagate to this node. After that, the response is sent anyway. */
 const APPEARANCE_TIMEOUT_MS = 5_000;
 
+/** Passes on the client's request id, by which the controller recognizes a retry. */
+function forwarding(request: { readonly timeoutMs: number }, context: CallContext): ControllerCallOptions {
+  const id = context.headers.get(REQUEST_ID_HEADER);
+  return { ...timed(request, context), ...(id === undefined ? {} : { headers: { [REQUEST_ID_HEADER]: id } }) };
+}
+
 export function adminForwarder(options: AdminForwarderOptions): ServiceRegistration {
   const { source, controller } = options;
   const shown = async <R extends object>(answer: Promise<R>): Promise<R> => {
@@ -51,7 +57,7 @@ export function adminForwarder(options: AdminForwarderOptions): ServiceRegistrat
   };
   const forwarded = forControllerCalls<Pick<AdminHandlers, ControllerMethod>>((method) => (request, context) => {
     const { timeoutMs = 0 }: { readonly timeoutMs?: number } = request;
-    return shown<object>(controller[method](request, timed({ timeoutMs }, context)));
+    return shown<object>(controller[method](request, forwarding({ timeoutMs }, context)));
   });
   const handlers: AdminHandlers = {
     ...forwarded,
@@ -63,7 +69,9 @@ export function adminForwarder(options: AdminForwarderOptions): ServiceRegistrat
     describeReplicas: (request, context) => describeReplicas(options, request, context),
     alterMirrors: (request, context) =>
       shown(
-        alterMirrors(options, request, context, (change) => controller.alterMirrors(change, timed(request, context))),
+        alterMirrors(options, request, context, (change) =>
+          controller.alterMirrors(change, forwarding(request, context)),
+        ),
       ),
     describeMirrors: (request, context) => describeMirrors(options, request, context),
     describeLogDirs: (request, context) => describeLogDirs(options, request, context),

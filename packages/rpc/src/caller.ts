@@ -31,6 +31,8 @@ export const ANONYMOUS_PRINCIPAL = 'User:ANONYMOUS';
 
 /** The header that carries the client id (Kafka's client.id). */
 export const CLIENT_ID_HEADER = 'barnabas-client-id';
+/** The header that is the same in all attempts of one admin request, so that the change is made only once. */
+export const REQUEST_ID_HEADER = 'barnabas-request-id';
 const PRINCIPAL_HEADER = 'barnabas-client-principal';
 const ADDRESS_HEADER = 'barnabas-client-address';
 const BY_TOKEN_HEADER = 'barnabas-client-by-token';

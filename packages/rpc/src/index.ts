@@ -1,6 +1,6 @@
 export { isCertified, principalOfPeer } from './admission.js';
 export type { Authenticator, Identity, ListenerIdentity, PeerFacts } from './admission.js';
-export { ANONYMOUS_PRINCIPAL, callingFor, NODE_HEADERS } from './caller.js';
+export { ANONYMOUS_PRINCIPAL, callingFor, NODE_HEADERS, REQUEST_ID_HEADER } from './caller.js';
 export type { Caller } from './caller.js';
 export * from './types.js';
 export * from './role.js';

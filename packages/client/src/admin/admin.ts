@@ -2,7 +2,9 @@
  * The admin client. Calls go to any node, which forwards changes to the active controller. Partition calls go to the
  * leaders, and group calls to the coordinators.
  */
+import { randomUUID } from 'node:crypto';
 import { BarnabasError, v1 } from '@barnabas/protocol';
+import { REQUEST_ID_HEADER } from '@barnabas/rpc';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { callLeaders } from '../cluster/leader-calls.js';
@@ -559,9 +561,14 @@ export class Admin {
 
   #admin<T>(run: (stub: AdminStub, call: CallOptions) => Promise<T>, options: AdminCallOptions): Promise<T> {
     const timeoutMs = this.#timeoutMs(options);
-    return this.#router.callAnyNode((channel, call) => run(channel.client(v1.AdminServiceDefinition), call), {
-      timeoutMs,
-    });
+    // All attempts share the id, so a retry gets the response of an attempt that has already made the change.
+    const headers = { [REQUEST_ID_HEADER]: randomUUID() };
+    return this.#router.callAnyNode(
+      (channel, call) => run(channel.client(v1.AdminServiceDefinition), { ...call, headers }),
+      {
+        timeoutMs,
+      },
+    );
   }
 
   #metadata<T>(run: (stub: MetadataStub, call: CallOptions) => Promise<T>, options: AdminCallOptions): Promise<T> {

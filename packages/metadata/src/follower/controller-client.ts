@@ -32,6 +32,8 @@ export interface ControllerCallOptions {
   readonly signal?: AbortSignal;
   /** The caller on whose behalf this node makes the call. */
   readonly onBehalfOf?: Caller | undefined;
+  /** Sent with admin calls only. */
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 interface Call<Res> {
@@ -137,7 +139,9 @@ export class ControllerClient {
 
   #admin(method: ControllerMethod, request: never, options: ControllerCallOptions | undefined): Promise<unknown> {
     const { repeatable = false } = ADMIN_CALLS[method];
-    const send = (channel: Channel, o: CallOptions): Promise<unknown> => adminOf(channel)[method](request, o);
+    const headers = options?.headers ?? {};
+    const send = (channel: Channel, o: CallOptions): Promise<unknown> =>
+      adminOf(channel)[method](request, { ...o, headers });
     return this.#call({ what: v1.AdminServiceDefinition.methods[method].name, repeatable, send }, options);
   }
 

@@ -21,7 +21,7 @@ import { ADMIN_METHODS } from '@barnabas/metadata/follower';
 import type { ControllerMethod } from '@barnabas/metadata/follower';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
-import type { Connector, Handlers, ServiceRegistration } from '@barnabas/rpc';
+import type { CallContext, Connector, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import {
   alterConfigs,
   alterMirrors,
@@ -40,6 +40,7 @@ import type { ControllerRuntime } from '../runtime/controller-runtime.js';
 import { featuresOfQuorum } from '../runtime/quorum-features.js';
 import { timeoutOf } from './deadline.js';
 import { quorumHandlers } from './quorum-service.js';
+import { requestKey } from './request-key.js';
 
 type AdminHandlers = Handlers<typeof v1.AdminServiceDefinition>;
 
@@ -47,20 +48,24 @@ type AdminHandlers = Handlers<typeof v1.AdminServiceDefinition>;
 export function adminService(runtime: ControllerRuntime, connector: Connector): ServiceRegistration {
   const { defaults } = runtime.settings;
   const offset = () => ({ metadataOffset: runtime.timeline.committed.offset });
-  const change = async <R>(decide: (image: MetadataImage) => Decision<R[]>, timeoutMs: number) => {
-    const results = await runtime.submit(decide, timeoutMs);
+  const submit = <R>(request: object, context: CallContext, decide: (image: MetadataImage) => Decision<R>) => {
+    const { timeoutMs }: { readonly timeoutMs?: number } = request;
+    return runtime.submit(decide, timeoutOf(context, timeoutMs), requestKey(request, context));
+  };
+  const change = async <R>(request: object, context: CallContext, decide: (image: MetadataImage) => Decision<R[]>) => {
+    const results = await submit(request, context, decide);
     return { results, ...offset() };
   };
   const handlers: Pick<AdminHandlers, ControllerMethod> & Partial<AdminHandlers> = {
     ...quorumHandlers(runtime),
     createTopics: (request, context) =>
-      change((image) => runtime.topics.createTopics(image, request), timeoutOf(context, request.timeoutMs)),
+      change(request, context, (image) => runtime.topics.createTopics(image, request)),
     deleteTopics: (request, context) =>
-      change((image) => runtime.topics.deleteTopics(image, request.names), timeoutOf(context, request.timeoutMs)),
+      change(request, context, (image) => runtime.topics.deleteTopics(image, request.names)),
     createPartitions: (request, context) =>
-      change((image) => runtime.topics.createPartitions(image, request), timeoutOf(context, request.timeoutMs)),
+      change(request, context, (image) => runtime.topics.createPartitions(image, request)),
     incrementalAlterConfigs: (request, context) =>
-      change((image) => alterConfigs(image, request, runtime.settings), timeoutOf(context, 0)),
+      change(request, context, (image) => alterConfigs(image, request, runtime.settings)),
     describeConfigs: async ({ resources, keys }) => {
       const image = await runtime.readCommitted();
       return { results: resources.map((resource) => describeConfig(image, resource, keys)) };
@@ -70,22 +75,21 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
       tenants: describeTenants(await runtime.readCommitted(), request, runtime.tenants),
     }),
     alterPartitionReassignments: (request, context) =>
-      change((image) => alterReassignments(image, request, defaults), timeoutOf(context, request.timeoutMs)),
+      change(request, context, (image) => alterReassignments(image, request, defaults)),
     listPartitionReassignments: async ({ topics }) => ({
       reassignments: listReassignments(await runtime.readCommitted(), topics),
     }),
     electLeaders: (request, context) =>
-      change((image) => electLeaders(image, request, defaults, runtime.full), timeoutOf(context, request.timeoutMs)),
+      change(request, context, (image) => electLeaders(image, request, defaults, runtime.full)),
     decommissionBroker: async ({ brokerId, cancel, timeoutMs }, context) => {
       const decide = cancel ? cancelDecommission : decommissionBroker;
       const options = { defaults, random: runtime.random };
       const progress = await runtime.submit((image) => decide(image, brokerId, options), timeoutOf(context, timeoutMs));
       return { ...progress, ...offset() };
     },
-    unregisterBroker: async ({ brokerId, timeoutMs }, context) => {
-      await runtime.submit(
-        (image) => unregisterBroker(image, brokerId, runtime.sessions, runtime.now()),
-        timeoutOf(context, timeoutMs),
+    unregisterBroker: async (request, context) => {
+      await submit(request, context, (image) =>
+        unregisterBroker(image, request.brokerId, runtime.sessions, runtime.now()),
       );
       return offset();
     },
@@ -93,14 +97,10 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
     updateFeatures: async (request, context) => {
       runtime.checkActive();
       const controllers = await featuresOfQuorum(runtime.raft, connector);
-      await runtime.submit(
-        (image) => updateFeatures(image, request, controllers),
-        timeoutOf(context, request.timeoutMs),
-      );
+      await submit(request, context, (image) => updateFeatures(image, request, controllers));
       return offset();
     },
-    alterMirrors: (request, context) =>
-      change((image) => alterMirrors(image, request), timeoutOf(context, request.timeoutMs)),
+    alterMirrors: (request, context) => change(request, context, (image) => alterMirrors(image, request)),
   };
   const refusals = Object.fromEntries(ADMIN_METHODS.map((method) => [method, () => Promise.reject(notHere(method))]));
   return service(v1.AdminServiceDefinition, { ...refusals, ...handlers } as AdminHandlers);

@@ -155,8 +155,8 @@ export class ControllerRuntime implements StateMachine {
     return this.options.environment.clock.monotonic();
   }
 
-  submit<R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number): Promise<R> {
-    return this.#queue.submit(decide, timeoutMs);
+  submit<R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number, key?: string): Promise<R> {
+    return this.#queue.submit(decide, timeoutMs, key);
   }
 
   /** Throws NOT_CONTROLLER unless this is the active controller. */

@@ -222,3 +222,30 @@ test.each(Array.from({ length: 12 }, (_, depth) => depth))(
     expect(await outcomes(chained)).toEqual(['b']);
   },
 );
+
+test('a retry gets the response of the attempt with its key, but only once that attempt has committed', async () => {
+  const first = queue.submit(topic('a'), 1000, 'key');
+  await outcomes(first);
+  const retry = queue.submit(topic('a'), 1000, 'key');
+  expect(await outcomes(first, retry)).toEqual(['pending', 'pending']);
+  commit(proposals[0]);
+  expect(await outcomes(first, retry)).toEqual(['a', 'a']);
+  expect(await outcomes(queue.submit(topic('a'), 1000, 'another key'))).toEqual(['TOPIC_ALREADY_EXISTS']);
+  expect(proposals).toHaveLength(1);
+});
+
+test.each(['a rejected proposal', 'a new term'])('after %s, a retry is decided again', async (event) => {
+  const first = queue.submit(topic('a'), 1000, 'key');
+  await outcomes(first);
+  if (event === 'a new term') {
+    queue.deactivate();
+    timeline.dropStaged();
+    queue.activate(2);
+  }
+  proposals[0]?.done.reject(new BarnabasError('NOT_CONTROLLER', 'rejected'));
+  expect(await outcomes(first)).toEqual(['NOT_CONTROLLER']);
+  const retry = queue.submit(topic('a'), 1000, 'key');
+  expect(await outcomes(retry)).toEqual(['pending']);
+  commit(proposals[1]);
+  expect([await outcomes(retry), names(timeline.committed)]).toEqual([['a'], 'a']);
+});

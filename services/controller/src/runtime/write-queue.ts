@@ -18,6 +18,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { Decision, Timeline, Unit } from '../core/index.js';
 import { encodeCommand, packUnits } from './command.js';
+import { RecentChanges } from './recent-changes.js';
 
 export interface WriteQueueOptions {
   readonly timeline: Timeline;
@@ -55,6 +56,7 @@ export class WriteQueue {
   #decidedAtMs = 0;
   /** Commands of the in-flight group, oldest first. */
   readonly #inFlight: Uint8Array[] = [];
+  readonly #recent = new RecentChanges();
 
   constructor(private readonly options: WriteQueueOptions) {}
 
@@ -76,11 +78,15 @@ export class WriteQueue {
   deactivate(): void {
     this.#term = undefined;
     this.#inFlight.length = 0;
+    this.#recent.clear();
     for (const job of this.#jobs.splice(0)) job.refuse(this.options.notController());
   }
 
-  /** Decides and commits a request. Resolves with the decision's response, or rejects with a BarnabasError. */
-  submit<R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number): Promise<R> {
+  /**
+   * Decides and commits a request. Resolves with the decision's response, or rejects with a BarnabasError. Of the
+   * requests with the same `key`, only one makes a change, and the later ones get its response.
+   */
+  submit<R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number, key?: string): Promise<R> {
     if (this.#term === undefined) return Promise.reject(this.options.notController());
     if (this.#jobs.length >= MAX_WAITING) {
       const text = `The controller has ${this.#jobs.length} queued requests. Retry later.`;
@@ -89,7 +95,7 @@ export class WriteQueue {
     return new Promise<R>((resolve, reject) => {
       this.#jobs.push({
         decide: (image) => {
-          const { response, ...rest } = decide(image);
+          const { response, ...rest } = this.#recent.decide(key, () => decide(image));
           return { ...rest, response: () => resolve(response) };
         },
         refuse: reject,
@@ -212,6 +218,7 @@ export class WriteQueue {
   /** Handles a group that failed while this controller still considers itself the leader. */
   #abandon(error: BarnabasError): void {
     this.#inFlight.length = 0;
+    this.#recent.clear();
     this.options.timeline.dropStaged();
     // The outcome is unknown: part of the group may still commit. Make no more decisions on possibly stale state until
     // Raft reports this controller's role.
