@@ -65,9 +65,7 @@ export class Lane {
   }
 
   async createTopic(topic: string, partitions: number): Promise<void> {
-    const run = this.driver.start({ op: 'createTopic', topic, partitions, replicationFactor: 3 });
-    // A retry after a timeout may find the topic that the first attempt created.
-    await waitFor(`topic ${topic}`, () => run.end?.code === 'TOPIC_ALREADY_EXISTS' || run.isDone);
+    await this.driver.call({ op: 'createTopic', topic, partitions, replicationFactor: 3 });
   }
 
   async start(): Promise<void> {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	pb "barnabas.example/client/barnabas/v1"
@@ -67,6 +68,8 @@ func (c *Client) administer(ctx context.Context, what string, operation func(adm
 		ctx, cancel = context.WithTimeout(ctx, adminTimeout)
 		defer cancel()
 	}
+	// All attempts share the id, so a retry gets the response of an attempt that has already made the change.
+	ctx = metadata.AppendToOutgoingContext(ctx, "barnabas-request-id", newID())
 	again := func(err error) bool { return isRetriable(err) && !errors.Is(err, ErrNotFound) }
 	return c.retry(ctx, what, again, func() error {
 		return operation(func(method string, request, response proto.Message) error {
@@ -91,7 +94,6 @@ func (c *Client) CreateTopic(ctx context.Context, name string, config TopicConfi
 		topic.ReplicationFactor = &config.ReplicationFactor
 	}
 	request := &pb.CreateTopicsRequest{Topics: []*pb.NewTopic{topic}, TimeoutMs: c.serverTimeout()}
-	mayExist := config.IfNotExists
 	return c.administer(ctx, fmt.Sprintf("create topic %q", name), func(call adminCall) error {
 		response := &pb.CreateTopicsResponse{}
 		err := call(pb.AdminService_CreateTopics_FullMethodName, request, response)
@@ -99,10 +101,9 @@ func (c *Client) CreateTopic(ctx context.Context, name string, config TopicConfi
 			c.noteChange(response.MetadataOffset)
 			err = fromProto(response.Results[0].Error)
 		}
-		if mayExist && errors.Is(err, ErrAlreadyExists) {
+		if config.IfNotExists && errors.Is(err, ErrAlreadyExists) {
 			return nil
 		}
-		mayExist = mayExist || isAmbiguous(err)
 		return err
 	})
 }

@@ -160,7 +160,12 @@ func (s scram) authenticate(_ context.Context, send exchange) (string, time.Dura
 	transcript := first + "," + challenge.Message + "," + last
 	subtle.XORBytes(proof, proof, s.sign(digest.Sum(nil), transcript))
 	last += ",p=" + base64.StdEncoding.EncodeToString(proof)
-	response, err := send(&pb.AuthenticateRequest{Mechanism: s.mechanism, Message: last, State: challenge.State})
+	request := &pb.AuthenticateRequest{Mechanism: s.mechanism, Message: last, State: challenge.State}
+	response, err := send(request)
+	if isRetriable(err) {
+		// If the exchange started over, a round-robin proxy could send its second call to the same frozen gateway.
+		response, err = send(request)
+	}
 	if err != nil {
 		return "", 0, err
 	}

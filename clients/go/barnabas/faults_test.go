@@ -198,3 +198,37 @@ func TestWrongArguments(t *testing.T) {
 	check(t, client.Close())
 	equal(t, errors.Is(second(collect(client.Read(ctx, barnabas.ReadConfig{Topic: "t"}))), barnabas.ErrClosed), true)
 }
+
+func TestScramRepeatsOnlyTheFailedStep(t *testing.T) {
+	var states []string
+	gateways := func(_ context.Context, _ string, request, response any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption) error {
+		step, reply := request.(*pb.AuthenticateRequest), response.(*pb.AuthenticateResponse)
+		if states = append(states, step.State); len(states) == 2 {
+			return status.Error(codes.DeadlineExceeded, "the gateway is frozen")
+		}
+		_, nonce, _ := strings.Cut(step.Message, ",r=")
+		reply.Message, reply.State = "r="+nonce+",s=c2FsdA==,i=4096", "second"
+		return nil
+	}
+	client := (&scripted{}).start(t, barnabas.WithScramSHA256("ann", "secret"), barnabas.WithDialOptions(grpc.WithUnaryInterceptor(gateways)))
+	_, err := client.ListTopics(t.Context())
+	is(t, err, barnabas.ErrAuthentication) // The scripted reply has no valid signature.
+	equal(t, states, []string{"", "second", "second"})
+}
+
+func TestAdminRetriesShareARequestID(t *testing.T) {
+	var ids []string
+	gateways := func(ctx context.Context, _ string, _, response any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption) error {
+		headers, _ := metadata.FromOutgoingContext(ctx)
+		if ids = append(ids, headers.Get("barnabas-request-id")...); len(ids) == 1 {
+			return status.Error(codes.Unavailable, "the response was lost")
+		}
+		response.(*pb.CreateTopicsResponse).Results = []*pb.CreateTopicsResult{{Error: &pb.Error{Code: pb.ErrorCode_ERROR_CODE_TOPIC_ALREADY_EXISTS}}}
+		return nil
+	}
+	client := (&scripted{}).start(t, barnabas.WithDialOptions(grpc.WithUnaryInterceptor(gateways)))
+	for range 2 {
+		is(t, client.CreateTopic(t.Context(), "t", barnabas.TopicConfig{}), barnabas.ErrAlreadyExists)
+	}
+	equal(t, []bool{ids[0] == ids[1], ids[1] == ids[2]}, []bool{true, false})
+}

@@ -13,6 +13,8 @@ from conftest import TIMEOUT, until
 
 import barnabas
 from barnabas import _connection
+from barnabas.v1 import admin_service_pb2 as admin
+from barnabas.v1 import authentication_service_pb2 as authentication
 from barnabas.v1 import error_pb2 as errors
 from barnabas.v1 import log_service_pb2 as logs
 
@@ -166,3 +168,38 @@ def test_waiting_is_logged_and_ends_at_the_timeout(
 def test_wrong_arguments(client: barnabas.Client, call: Callable[[Any], object], error: Any, text: str) -> None:
     with pytest.raises(error, match=text):
         call(client)
+
+
+def test_scram_repeats_only_the_failed_step() -> None:
+    states: list[str] = []
+
+    def exchange(request: authentication.AuthenticateRequest) -> authentication.AuthenticateResponse:
+        states.append(request.state)
+        if len(states) == 2:
+            raise barnabas.UnavailableError("REQUEST_TIMED_OUT", "the gateway is frozen", True)
+        nonce = request.message.partition(",r=")[2]
+        return authentication.AuthenticateResponse(message=f"r={nonce},s=c2FsdA==,i=4096", state="second")
+
+    with pytest.raises(barnabas.AuthenticationError, match="signature"):
+        barnabas.Scram("ann", "secret")._authorization(exchange)
+    assert states == ["", "second", "second"]
+
+
+def test_admin_retries_share_a_request_id(gateway: Gateway, client: barnabas.Client) -> None:
+    ids: list[str | bytes] = []
+
+    def create(request: bytes, context: grpc.ServicerContext) -> bytes:
+        ids.extend(value for key, value in context.invocation_metadata() if key == "barnabas-request-id")
+        if len(ids) == 1:
+            context.abort(grpc.StatusCode.UNAVAILABLE, "the response was lost")
+        response = admin.CreateTopicsResponse()
+        response.results.add().error.code = errors.ERROR_CODE_TOPIC_ALREADY_EXISTS
+        return response.SerializeToString()
+
+    handler: Any = grpc.unary_unary_rpc_method_handler(create)
+    service = grpc.method_handlers_generic_handler("barnabas.v1.AdminService", {"CreateTopics": handler})
+    gateway.server.add_generic_rpc_handlers([service])
+    for _ in range(2):
+        with pytest.raises(barnabas.AlreadyExistsError):
+            client.admin.create_topic("t")
+    assert ids[0] == ids[1] != ids[2]

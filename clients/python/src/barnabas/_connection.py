@@ -164,10 +164,13 @@ class Connection:
             self._renew_at = 0.0
         return error
 
-    def attempt(self, method: Method[Response], request: Message, what: str, timeout: float | None = None) -> Response:
-        """Makes one attempt at a unary call."""
+    def attempt(
+        self, method: Method[Response], request: Message, what: str, timeout: float | None = None, request_id: str = ""
+    ) -> Response:
+        """Makes one attempt at a unary call. The attempts of one admin change share a `request_id`."""
         gateway, started = self.gateway(), time.monotonic()
-        return self._send(gateway, method, request, self.metadata(gateway), what, timeout, started)
+        metadata = self.metadata(gateway) + ((("barnabas-request-id", request_id),) if request_id else ())
+        return self._send(gateway, method, request, metadata, what, timeout, started)
 
     def _send(
         self,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -93,16 +94,15 @@ class Admin:
         values = {key: str(v).lower() if isinstance(v, bool) else str(v) for key, v in (configs or {}).items()}
         topic = admin.NewTopic(name=name, partitions=partitions, replication_factor=replication_factor, configs=values)
         request = admin.CreateTopicsRequest(topics=[topic], timeout_ms=self._server_timeout_ms)
+        request_id = uuid.uuid4().hex
 
         def attempt() -> None:
-            nonlocal exist_ok
             try:
-                response = self._connection.attempt(_CREATE_TOPICS, request, what)
+                response = self._connection.attempt(_CREATE_TOPICS, request, what, request_id=request_id)
                 self._metadata_offset = max(self._metadata_offset, response.metadata_offset)
                 check(response.results[0])
-            except BarnabasError as error:
-                if not (exist_ok and isinstance(error, AlreadyExistsError)):
-                    exist_ok = exist_ok or _is_ambiguous(error)
+            except AlreadyExistsError:
+                if not exist_ok:
                     raise
 
         self._connection.retrying(what, timeout, attempt)
@@ -111,11 +111,12 @@ class Admin:
         """Deletes a topic and its records. Raises NotFoundError."""
         what = f'delete topic "{name}"'
         request = admin.DeleteTopicsRequest(names=[name], timeout_ms=self._server_timeout_ms)
+        request_id = uuid.uuid4().hex
 
         def attempt() -> None:
             nonlocal missing_ok
             try:
-                response = self._connection.attempt(_DELETE_TOPICS, request, what)
+                response = self._connection.attempt(_DELETE_TOPICS, request, what, request_id=request_id)
                 self._metadata_offset = max(self._metadata_offset, response.metadata_offset)
                 check(response.results[0])
             except BarnabasError as error:

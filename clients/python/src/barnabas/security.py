@@ -108,7 +108,11 @@ class Scram(Credentials):
         signature = hmac.digest(hashlib.new(digest, client_key).digest(), transcript, digest)
         proof = _base64(bytes(a ^ b for a, b in zip(client_key, signature, strict=True)))
         request = AuthenticateRequest(mechanism=self.mechanism, message=f"{final},p={proof}", state=challenge.state)
-        response = exchange(request)
+        try:
+            response = exchange(request)
+        except UnavailableError:
+            # If the exchange started over, a round-robin proxy could send its second call to the same frozen gateway.
+            response = exchange(request)
         expected = "v=" + _base64(hmac.digest(hmac.digest(salted, b"Server Key", digest), transcript, digest))
         if not hmac.compare_digest(response.message.encode(), expected.encode()):
             raise _rejected("The server's SCRAM signature is wrong. Check that the address is the right one")
