@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { BarnabasClient } from '@barnabas/client';
+import { deferred } from '@barnabas/common';
 import { chosen, endWith, withDataDirectory } from '../../support/long-run.js';
 import { addressOf, Nodes, reservePort } from '../../support/nodes.js';
 import * as checks from './checks.js';
@@ -126,6 +127,21 @@ async function checkSteady(route: Route, { kind, settings }: ProxyPlan, idleMs: 
   await idle;
 }
 
+/** The gateways restart once every route's pipeline is halfway, or has failed. */
+async function checkRestart(routes: readonly Route[], restartGateways: () => Promise<void>): Promise<void> {
+  const waits = routes.map((route) => ({ route, halfway: deferred<void>() }));
+  const restarted = Promise.all(waits.map(({ halfway }) => halfway.promise)).then(restartGateways);
+  const checked = waits.map(({ route, halfway }) => {
+    const pause = (): Promise<void> => {
+      halfway.resolve();
+      return restarted;
+    };
+    const flow = checks.pipeline(route, 'restart', 200, pause).finally(() => halfway.resolve());
+    return check(route, 'TypeScript client: a rolling restart of the gateways', flow);
+  });
+  await Promise.all([restarted, ...checked]);
+}
+
 async function run(directory: string): Promise<number> {
   const wanted = chosen(values.only, PROXIES, 'proxy');
   const kinds = wanted.filter(isInstalled);
@@ -145,17 +161,7 @@ async function run(directory: string): Promise<number> {
         return route;
       }),
     );
-    let restarted: Promise<void> | undefined;
-    const restartOnce = (): Promise<void> => (restarted ??= restartGateways());
-    await Promise.all(
-      routes.map((route) =>
-        check(
-          route,
-          'TypeScript client: a rolling restart of the gateways',
-          checks.pipeline(route, 'restart', 200, restartOnce),
-        ),
-      ),
-    );
+    await checkRestart(routes, restartGateways);
     await Promise.all(routes.map(({ client }) => client.close(5_000)));
   } finally {
     await nodes.close();
