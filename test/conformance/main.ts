@@ -16,12 +16,10 @@ import type { Stage } from './scenarios.js';
 import { driverOf, LIBRARIES } from './toolchains.js';
 
 const ROUTES = ['direct', 'nginx'] as const;
-// The TypeScript client needs minutes to get past a killed or frozen gateway, too long for the short form.
-const SHORT_LIBRARIES = LIBRARIES.filter((library) => library !== 'typescript');
 const NAMES = Object.keys(SCENARIOS) as (keyof typeof SCENARIOS)[];
 const HELP = `npm run suite -- conformance [options]
 
-  --short             fewer records, no TypeScript, and only ${Object.keys(SHORT_SCENARIOS).join(', ')}
+  --short             fewer records, and only ${Object.keys(SHORT_SCENARIOS).join(', ')}
   --scenarios a,b     any of ${NAMES.join(', ')}
   --libraries a,b     any of ${LIBRARIES.join(', ')}
   --routes a,b        any of ${ROUTES.join(', ')}
@@ -31,7 +29,7 @@ const { values } = parseArgs({
   options: {
     short: { type: 'boolean', default: false },
     scenarios: { type: 'string' },
-    libraries: { type: 'string' },
+    libraries: { type: 'string', default: LIBRARIES.join(',') },
     routes: { type: 'string', default: ROUTES.join(',') },
     'data-dir': { type: 'string' },
     help: { type: 'boolean', default: false },
@@ -51,11 +49,7 @@ async function main(directory: string): Promise<number> {
     'scenario',
   );
   const routes = chosen(values.routes, ROUTES, 'route');
-  const libraries = chosen(
-    values.libraries ?? (values.short ? SHORT_LIBRARIES : LIBRARIES).join(),
-    LIBRARIES,
-    'library',
-  );
+  const libraries = chosen(values.libraries, LIBRARIES, 'library');
   installProxies('nginx');
   const programs = await Promise.all(libraries.map(async (library) => ({ library, program: await driverOf(library) })));
   const exits: string[] = [];
