@@ -89,7 +89,7 @@ test('a broker that comes back with an empty disk leads nothing that it alone he
     node = await start();
     await expect(values(node)).rejects.toMatchObject({
       errorName: 'KAFKA_STORAGE_ERROR',
-      message: expect.stringContaining('records from offset 0 on are lost') as string,
+      message: expect.stringContaining('records from offset 0 onward are lost') as string,
     });
     if (time === 0) await nodes.stop('node');
   }

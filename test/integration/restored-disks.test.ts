@@ -54,7 +54,7 @@ describe('a single node', () => {
 
   test('with an older log directory serves nothing until the loss is accepted', async () => {
     const node = await restored('broker');
-    await expect(values(node)).rejects.toThrow('records were lost on the only replica');
+    await expect(values(node)).rejects.toThrow('records are lost on the only replica');
     const accept = ['leader-election', '--type', 'unclean', '--topic', 't'];
     expect(await command(accept, { bootstrap: node.bootstrap ?? '' })).toMatchObject({ code: 0 });
     await produce(node, 'd');

@@ -67,7 +67,7 @@ describe('a replica whose log is corrupt', () => {
     expect(typesOf(harness)).not.toContain('openLog');
     expect(partition.refusal()).toMatchObject({
       errorName: 'KAFKA_STORAGE_ERROR',
-      message: expect.stringContaining('records from offset 0 onward were lost on the only replica'),
+      message: expect.stringContaining('records from offset 0 onward are lost on the only replica'),
     });
   });
 

@@ -52,7 +52,7 @@ export function perhapsNotLeader(at: PartitionName, offset: number): BarnabasErr
 export function lostReason({ fromOffset, toOffset }: LostOffsets): string {
   const end = toOffset === undefined ? 'onward' : `to ${toOffset}`;
   const what = fromOffset === undefined ? 'records' : `records from offset ${fromOffset} ${end}`;
-  return `${what} were lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean")`;
+  return `${what} are lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean")`;
 }
 
 /** The error with which a stale leader steps down after a restart. */

@@ -220,11 +220,9 @@ describe('limits', () => {
     );
     expect(set({ deliveryCountLimit: 11 })).toThrow('at most 10 (group.share.max.delivery.count.limit)');
     expect(set({ recordLockDurationMs: 14_999 })).toThrow(
-      'share.record.lock.duration.ms is 14999: it must be at least 15000',
+      'share.record.lock.duration.ms must be at least 15000 (group.share.min.record.lock.duration.ms), not 14999',
     );
-    expect(set({ recordLockDurationMs: 60_001 })).toThrow(
-      'share.record.lock.duration.ms is 60001: it must be at most 60000',
-    );
+    expect(set({ recordLockDurationMs: 60_001 })).toThrow('share.record.lock.duration.ms must be at most 60000');
     write(set({ deliveryCountLimit: 10, recordLockDurationMs: 15_000 })());
     expect(core.group('g')?.settings).toMatchObject({ deliveryCountLimit: 10, recordLockDurationMs: 15_000 });
     const before = { settings: settings({ deliveryCountLimit: 100, recordLockDurationMs: 1 }), config: undefined };
