@@ -3,6 +3,7 @@ const os = require('node:os');
 
 // The AWS SDK must never look for credentials at an instance metadata address during a test.
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
+require('./test/support/with-startup-cache.cjs')();
 
 const SUPPORT = '<rootDir>/test/support/jest';
 const compile = (syntax) => [`${SUPPORT}/transform.cjs`, { syntax }];
@@ -14,6 +15,7 @@ module.exports = {
   transform: { '^.+\\.ts$': compile('typescript'), [`${MODULES}.+\\.js$`]: compile('ecmascript') },
   transformIgnorePatterns: [`/(?!${MODULES})node_modules/`],
   resolver: `${SUPPORT}/resolver.cjs`,
+  runtime: `${SUPPORT}/runtime.cjs`,
   testEnvironment: `${SUPPORT}/environment.cjs`,
   setupFiles: [`${SUPPORT}/quiet.cjs`],
   setupFilesAfterEnv: [`${SUPPORT}/lazy-expect.cjs`],

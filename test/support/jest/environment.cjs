@@ -1,7 +1,8 @@
-// Jest's Node environment, with two changes that reduce the sandbox's cost per test file, and the hooks behind
+// Jest's Node environment, with changes that reduce the sandbox's cost per test file, and the hooks behind
 // ../test-scope.ts.
 const vm = require('node:vm');
 const { TestEnvironment } = require('jest-environment-node');
+const { HELPER, importNames } = require('./direct-imports.cjs');
 
 // In the sandbox, each use of a global leaves V8 and passes through a proxy, which costs more than `Math.min` or
 // `Buffer.from` do. Constants of the same names hide the globals. The list omits what tests or fake timers replace:
@@ -35,6 +36,7 @@ module.exports = class extends TestEnvironment {
   constructor(config, context) {
     super(config, context);
     vm.runInContext(`const { ${BUILT_INS.join(', ')} } = globalThis;`, this.context);
+    this.global[HELPER] = importNames;
     sandboxes.add(this.context);
     // Jest captures and maps 100 frames for every error, which dominates tests of invalid input.
     this.global.Error.stackTraceLimit = 20;

@@ -18,14 +18,21 @@ for (const parent of ['packages', 'services']) {
   }
 }
 
-module.exports = (request, options) => {
+/** Returns the TypeScript file that a request names, or undefined if it names something else. */
+function sourceOf(request, basedir) {
   if (sources.has(request)) return sources.get(request);
+  // direct-imports.cjs requests sources by their paths.
+  if (request.startsWith(root) && request.endsWith('.ts')) return request;
+  // Sources import their siblings as './name.js', as Node requires.
+  if (!/^\.\.?\/.*\.js$/.test(request) || basedir.includes('node_modules')) return undefined;
+  const source = path.resolve(basedir, request.replace(/\.js$/, '.ts'));
+  return fs.existsSync(source) ? source : undefined;
+}
+
+function sync(request, options) {
   if (request === 'fast-check') return FAST_CHECK;
   if (request === 'fast-check/original') return options.defaultResolver('fast-check', options);
-  // Sources import their siblings as './name.js', as Node requires.
-  if (/^\.\.?\/.*\.js$/.test(request) && !options.basedir.includes('node_modules')) {
-    const source = path.resolve(options.basedir, request.replace(/\.js$/, '.ts'));
-    if (fs.existsSync(source)) return source;
-  }
-  return options.defaultResolver(request, options);
-};
+  return sourceOf(request, options.basedir) ?? options.defaultResolver(request, options);
+}
+
+module.exports = { sync, sourceOf };

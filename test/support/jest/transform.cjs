@@ -4,17 +4,28 @@ const { createHash } = require('node:crypto');
 const fs = require('node:fs');
 const { createTransformer } = require('@swc/jest');
 const { version } = require('@swc/core/package.json');
+const { rewriteImports } = require('./direct-imports.cjs');
 
-const recipe = createHash('sha1').update(version).update(fs.readFileSync(__filename)).digest('hex');
+const recipe = createHash('sha1')
+  .update(version)
+  .update(fs.readFileSync(__filename))
+  .update(fs.readFileSync(require.resolve('./direct-imports.cjs')))
+  .digest('hex');
 
 module.exports = {
-  createTransformer: ({ syntax }) => ({
-    ...createTransformer({
+  createTransformer({ syntax }) {
+    const swc = createTransformer({
       jsc: { parser: { syntax }, target: 'es2022' },
       module: { type: 'commonjs' },
       sourceMaps: true,
-    }),
-    getCacheKey: (source, file, { instrument }) =>
-      createHash('sha1').update(`${recipe} ${file} ${instrument}\n`).update(source).digest('hex'),
-  }),
+    });
+    return {
+      process(...parameters) {
+        const { code, map } = swc.process(...parameters);
+        return { code: rewriteImports(code), map };
+      },
+      getCacheKey: (source, file, { instrument }) =>
+        createHash('sha1').update(`${recipe} ${file} ${instrument}\n`).update(source).digest('hex'),
+    };
+  },
 };
