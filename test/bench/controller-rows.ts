@@ -8,7 +8,7 @@ import {
   snapshotOf,
 } from './controller.js';
 import { LocalLeader } from './local-leader.js';
-import { MiB } from './measure.js';
+import { MiB, secondsOf } from './measure.js';
 import { atLeast, atMost } from './rows.js';
 import type { Bench } from './rows.js';
 
@@ -18,7 +18,7 @@ const IN_FLIGHT = [1, 16, 256];
 export async function benchController(bench: Bench): Promise<void> {
   const { rows, directory, scale } = bench;
   console.error('three controllers, each in a process of its own, on one disk');
-  const seconds = Math.max(1, 5 * scale);
+  const seconds = secondsOf(5, 1, scale);
   const syncs = await rawSyncs(directory, seconds);
   rows.add({ name: 'small appends, fdatasync each', value: syncs, unit: 'syncs/s' });
   await groupCommit(bench, seconds, syncs);

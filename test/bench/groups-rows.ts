@@ -2,7 +2,7 @@
 import { rawGrpc } from './ceilings.js';
 import { groupReaders } from './group-readers.js';
 import { GroupSubject } from './groups.js';
-import { MiB, median } from './measure.js';
+import { MiB, median, secondsOf } from './measure.js';
 import { atLeast, atMost } from './rows.js';
 import type { Bench } from './rows.js';
 
@@ -53,7 +53,7 @@ async function coordinators(subject: GroupSubject, { rows, scale }: Bench): Prom
   });
   rows.add({ name: `${what}: one leaves`, value: moved.oneLessMs, unit: 'ms' });
 
-  const many = await subject.manyGroups(Math.max(50, 1000 * scale), Math.max(1, 10 * scale));
+  const many = await subject.manyGroups(Math.max(50, 1000 * scale), secondsOf(10, 1, scale));
   const groupCount = many.groups.toLocaleString('en');
   const memory = many.memoryBytes / MiB;
   const each = `${(many.memoryBytes / many.groups / 1024).toFixed(1)} KiB a group, a waiting call each`;

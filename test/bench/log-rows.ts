@@ -2,7 +2,7 @@
 import { Subject } from './barnabas.js';
 import { fileAppend, levelAlone, rawGrpc } from './ceilings.js';
 import type { Throughput } from './ceilings.js';
-import { MiB } from './measure.js';
+import { MiB, secondsOf } from './measure.js';
 import { atLeast, atMost } from './rows.js';
 import type { Bench, Row, Rows } from './rows.js';
 import { coresOf } from './workload.js';
@@ -121,7 +121,7 @@ async function flow({ rows }: Bench, subject: Subject, shape: ProduceShape, { ec
 }
 
 async function latency(subject: Subject, fsync: boolean, scale: number): Promise<Row> {
-  const histogram = await subject.endToEnd(1000, Math.max(2, 15 * scale), fsync);
+  const histogram = await subject.endToEnd(1000, secondsOf(15, 2, scale), fsync);
   const percentile = (at: number) => histogram.getValueAtPercentile(at) / 1000;
   return {
     name: `end to end at 1,000 records/s, acks=all, ${fsync ? 'fsync per write' : 'flush.messages relaxed'}`,

@@ -4,9 +4,11 @@
  *
  * `--only PART` measures one part. Some parts run only with this option.
  *
- * `--gib 10` transfers that many GiB per figure instead of half a GiB. `--short` transfers a tenth of the data, for CI,
- * which only verifies that the benchmark runs. Figures are ratios within a run, because a machine's absolute numbers
- * drift. `--check` exits with status 1 if a goal is missed, and is never used in tests.
+ * `--gib 10` transfers that many GiB per figure instead of half a GiB. `--short` transfers a tenth of the data.
+ * `--smoke` transfers a hundredth and only verifies that the benchmark runs: its figures mean nothing. Figures are
+ * ratios within a run, because a machine's absolute numbers drift.
+ *
+ * `--check` exits with status 1 if a goal is missed, and is never used in tests.
  *
  * Each part defines its own measurements, rows and goals.
  */
@@ -67,13 +69,14 @@ async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
       short: { type: 'boolean' },
+      smoke: { type: 'boolean' },
       check: { type: 'boolean' },
       json: { type: 'string' },
       only: { type: 'string' },
       gib: { type: 'string', default: '0.5' },
     },
   });
-  const scale = values.short === true ? 0.1 : 1;
+  const scale = values.smoke === true ? 0.01 : values.short === true ? 0.1 : 1;
   const rows = new Rows();
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-bench-'));
   try {

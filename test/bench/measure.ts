@@ -4,6 +4,10 @@ import { performance } from 'node:perf_hooks';
 
 export const MiB = 1024 * 1024;
 
+/** The duration of a measurement in seconds: `full` scaled, but at least `least`, which a smoke run also shortens. */
+export const secondsOf = (full: number, least: number, scale: number): number =>
+  Math.max(full * scale, least * Math.min(1, 10 * scale));
+
 export async function timed(work: () => Promise<void>): Promise<number> {
   const started = performance.now();
   await work();

@@ -1,6 +1,6 @@
 /** Replication benchmarks: the cost of three replicas, catch-up speed, and the cost of idle partitions. */
 import { rawGrpc } from './ceilings.js';
-import { MiB } from './measure.js';
+import { MiB, secondsOf } from './measure.js';
 import { catchUp, idlePartitions, replicas } from './replication.js';
 import { atLeast } from './rows.js';
 import type { Bench } from './rows.js';
@@ -9,8 +9,8 @@ import { coresOf } from './workload.js';
 export async function benchReplication({ rows, directory, bytes, scale }: Bench): Promise<void> {
   console.error('three brokers, each in a process of its own, on the same cores and one disk');
   const raw = (await rawGrpc(bytes / 2, true)).upload.bytesPerSecond;
-  const one = await replicas(directory, 1, bytes / 2, Math.max(2, 15 * scale));
-  const three = await replicas(directory, 3, bytes / 2, Math.max(2, 15 * scale));
+  const one = await replicas(directory, 1, bytes / 2, secondsOf(15, 2, scale));
+  const three = await replicas(directory, 3, bytes / 2, secondsOf(15, 2, scale));
   for (const [factor, { produced, latency: histogram }] of [[1, one] as const, [3, three] as const]) {
     const name = `RF ${factor}, acks=all, 1 KiB records`;
     rows.add({ name, value: produced.bytesPerSecond / MiB, unit: 'MiB/s', note: coresOf(produced).slice(2) });

@@ -9,7 +9,7 @@ import path from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ProcessCluster } from '../support/process-cluster.js';
-import { cpuSeconds, residentBytes } from './measure.js';
+import { cpuSeconds, residentBytes, secondsOf } from './measure.js';
 import { Workload } from './workload.js';
 import type { Flow } from './workload.js';
 
@@ -79,14 +79,14 @@ export async function idlePartitions(directory: string, scale: number): Promise<
     const cpu = () => brokerPids().reduce((sum, pid) => sum + (cpuSeconds(pid) ?? 0), 0);
     const before = memory();
     let made = 0;
-    for (const partitions of [100, 1000, 5000].map((count) => Math.max(10, count * scale))) {
+    for (const partitions of new Set([100, 1000, 5000].map((count) => Math.max(10, count * scale)))) {
       const name = `idle-${partitions}`;
       await client.admin().createTopics([{ name, partitions: partitions - made, replicationFactor: 3 }]);
       made = partitions;
       await untilLevel(client, name);
       await sleep(10_000 * scale);
       const [start, cpuBefore, netBefore] = [performance.now(), cpu(), loopbackBytes()];
-      await sleep(Math.max(2_000, 10_000 * scale));
+      await sleep(1000 * secondsOf(10, 2, scale));
       const seconds = (performance.now() - start) / 1000;
       figures.push({
         partitions,

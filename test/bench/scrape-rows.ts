@@ -12,15 +12,17 @@ const SCRAPES = 30;
 const GOAL_MS = 100;
 const TOPIC = 'scraped';
 
-export async function benchScrape({ rows, directory }: Bench): Promise<void> {
-  console.error(`A scrape of ${PARTITIONS} partitions, all roles in one process`);
+export async function benchScrape({ rows, directory, scale }: Bench): Promise<void> {
+  // Only a smoke run has fewer.
+  const partitions = Math.round(PARTITIONS * Math.min(1, 10 * scale));
+  console.error(`A scrape of ${partitions} partitions, all roles in one process`);
   const subject = await Subject.start(directory);
   try {
     const { client, server } = subject;
     const { http = '' } = server.ready;
-    await client.admin().createTopics([{ name: TOPIC, partitions: PARTITIONS, replicationFactor: 1 }]);
+    await client.admin().createTopics([{ name: TOPIC, partitions, replicationFactor: 1 }]);
     const producer = client.producer();
-    const all = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic: TOPIC, partition }));
+    const all = Array.from({ length: partitions }, (_, partition) => ({ topic: TOPIC, partition }));
     await Promise.all(all.map((one) => producer.send({ ...one, value: 'a record' })));
     const positions = all.map((one) => ({ ...one, offset: 0 }));
     await client.admin().alterGroupOffsets('readers', positions);
@@ -32,7 +34,7 @@ export async function benchScrape({ rows, directory }: Bench): Promise<void> {
     }
     const value = latencies.percentile(0.5);
     const goal = atMost(value, GOAL_MS, `${GOAL_MS} ms`);
-    rows.add({ name: `scrape of ${PARTITIONS} partitions`, value, unit: 'ms', note: String(latencies), goal });
+    rows.add({ name: `scrape of ${partitions} partitions`, value, unit: 'ms', note: String(latencies), goal });
   } finally {
     await subject.stop();
   }
