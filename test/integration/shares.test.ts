@@ -97,9 +97,11 @@ async function killCoordinator(): Promise<void> {
 
 /** The group has processed everything. */
 async function drained(): Promise<void> {
-  for (;;) {
-    const [group] = await client.admin().shareGroups().describe(['orders']);
-    if (group?.partitions.length === 3 && group.partitions.every(({ depth }) => depth === 0)) return;
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
+  await until(
+    async () => {
+      const [group] = await client.admin().shareGroups().describe(['orders']);
+      return group?.partitions.length === 3 && group.partitions.every(({ depth }) => depth === 0);
+    },
+    { timeoutMs: 150_000, intervalMs: 100 },
+  );
 }

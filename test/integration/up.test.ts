@@ -8,6 +8,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { BarnabasClient } from '@barnabas/client';
 import { signalAll } from '../support/process-tree';
+import { until } from '../support/until';
 
 const PROGRAM = path.join(__dirname, '..', '..', 'packages', 'cli', 'dist', 'bin.js');
 
@@ -59,11 +60,10 @@ class Up {
 async function isGone(pid: number): Promise<void> {
   const stat = `/proc/${pid}/stat`;
   const { readFile } = await import('node:fs/promises');
-  for (;;) {
+  await until(async () => {
     const text = await readFile(stat, 'utf8').catch(() => undefined);
-    if (text === undefined || text.slice(text.lastIndexOf(')') + 2).startsWith('Z')) return;
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+    return text === undefined || text.slice(text.lastIndexOf(')') + 2).startsWith('Z');
+  }, `the exit of process ${pid}`);
 }
 
 let root: string;

@@ -1,8 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
-import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { reservePort } from '../../../test/support/ports.js';
 import { run } from './test-kit/captured-terminal.js';
 
 const COMMANDS = [
@@ -90,11 +89,8 @@ describe('usage', () => {
 describe('a cluster that is not there', () => {
   let address: string;
   beforeAll(async () => {
-    // A port that was free a moment ago: no process listens on it.
-    const server = createServer();
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-    await new Promise((resolve) => server.close(resolve));
+    // No process listens on a reserved port.
+    address = `127.0.0.1:${await reservePort()}`;
   });
 
   test('is said at once, with what to do', async () => {

@@ -8,6 +8,7 @@ import { v1 } from '@barnabas/protocol';
 import { createConnector, LocalNetwork } from '@barnabas/rpc';
 import type { Connector, Role } from '@barnabas/rpc';
 import { MemoryStoreFactory } from '@barnabas/store';
+import { until } from '../../../test/support/until.js';
 import { controllerConfig, createController } from './index.js';
 import { environmentFor } from './test-kit/cluster.js';
 
@@ -49,13 +50,11 @@ async function stop(id: number): Promise<void> {
 const JOINING = { 'controller.quorum.bootstrap.servers': `${HOST}:1` };
 
 /** Asks the quorum for what it is, until it is so. */
-async function until(client: ControllerClient, holds: (quorum: v1.DescribeQuorumResponse) => boolean) {
-  for (;;) {
+const quorumWhen = (client: ControllerClient, holds: (quorum: v1.DescribeQuorumResponse) => boolean) =>
+  until(async () => {
     const quorum = await client.describeQuorum({});
-    if (holds(quorum)) return quorum;
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-}
+    return holds(quorum) && quorum;
+  }, holds.toString());
 
 const add = (client: ControllerClient, id: number, change: Partial<v1.AddVoterRequest> = {}) =>
   client.addVoter({ id, directoryId: '', host: '', port: 0, timeoutMs: 20_000, ...change });
@@ -110,7 +109,7 @@ test('grows from one to three, and clients that knew only the first go on withou
 
   expect((await client.transferQuorumLeadership({ to: 2, timeoutMs: 20_000 })).leaderId).toBe(2);
   await remove(client, 1);
-  const two = await until(client, ({ leaderId }) => leaderId === 2);
+  const two = await quorumWhen(client, ({ leaderId }) => leaderId === 2);
   expect(idsOf(two.voters)).toEqual([2, 3]);
   await stop(1);
 
@@ -132,7 +131,7 @@ test('a controller whose disk is lost comes back as another voter, once its old 
   await stop(3);
   // It is followed once its old self is gone.
   const joined = start(3, JOINING, 'a-new-disk');
-  const seen = await until(client, ({ observers }) => observers.some(({ id }) => id === 3));
+  const seen = await quorumWhen(client, ({ observers }) => observers.some(({ id }) => id === 3));
   const fresh = seen.observers.find(({ id }) => id === 3)?.directoryId ?? '';
   expect(fresh).not.toBe(lost);
   await expect(add(client, 3, { directoryId: fresh })).rejects.toMatchObject({ errorName: 'DUPLICATE_VOTER' });
@@ -171,7 +170,7 @@ test('a controller that has moved says where it is', async () => {
   ports.set(1, 4711);
   await start(1, { 'controller.quorum.voters': `1@${HOST}:4711` });
   const moved = clientOf(new ControllerDirectory([{ ...FIRST, port: 4711 }]));
-  const { voters } = await until(moved, (quorum) => quorum.voters[0]?.port === 4711);
+  const { voters } = await quorumWhen(moved, (quorum) => quorum.voters[0]?.port === 4711);
   expect(voters).toHaveLength(1);
   await expect(client.describeQuorum({}, { timeoutMs: 1 })).rejects.toThrow();
 });

@@ -346,8 +346,7 @@ test('a task goes on from its standby replica when its instance has left', async
     else if (offset === endOffset) copied.add(taskId);
   };
   const second = await start(wordCount(), 'b', { numStandbyReplicas: 1, onRestore });
-  while (copied.size + second.keyValueStore('counts').length < 2)
-    await new Promise((resolve) => setTimeout(resolve, 5));
+  await until(() => copied.size + second.keyValueStore('counts').length >= 2);
   const before = missing;
   await first.close(5_000);
   await say('a b');
