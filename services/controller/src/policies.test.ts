@@ -67,5 +67,5 @@ test('a module without validate, or that cannot be loaded, keeps the controller 
   const refused = (message: RegExp) => ({ errorName: 'INVALID_CONFIG', message: expect.stringMatching(message) });
   await expect(policies(set, {})).rejects.toMatchObject(refused(/does not export a function validate/));
   const failing = new OwnPolicies().load({ ...KEYS, ...set }, () => Promise.reject(new Error('no such file')));
-  await expect(failing).rejects.toMatchObject(refused(/own.cjs cannot be loaded: .*no such file/));
+  await expect(failing).rejects.toMatchObject(refused(/cannot load .*own.cjs: .*no such file/));
 });

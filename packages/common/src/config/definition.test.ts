@@ -212,7 +212,7 @@ describe('precedence', () => {
     const environment = fromEnvironment({ BARNABAS_LOG_RETENTION_MS: 'x' }, definition.names);
     const flags = fromAssignments(['compression.type=rar', 'node.id=1']);
     const error = failure(() => definition.parseLayers([environment, flags]));
-    expect(error.message).toContain('"x" is not (environment variable BARNABAS_LOG_RETENTION_MS)');
+    expect(error.message).toContain('not "x" (environment variable BARNABAS_LOG_RETENTION_MS)');
     expect(error.message).toContain('"rar" is not (--set)');
   });
 });

@@ -93,8 +93,8 @@ describe('YAML', () => {
   });
 
   test.each([
-    ['a: [1', 'is not YAML'],
-    ['a: 1\na: 2', 'is not YAML'],
+    ['a: [1', 'is not valid YAML'],
+    ['a: 1\na: 2', 'is not valid YAML'],
     ['a:\n  b: 1\na.b: 2', 'key a.b is set twice in file /etc/b.yaml'],
     ['- a', 'mapping of keys to values'],
     ['just text', 'mapping of keys to values'],

@@ -70,10 +70,10 @@ test('keys of Kafka are told with what to do, all at once', () => {
   const text = 'broker.id=0\nmetadata.log.dirs=/a\nnum.io.threads=8\nzookeeper.connect=z:1\nnode.idd=1\n';
   const layer = propertiesLayer(text, 'server.properties');
   const problems = [
-    'unknown configuration key "broker.id" in file server.properties line 1: it is node.id here',
-    '"metadata.log.dirs" in file server.properties line 2: it is metadata.log.dir here',
+    'Unknown configuration key "broker.id" in file server.properties line 1: use node.id',
+    '"metadata.log.dirs" in file server.properties line 2: use metadata.log.dir',
     '"num.io.threads" in file server.properties line 3: remove it, because nodes size their threads and queues automatically',
-    '"zookeeper.connect" in file server.properties line 4: there is no ZooKeeper here: remove it',
+    '"zookeeper.connect" in file server.properties line 4: remove it, because Barnabas does not use ZooKeeper',
     '"node.idd" in file server.properties line 5: the nearest known key is node.id',
   ];
   for (const problem of problems) {

@@ -127,13 +127,9 @@ test.each<[Signal, object, string]>([
   ['logs', { resourceLogs: [1] }, 'resourceLogs[0] must be an object'],
   ['logs', [], 'the message must be an object'],
   ['traces', spanOf({ traceId: 'xy' }), 'traceId must be hexadecimal digits'],
-  ['traces', spanOf({ kind: 'SPAN_KIND_SERVER' }), 'kind must be a whole number of 32 bits'],
-  [
-    'traces',
-    spanOf({ startTimeUnixNano: '-1' }),
-    'startTimeUnixNano must be a whole number of 64 bits, and none below 0',
-  ],
-  ['traces', spanOf({ name: 1 }), 'name must be a text'],
+  ['traces', spanOf({ kind: 'SPAN_KIND_SERVER' }), 'kind must be a signed 32-bit integer'],
+  ['traces', spanOf({ startTimeUnixNano: '-1' }), 'startTimeUnixNano must be an unsigned 64-bit integer'],
+  ['traces', spanOf({ name: 1 }), 'name must be a string'],
 ])('%s in JSON are refused: %j', (signal, request, why) => {
   expect(() => otlp.requestFromJson(signal, JSON.stringify(request))).toThrow(why);
 });

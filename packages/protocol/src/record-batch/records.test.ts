@@ -69,7 +69,7 @@ test.each(COMPRESSION_TYPES)('any bit of a %s batch flipped is refused, save out
   for (let bit = 16 * 8; bit < batch.length * 8; bit++) {
     const flipped = Buffer.from(batch);
     flipped.writeUInt8(flipped.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
-    expect(() => validateBatch(flipped)).toThrow(/refused|CRC/);
+    expect(() => validateBatch(flipped)).toThrow(/Invalid|CRC/);
   }
 });
 

@@ -79,7 +79,7 @@ test('what is set for a group is within the limits for groups', () => {
   };
   expect(set('44999')?.error).toMatchObject({
     code: ErrorCode.INVALID_CONFIG,
-    message: expect.stringContaining('at least 45000, by group.consumer.min.session.timeout.ms') as string,
+    message: expect.stringContaining('at least 45000 (group.consumer.min.session.timeout.ms)') as string,
   });
   expect(set('45000')?.error).toBeUndefined();
 });
@@ -188,12 +188,17 @@ test.each([
     /more than once/,
   ],
   ['an unknown topic', change({ ...topic, name: 'x' }), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, /"x" does not exist/],
-  ['an unknown broker', change({ ...everyBroker, name: '9' }), ErrorCode.BROKER_ID_NOT_REGISTERED, /no broker "9"/],
+  [
+    'an unknown broker',
+    change({ ...everyBroker, name: '9' }),
+    ErrorCode.BROKER_ID_NOT_REGISTERED,
+    /Broker "9" is not registered/,
+  ],
   [
     'a broker by another spelling',
     change({ ...everyBroker, name: '01' }),
     ErrorCode.BROKER_ID_NOT_REGISTERED,
-    /no broker "01"/,
+    /Broker "01" is not registered/,
   ],
   [
     'no resource',

@@ -121,7 +121,7 @@ test('a broker that holds replicas, runs or is unknown is not forgotten', () => 
   expect(() => unregister(1)).toThrow(/holds 1 replica\. Decommission it first/);
   // Fenced by its own wish, it is still there.
   core.heartbeat(2, { wantFence: true });
-  expect(() => unregister(2)).toThrow(/runs/);
+  expect(() => unregister(2)).toThrow(/still running/);
   core.now += SESSION_TIMEOUT_MS;
   unregister(2);
   core.write({ record: { $case: 'featureLevel', featureLevel: { name: 'metadata.version', level: 1 } } });

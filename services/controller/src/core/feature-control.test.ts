@@ -59,7 +59,7 @@ test('not while a broker does not, even one that is fenced', () => {
   core.register(core.registration(7, { features: ONLY_FIRST }));
   expect(() => update(2)).toThrow(refused(/broker 7 supports levels 1 to 1\. Upgrade the node, or unregister it/));
   core.register(core.registration(7, { features: [] }));
-  expect(() => update(2)).toThrow(refused(/broker 7 supports 1 to 1/));
+  expect(() => update(2)).toThrow(refused(/broker 7 supports levels 1 to 1/));
   core.register(core.registration(7, { features: announcedFeatures() }));
   expect(update(2)).toBe(2);
 });
@@ -71,11 +71,11 @@ test('not while a controller does not, or does not answer', () => {
   ];
   expect(() => update(2, { controllers: with2(undefined) })).toThrow(refused(/Controller 3 did not report/));
   const first = new Map([[NAME, { minLevel: 1, maxLevel: 1 }]]);
-  expect(() => update(2, { controllers: with2(first) })).toThrow(refused(/controller 3 supports 1 to 1/));
+  expect(() => update(2, { controllers: with2(first) })).toThrow(refused(/controller 3 supports levels 1 to 1/));
 });
 
 test('not to an unknown level, nor of an unknown feature', () => {
-  expect(() => update(99)).toThrow(refused(/controller 1 supports 1 to 6/));
+  expect(() => update(99)).toThrow(refused(/controller 1 supports levels 1 to 6/));
   expect(() => update(1, { name: 'warp' })).toThrow(refused(/controller 1 does not support this feature/));
   expect(update(0, { name: 'warp' })).toBe(0);
   expect(() => update(0, { allowDowngrade: true })).toThrow(refused(/Cannot set metadata.version to 0/));
@@ -117,7 +117,7 @@ test('a lower level must be allowed, and the log must have nothing that it lacks
 
 test.each([
   ['TENANT', 'shop', 'max.topics', 5, /tenants exist/],
-  ['CLIENT_METRICS', 'all', 'metrics', 4, /subscriptions to clients/],
+  ['CLIENT_METRICS', 'all', 'metrics', 4, /client metrics subscriptions/],
   ['GROUP', 'readers', 'consumer.session.timeout.ms', 4, /consumer group configurations/i],
   ['CLIENT_QUOTA', 'users/olga', 'producer_byte_rate', 3, /quotas exist/],
 ] as const)('not below what %s needs', (kind, resourceName, key, level, message) => {

@@ -57,9 +57,13 @@ test('topics that one request makes count together', () => {
 
 test('tenants do not share names or users', () => {
   set('shop', { users: 'ann;bob' });
-  expect(set('shops', { prefix: 'shop.eu.' })).toEqual(refused(ErrorCode.INVALID_CONFIG, /overlaps with shop\./));
-  expect(set('all', { prefix: 'sh' })).toEqual(refused(ErrorCode.INVALID_CONFIG, /overlaps with shop\./));
-  expect(set('bank', { users: 'carl;bob' })).toEqual(refused(ErrorCode.INVALID_CONFIG, /bob belongs to tenant shop/));
+  expect(set('shops', { prefix: 'shop.eu.' })).toEqual(
+    refused(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./),
+  );
+  expect(set('all', { prefix: 'sh' })).toEqual(refused(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./));
+  expect(set('bank', { users: 'carl;bob' })).toEqual(
+    refused(ErrorCode.INVALID_CONFIG, /bob already belongs to tenant shop/),
+  );
   expect(set('shop', { users: 'ann' })).toBeUndefined();
   expect(set('bank', { users: 'carl;bob' })).toBeUndefined();
   expect(set('_x', { users: 'x' })?.code).toBe(ErrorCode.INVALID_REQUEST);

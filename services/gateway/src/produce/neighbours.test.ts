@@ -137,7 +137,7 @@ describe('a size error names the limit, whose it is, and the size', () => {
     if (own !== undefined) cluster.controller.setConfig('alive', 'max.message.bytes', own);
     const { results } = await cluster.log.produce(request(recordsEntry('alive', ['x'.repeat(size)])));
     expect(results[0]?.error?.message).toContain(limit);
-    expect(results[0]?.error?.message).toMatch(new RegExp(`a record of ${String(size).slice(0, 4)}\\d+ bytes`));
+    expect(results[0]?.error?.message).toMatch(new RegExp(`A record of ${String(size).slice(0, 4)}\\d+ bytes`));
   });
 
   test('and a topic may take more than the gateway does by default', async () => {

@@ -127,7 +127,7 @@ test('a copy is taken for mirrors alone, and for no group that has consumers', (
   cluster.work();
   const { state } = cluster;
   const write = (change: Partial<GroupState>) => () => cluster.core.writeState({ ...state, ...change }, metadata.image);
-  expect(write({})).toThrow('has 1 consumers');
+  expect(write({})).toThrow('active consumers (1)');
   expect(write({ groupId: 'other', isMirrored: true })).toThrow('is not currently a mirror');
   expect(write({ groupId: 'other' })).not.toThrow();
 });
