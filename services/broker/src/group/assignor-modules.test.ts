@@ -62,7 +62,7 @@ test.each<[string, unknown, RegExp]>([
 test('a module that cannot be loaded is refused with what is wrong with it', async () => {
   const loading = loadAssignors(['./none.cjs'], logger, () => Promise.reject(new Error('Cannot find module')));
   await expect(loading).rejects.toBeInstanceOf(BarnabasError);
-  await expect(loading).rejects.toThrow(/none\.cjs cannot be loaded: .*Cannot find module/);
+  await expect(loading).rejects.toThrow(/cannot load .*none\.cjs: .*Cannot find module/);
 });
 
 test.each<[string, () => unknown]>([

@@ -36,7 +36,7 @@ function passed(gate: SchemaGate, partition: ReplicaPartition, batches: Buffer):
 
 test.each([
   ['subject', [framed(1), framed(1), null], 'appended'],
-  ['subject', [framed(1), framed(2)], 'schema id 2, which orders-value does not have'],
+  ['subject', [framed(1), framed(2)], 'schema id 2, which is not registered under orders-value'],
   ['registered', [framed(1), framed(2)], 'appended'],
   ['registered', [framed(9)], 'schema id 9, which is not registered'],
   ['subject', [framed(3)], 'schema id 3, which is not registered'],
@@ -46,7 +46,7 @@ test.each([
   const gate = new SchemaGate({ registry, onFault: fail });
   const outcome = await passed(gate, partitionWith(validation), Buffer.concat([batch(framed(1)), batch(...values)]));
   expect(outcome).toContain(expected);
-  if (expected !== 'appended') expect(outcome).toMatch(/^INVALID_RECORD: topic orders/);
+  if (expected !== 'appended') expect(outcome).toMatch(/^INVALID_RECORD: Topic orders/);
 });
 
 test('entries of a partition keep their order, and one that is refused holds none up', async () => {
