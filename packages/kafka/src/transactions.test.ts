@@ -12,7 +12,7 @@ const service = {
     v1.EndTransactionResponse.create({ producerId, producerEpoch: producerEpoch === 9 ? -1 : producerEpoch + 1 }),
 } as unknown as ServiceClient<v1.TransactionServiceDefinition>;
 
-const fenced = 'another producer has begun';
+const fenced = /another producer/i;
 const learning = { commit: true, learns: true };
 
 test('a client that learns its epochs goes on at any gateway', async () => {
