@@ -22,9 +22,11 @@ import { benchCores } from './cores-rows.js';
 import { benchGroups } from './groups-rows.js';
 import { benchJournal } from './journal-rows.js';
 import { benchKeyed } from './keyed-rows.js';
+import { benchLibraries } from './libraries-rows.js';
 import { benchLog } from './log-rows.js';
 import { MiB } from './measure.js';
 import { benchDatacenters, benchMirrors } from './mirrors-rows.js';
+import { benchPartitions } from './partitions-rows.js';
 import { benchReplication } from './replication-rows.js';
 import { Rows } from './rows.js';
 import type { Bench } from './rows.js';
@@ -37,6 +39,8 @@ import { benchTenants } from './tenants-rows.js';
 /** In the order in which they are measured. */
 const PARTS: Readonly<Record<string, (bench: Bench) => Promise<void>>> = {
   keyed: benchKeyed,
+  libraries: benchLibraries,
+  partitions: benchPartitions,
   log: benchLog,
   cores: benchCores,
   journal: benchJournal,
@@ -55,6 +59,8 @@ const PARTS: Readonly<Record<string, (bench: Bench) => Promise<void>>> = {
 /** These need Go, or start clusters or databases of their own, and are measured only where `--only` names them. */
 const ON_REQUEST: ReadonlySet<string> = new Set([
   'keyed',
+  'libraries',
+  'partitions',
   'cores',
   'journal',
   'transactions',
