@@ -11,6 +11,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory, StoreError, ValueFileStores } from '@barnabas/store';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
 import { Checkpoints } from './checkpoints.js';
+import { DeletedLogs } from './deleted-logs.js';
 import { DiskIdentity } from './disk-identity.js';
 import type { LogConfig } from './log-config.js';
 import type { KeyIndexStore } from './key-index/key-index.js';
@@ -22,6 +23,7 @@ import {
   parseDirectoryName,
   strayName,
 } from './log-directory.js';
+import { LogHome } from './log-home.js';
 import { beginJournal, findJournalOf, openStoresOf } from './log-journal.js';
 import type { LogJournal } from './log-journal.js';
 import { DEFAULT_LOG_LIMITS } from './log-limits.js';
@@ -91,16 +93,6 @@ type Of = Pick<TopicPartition, 'topicId' | 'partition'>;
 /** Each recovery holds a few MiB of batches in memory. */
 const MAX_CONCURRENT_RECOVERIES = 8;
 
-const DAY_MS = 24 * 3_600_000;
-
-/** A stray log, which is set aside for later deletion. */
-interface Stray {
-  readonly topicId: string;
-  readonly partition: number;
-  readonly location: string;
-  readonly until: number;
-}
-
 export class StoredLogManager implements LogManager {
   readonly directory: string;
   readonly identity: DiskIdentity;
@@ -109,6 +101,7 @@ export class StoredLogManager implements LogManager {
   readonly #cache: TailCache;
   readonly #recoveries = new ConcurrencyLimit(MAX_CONCURRENT_RECOVERIES);
   readonly #metrics: LogMetrics;
+  readonly #deleted: DeletedLogs;
   readonly #logs = new Map<string, StoredPartitionLog>();
   /** The directories of the open logs. */
   readonly #homes = new Map<string, LogHome<StoredLogManager>>();
@@ -118,11 +111,9 @@ export class StoredLogManager implements LogManager {
   readonly #undecided = new Set<string>();
   /** The pending open, close or delete of each log. Each operation waits for the previous one. */
   readonly #changing = new Map<string, Promise<unknown>>();
-  readonly #deletions = new Set<Timer>();
   /** The locations of the key index databases that exist or may exist. */
   readonly #keyIndexes = new Set<string>();
-  /** The locations of stray logs, by log. */
-  readonly #strays = new Map<string, Set<string>>();
+  #nextListing: Promise<ReadonlyMap<string, StoredLog>> | undefined;
   #checkpointTimer: Timer | undefined;
   #checkpointing: Promise<void> = Promise.resolve();
   #closed = false;
@@ -144,6 +135,15 @@ export class StoredLogManager implements LogManager {
     this.#metrics = logMetrics(options.metrics);
     // A journaled store holds no files. The journal's own pool limits the open databases.
     this.#stores = openStoresOf(factory, options, journaled === undefined ? this.#limits.maxOpenDatabases : Infinity);
+    this.#deleted = new DeletedLogs({
+      factory,
+      clock: options.clock,
+      timers: options.timers,
+      logger: options.logger,
+      inTurn: (log, job) => this.#inTurn(log, job),
+      isStored: async ({ topicId, partition }) => (await this.#find(topicId, partition)) !== undefined,
+      forgetCheckpoint: ({ topicId, partition }) => checkpoints.forget(topicId, partition),
+    });
     sampleLogs(options.metrics, () => this.stats());
     this.#scheduleCheckpoint();
   }
@@ -172,7 +172,7 @@ export class StoredLogManager implements LogManager {
     { acceptLoss = false }: OpenLogOptions,
     home: LogHome<StoredLogManager>,
   ): Promise<StoredPartitionLog> {
-    await this.#takeBack(partition);
+    await this.#deleted.restoreStray(partition, this.#location(directoryName(partition)));
     const checkpointed = await this.checkpoints.read(partition.topicId, partition.partition);
     const localStartOffset = await this.checkpoints.readLocalStart(partition.topicId, partition.partition);
     if (acceptLoss) await this.#mend(partition, checkpointed.highWatermark, localStartOffset);
@@ -273,8 +273,8 @@ export class StoredLogManager implements LogManager {
       await this.factory.rename(stored.directory, doomed).catch((error: unknown) => {
         throw failedStorage(target, error);
       });
-      if (keepMs === undefined) this.#destroyAfter(doomed, log?.config.fileDeleteDelayMs ?? 0);
-      else this.#removeStray({ topicId, partition, location: doomed, until });
+      if (keepMs === undefined) this.#deleted.destroyAfter(doomed, log?.config.fileDeleteDelayMs ?? 0);
+      else this.#deleted.addStray({ topicId, partition, location: doomed, until });
     });
   }
 
@@ -312,7 +312,7 @@ export class StoredLogManager implements LogManager {
 
   /** The stray logs in this directory, by topic id and partition. */
   strays(): readonly string[] {
-    return [...this.#strays.keys()];
+    return this.#deleted.strays();
   }
 
   /** Lists this directory's logs and their disk usage, including logs that are being copied here. */
@@ -461,7 +461,7 @@ export class StoredLogManager implements LogManager {
     if (this.#closed) return;
     this.#closed = true;
     this.#checkpointTimer?.cancel();
-    for (const timer of this.#deletions) timer.cancel();
+    this.#deleted.close();
     await Promise.allSettled(this.#changing.values());
     const logs = [...this.#logs.values()];
     const results = await Promise.allSettled(logs.map((log) => log.close()));
@@ -489,29 +489,11 @@ export class StoredLogManager implements LogManager {
       const indexed = logOfKeyIndex(name);
       if (indexed !== undefined) {
         if (names.includes(indexed)) this.#keyIndexes.add(location);
-        else await this.#destroy(location);
+        else await this.#deleted.destroy(location);
       }
-      if (parsed?.isDeleted === true) await this.#destroy(location);
-      if (parsed?.strayUntil !== undefined) this.#removeStray({ ...parsed, location, until: parsed.strayUntil });
+      if (parsed?.isDeleted === true) await this.#deleted.destroy(location);
+      if (parsed?.strayUntil !== undefined) this.#deleted.addStray({ ...parsed, location, until: parsed.strayUntil });
     }
-  }
-
-  /** Restores a stray log whose partition is needed again, choosing the newest if there are several. */
-  async #takeBack(partition: TopicPartition): Promise<void> {
-    const location = this.#location(directoryName(partition));
-    const names = this.#strays.get(idOf(partition));
-    if (names === undefined || (await this.#find(partition.topicId, partition.partition)) !== undefined) return;
-    const [newest] = [...names].sort().reverse();
-    if (newest === undefined) return;
-    await this.factory.rename(newest, location).catch((error: unknown) => {
-      throw failedStorage(partition, error);
-    });
-    names.delete(newest);
-    this.options.logger.warn('Restored a stray partition log because its partition was assigned to this broker again', {
-      partition: nameOf(partition),
-      location,
-      action: 'none',
-    });
   }
 
   /** Fills the gaps in a log, so that the remaining records can be opened. */
@@ -599,55 +581,16 @@ export class StoredLogManager implements LogManager {
     });
   }
 
-  #destroyAfter(location: string, delayMs: number): void {
-    const timer = this.options.timers.after(delayMs, () => {
-      this.#deletions.delete(timer);
-      void this.#destroy(location);
+  /**
+   * Calls made together share one listing of the directory, which starts after all of them. Deleting a topic would
+   * otherwise list the directory once for each partition.
+   */
+  async #find(topicId: string, partition: number): Promise<StoredLog | undefined> {
+    this.#nextListing ??= Promise.resolve().then(async () => {
+      this.#nextListing = undefined;
+      return new Map((await this.storedLogs()).map((log) => [idOf(log), log]));
     });
-    this.#deletions.add(timer);
-  }
-
-  /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
-  #removeStray(stray: Stray): void {
-    const id = idOf(stray);
-    const names = this.#strays.get(id) ?? new Set<string>();
-    this.#strays.set(id, names.add(stray.location));
-    const left = Math.max(0, stray.until - this.options.clock.now());
-    const timer = this.options.timers.after(Math.min(left, DAY_MS), () => {
-      this.#deletions.delete(timer);
-      if (!names.has(stray.location)) return;
-      if (left > DAY_MS) return this.#removeStray(stray);
-      names.delete(stray.location);
-      void this.#inTurn(stray, async () => {
-        await this.#destroy(stray.location);
-        const isHere = (await this.#find(stray.topicId, stray.partition)) !== undefined;
-        if (!isHere && names.size === 0) await this.checkpoints.forget(stray.topicId, stray.partition);
-      }).catch((error: unknown) =>
-        this.options.logger.warn('Failed to remove the checkpoint of a stray log', {
-          location: stray.location,
-          error,
-          action: 'check the disk',
-        }),
-      );
-    });
-    this.#deletions.add(timer);
-  }
-
-  async #destroy(location: string): Promise<void> {
-    try {
-      await this.factory.destroy(location);
-    } catch (error) {
-      this.options.logger.warn('Failed to remove the files of a deleted log', {
-        location,
-        error,
-        action: 'remove the directory manually, or wait for the retry at the next startup',
-      });
-    }
-  }
-
-  async #find(topicId: string, partition: number): Promise<(StoredLog & { readonly name: string }) | undefined> {
-    const stored = (await this.storedLogs()).find((log) => log.topicId === topicId && log.partition === partition);
-    return stored && { ...stored, name: stored.directory.slice(this.directory.length + 1) };
+    return (await this.#nextListing).get(idOf({ topicId, partition }));
   }
 
   async #inTurn<T>(log: Of, job: () => Promise<T>): Promise<T> {
@@ -688,33 +631,4 @@ export class StoredLogManager implements LogManager {
 
 function idOf({ topicId, partition }: Of): string {
   return `${topicId}/${partition}`;
-}
-
-/** The current directory of an open log. During a move, work on the log's databases waits until the move ends. */
-class LogHome<Directory> {
-  #moving: Promise<void> | undefined;
-
-  constructor(private directory: Directory) {}
-
-  /** The log's directory or, during a move, the source directory. */
-  get current(): Directory {
-    return this.directory;
-  }
-
-  use<T>(work: (directory: Directory) => Promise<T>): Promise<T> {
-    return this.#moving === undefined ? work(this.directory) : this.#moving.then(() => work(this.directory));
-  }
-
-  /** Switches to the directory that `move` resolves with. If `move` fails, the log stays where it was. */
-  async move(move: () => Promise<Directory>): Promise<void> {
-    const moved = Promise.resolve().then(async () => {
-      this.directory = await move();
-    });
-    this.#moving = moved.catch(() => undefined);
-    try {
-      await moved;
-    } finally {
-      this.#moving = undefined;
-    }
-  }
 }
