@@ -49,6 +49,18 @@ const QUICK_MS = 50;
 /** Weight of the latest sample in `holdMs`. */
 const LATEST_SHARE = 0.2;
 
+/**
+ * A consumer gets up to this many consecutive records from one partition. Acknowledgements are sent and stored by
+ * partition, so alternating after every record would cost a message and a write for each.
+ */
+const RUN_RECORDS = 32;
+
+/** The partition from which a consumer takes records, and how many it has taken from it. */
+interface Cursor {
+  partition: number;
+  taken: number;
+}
+
 /** Describes a failed delivery. */
 export interface Failure {
   /** Why the record must not be redelivered. If undefined, it is redelivered up to the delivery count limit. */
@@ -92,6 +104,10 @@ export class ShareGroup {
   readonly #partitions = new Map<string, SharePartition[]>();
   /** Index of the member that is served first. Rotates with each dispatch. */
   #turn = 0;
+  /** By consumer and topic id. */
+  readonly #cursors = new WeakMap<ShareMember, Map<string, Cursor>>();
+  /** Each new cursor starts one partition further, so that short-lived consumers also reach every partition. */
+  #cursorsCreated = 0;
 
   constructor(
     readonly groupId: string,
@@ -215,16 +231,29 @@ export class ShareGroup {
       const partitions = this.#partitions.get(topicId) ?? [];
       const own = member.partitions?.get(topicId);
       if (member.partitions !== undefined && own === undefined) continue;
+      const cursor = this.#cursorOf(member, topicId);
+      const first = cursor.taken < RUN_RECORDS ? cursor.partition : cursor.partition + 1;
       for (let step = 0; step < partitions.length; step++) {
-        // Start at a different partition for each record, so that no partition is starved.
-        const partition = partitions[(member.held.size + this.#turn + step) % partitions.length];
+        const index = (first + step) % partitions.length;
+        const partition = partitions[index];
         if (partition === undefined || partition.ready === 0 || partition.acquired >= maxLocks) continue;
         if (own?.has(partition.place.partition) === false) continue;
         const entry = partition.take(member, lockedUntilMs);
-        if (entry !== undefined) return entry;
+        if (entry === undefined) continue;
+        cursor.taken = index === cursor.partition && cursor.taken < RUN_RECORDS ? cursor.taken + 1 : 1;
+        cursor.partition = index;
+        return entry;
       }
     }
     return undefined;
+  }
+
+  #cursorOf(member: ShareMember, topicId: string): Cursor {
+    let cursors = this.#cursors.get(member);
+    if (cursors === undefined) this.#cursors.set(member, (cursors = new Map<string, Cursor>()));
+    let cursor = cursors.get(topicId);
+    if (cursor === undefined) cursors.set(topicId, (cursor = { partition: this.#cursorsCreated++, taken: 0 }));
+    return cursor;
   }
 
   /**

@@ -27,9 +27,9 @@ function record(offset: number, change: Partial<ReadRecord> = {}): ReadRecord {
 }
 
 /** A partition with so many records. */
-function partition(topicId: string, count: number, change: Partial<ReadRecord> = {}): SharePartition {
-  write(core.start([{ groupId: 'g', topicId, partition: 0, startOffset: 0 }]));
-  const made = core.group('g')?.partition(topicId, 0) as SharePartition;
+function partition(topicId: string, count: number, change: Partial<ReadRecord> = {}, index = 0): SharePartition {
+  write(core.start([{ groupId: 'g', topicId, partition: index, startOffset: 0 }]));
+  const made = core.group('g')?.partition(topicId, index) as SharePartition;
   made.begin();
   made.offer(
     Array.from({ length: count }, (_, offset) => record(offset, change)),
@@ -91,6 +91,21 @@ test('a consumer that names partitions is given no others', () => {
   expect(dispatch()).toEqual({ m: ['u/0', 'u/1'] });
   asking.partitions = new Map([['t', new Set([0])]]);
   expect(dispatch()).toEqual({ m: ['t/0', 't/1'] });
+});
+
+test('a consumer gets runs of records from one partition, and a backlog starves no other partition', () => {
+  for (let index = 0; index < 20; index++) partition('t', 200, {}, index);
+  member('m', ['t'], 4);
+  const served: number[] = [];
+  while (served.length < 20 * 8) {
+    for (const { partition: from, entries } of write(core.dispatch('g', NOW))) {
+      const offsets = entries.map(({ offset }) => offset);
+      expect(offsets).toHaveLength(4);
+      served.push(from.place.partition);
+      write(core.acknowledge('g', 'm', { ...from.place, offsets, type: v1.AcknowledgeType.ACCEPT, reason: '' }, NOW));
+    }
+  }
+  expect(new Set(served).size).toBe(20);
 });
 
 test('a dead letter is written once, also where nothing follows it', () => {
