@@ -323,7 +323,7 @@ export class Accumulator {
   #newBatch(topic: string, partition: number, buffer: Buffer): ProducerBatch {
     this.#batches++;
     const keepsSources = this.#parts.options.interceptors.length > 0;
-    const parts = { ...this.#batchParts(topic, partition), builder: this.#builderOptions, keepsSources };
+    const parts = { builder: this.#builderOptions, keepsSources, ...this.#batchParts(topic, partition) };
     return new ProducerBatch(parts, buffer);
   }
 

@@ -85,7 +85,7 @@ export class ProducerBatch implements OutboundBatch {
     this.#buffer = buffer;
     this.#heldBytes = buffer?.length ?? 0;
     const memory = buffer && { buffer, grow: (from: Buffer, neededBytes: number) => this.#grow(from, neededBytes) };
-    this.#builder = new BatchBuilder({ ...parts.builder, ...memory });
+    this.#builder = new BatchBuilder(Object.assign({}, parts.builder, memory));
   }
 
   /** Whether appending this batch commits the transaction. */

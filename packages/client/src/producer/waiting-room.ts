@@ -126,7 +126,7 @@ export class WaitingRoom {
   }
 
   #enter(pending: PendingRecord): WaitingRecord {
-    return { ...pending, deadlineMs: this.#now() + this.#parts.maxBlockMs, flushTokens: [] };
+    return { deadlineMs: this.#now() + this.#parts.maxBlockMs, flushTokens: [], ...pending };
   }
 
   /** Each lookup lasts until the first record's deadline, and is repeated for later records. */

@@ -534,15 +534,8 @@ export class Streams {
     { topic, partition, key, value, timestamp, headers }: OutputRecord,
     onRefused: (error: Error) => boolean,
   ): void {
-    const record = {
-      topic: this.#names.onCluster(topic),
-      key,
-      value,
-      timestamp,
-      headers,
-      ...(partition === undefined ? {} : { partition }),
-    };
-    outputs.send(record, undefined, onRefused);
+    const record = { topic: this.#names.onCluster(topic), key, value, timestamp, headers };
+    outputs.send(partition === undefined ? record : { partition, ...record }, undefined, onRefused);
   }
 
   #onFailure(outputs: Outputs, failed: FailedRecord): 'continue' | 'fail' {

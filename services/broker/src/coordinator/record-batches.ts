@@ -36,7 +36,8 @@ export function encodeDecision<R>(records: readonly R[], options: EncodeOptions<
   };
   try {
     for (const [index, record] of records.entries()) {
-      const input = { ...codec.encode(record), headers: NO_HEADERS, timestamp };
+      const { key, value } = codec.encode(record);
+      const input = { key, value, headers: NO_HEADERS, timestamp };
       if (builder.tryAppend(input)) continue;
       close(index);
       builder = new BatchBuilder({ maxBytes: USUAL_BATCH_BYTES, maxBatchBytes });
