@@ -147,7 +147,7 @@ describe('start', () => {
     const file = path.join(root, 'node.yaml');
     writeFileSync(file, 'num:\n  partitions: 0\n');
     const { code, err } = await start(['--config', file]);
-    expect(err).toContain(`num.partitions must be a whole number, at least 1: "0" is not (file ${file})`);
+    expect(err).toContain(`num.partitions must be a whole number, at least 1, not "0" (file ${file})`);
     expect(code).toBe(2);
   });
 });

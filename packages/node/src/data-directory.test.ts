@@ -33,7 +33,7 @@ test("another cluster's or node's data is refused, with what to do", () => {
   const directory = openDataDirectory(root);
   directory.claim(identity);
   expect(() => directory.claim({ ...identity, clusterId: 'c2' })).toThrow(/belongs to cluster c1, not c2\. Choose/);
-  expect(() => directory.claim({ ...identity, nodeId: 4 })).toThrow(/belongs to node 3, not 4: .*--node-id 3/);
+  expect(() => directory.claim({ ...identity, nodeId: 4 })).toThrow(/belongs to node 3, not 4\. .*--node-id 3/);
   expect(directory.identity).toEqual(identity);
   directory.release();
 });

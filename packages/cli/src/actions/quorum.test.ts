@@ -52,7 +52,7 @@ test('the observer and its address can be named exactly', async () => {
 test.each([
   [['add-voter', '2'], 1, '[DUPLICATE_VOTER]'],
   [['add-voter', '3', '--directory-id', 'other'], 1, '[VOTER_NOT_FOUND]'],
-  [['add-voter', '3', '--address', 'nowhere'], 1, 'give host:port [INVALID_REQUEST]'],
+  [['add-voter', '3', '--address', 'nowhere'], 1, 'expected host:port [INVALID_REQUEST]'],
   [['remove-voter', '9'], 1, '[VOTER_NOT_FOUND]'],
   [['transfer-leader', '3'], 1, '[VOTER_NOT_FOUND]'],
   [['add-voter', 'x'], 2, 'Must be a whole number from 0'],
@@ -85,7 +85,7 @@ describe('features', () => {
     );
     expect((await features('upgrade', '--dry-run')).out).toBe('metadata.version could be set to level 3\n');
     expect(cli.cluster.quorum.features.get('metadata.version')?.level).toBe(2);
-    expect((await features('upgrade')).out).toBe('metadata.version has level 3\n');
+    expect((await features('upgrade')).out).toBe('set metadata.version to level 3\n');
     expect((await features('upgrade')).err).toBe('all features are already at their highest level\n');
   });
 

@@ -58,7 +58,7 @@ test('reset takes offsets from a file, and resets and deletes only the topics th
   expect((await from('lines,0,1\n', '--execute')).code).toBe(0);
   expect([offset('lines', 0), offset('words', 0)]).toEqual([1, 0]);
   expect((await from('lines,0,1\n', '--input-topics', 'words')).err).toContain('not listed in --input-topics');
-  expect((await from('other,lines,0,1\n')).err).toContain('offsets of group other');
+  expect((await from('other,lines,0,1\n')).err).toContain('offsets of another group: other');
   expect((await reset('--input-topics', 'app-counts-repartition')).err).toContain('internal topic of app');
   expect((await reset('--internal-topics', 'words')).err).toContain('words is not an internal topic of app');
   expect((await reset('--input-topics', 'a,,b')).code).toBe(2);
