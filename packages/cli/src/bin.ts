@@ -3,11 +3,10 @@
  * The program's entry point. It is deliberately CommonJS: libuv sizes its thread pool on first use, and loading an ES
  * module uses the pool, after which its size can no longer be increased.
  */
-import { setFlagsFromString } from 'node:v8';
-import { HEAP_GROWTH_FLAG, THREAD_POOL_SIZE } from '@barnabas/node/runtime-tuning';
+import { THREAD_POOL_SIZE, tuneV8 } from '@barnabas/node/runtime-tuning';
 
 process.env['UV_THREADPOOL_SIZE'] ??= THREAD_POOL_SIZE;
-setFlagsFromString(HEAP_GROWTH_FLAG);
+tuneV8();
 // grpc-js would write its own lines to standard error beside ours.
 process.env['GRPC_VERBOSITY'] ??= 'NONE';
 

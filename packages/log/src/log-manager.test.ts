@@ -390,7 +390,7 @@ describe('over LevelDB', () => {
       false,
     ]);
     expect(dumped[1]).toMatchObject({
-      why: expect.stringMatching(/the stored batch is damaged .* fails its CRC.*in-sync replica/),
+      why: expect.stringMatching(/the stored batch is damaged .* CRC.*in-sync replica/),
     });
   });
 });

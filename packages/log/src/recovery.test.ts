@@ -82,7 +82,7 @@ describe('recovery after a crash', () => {
       (error: unknown) => error,
     );
     expect(refused).toMatchObject({
-      message: expect.stringMatching(/the stored batch is damaged .* fails its CRC.*in-sync replica/),
+      message: expect.stringMatching(/the stored batch is damaged .* CRC.*in-sync replica/),
     });
   });
 

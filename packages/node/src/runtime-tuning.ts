@@ -2,6 +2,8 @@
  * Overrides of Node.js defaults that are unsuitable for high-throughput I/O. The measurements are in
  * docs/performance.md.
  */
+import { executionAsyncResource } from 'node:async_hooks';
+import { setFlagsFromString } from 'node:v8';
 
 /**
  * How many threads libuv gets. LevelDB's reads, writes and fsyncs run there; with libuv's own 4 they
@@ -16,3 +18,13 @@ export const THREAD_POOL_SIZE = '16';
  * Regardless of this flag, V8 keeps the limit below the halfway point to `--max-old-space-size`.
  */
 export const HEAP_GROWTH_FLAG = '--heap-growing-percent=200';
+
+const retained: object[] = [];
+
+/** Applies the V8 settings. Call it at the start of a process, before it loads the rest of its code. */
+export function tuneV8(): void {
+  setFlagsFromString(HEAP_GROWTH_FLAG);
+  // If a full collection finds none of process.nextTick's objects alive, V8 discards their shape and creates all later
+  // ones on a slow path. That costs 3% of the event loop under a load of unary calls, so keep one alive.
+  process.nextTick(() => retained.push(executionAsyncResource()));
+}

@@ -2,9 +2,8 @@
  * Runs one role as a program, for barnabas-broker, barnabas-controller and barnabas-gateway. Tunes the runtime before it
  * loads anything else, because libuv sizes its thread pool on first use.
  */
-import { setFlagsFromString } from 'node:v8';
 import type { RoleName } from '../role-set.js';
-import { HEAP_GROWTH_FLAG, THREAD_POOL_SIZE } from '../runtime-tuning.js';
+import { THREAD_POOL_SIZE, tuneV8 } from '../runtime-tuning.js';
 
 /** Everything is flushed and closed by then. The process exits even if a handle remains open. */
 const LINGER_MS = 2_000;
@@ -12,7 +11,7 @@ const LINGER_MS = 2_000;
 export async function main(role: RoleName): Promise<void> {
   process.env['UV_THREADPOOL_SIZE'] ??= THREAD_POOL_SIZE;
   process.env['GRPC_VERBOSITY'] ??= 'NONE';
-  setFlagsFromString(HEAP_GROWTH_FLAG);
+  tuneV8();
   const { runService } = await import('./run-service.js');
   process.exitCode = await runService(role, process.argv.slice(2));
   setTimeout(() => process.exit(), LINGER_MS).unref();
