@@ -213,7 +213,7 @@ describe('precedence', () => {
     const flags = fromAssignments(['compression.type=rar', 'node.id=1']);
     const error = failure(() => definition.parseLayers([environment, flags]));
     expect(error.message).toContain('not "x" (environment variable BARNABAS_LOG_RETENTION_MS)');
-    expect(error.message).toContain('"rar" is not (--set)');
+    expect(error.message).toContain('not "rar" (--set)');
   });
 });
 
