@@ -53,10 +53,11 @@ export class PartitionSequences {
   /** Assigns the producer state of the next batch. */
   assign(recordCount: number): ProducerState {
     assert(this.mayAssign, 'sequence numbers are not assigned while a gap is unresolved');
-    const { producerId, producerEpoch } = this.#current();
+    const id = this.#current();
     const baseSequence = this.#next;
     this.#next = (baseSequence + recordCount) % SEQUENCES;
-    return { producerId, producerEpoch, baseSequence };
+    // The id also carries the transactional flag. A spread in first position would be much slower in Node 20.
+    return { baseSequence, ...id };
   }
 
   /** The leader accepted a batch, so it also has every batch numbered before it. */
