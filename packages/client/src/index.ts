@@ -33,13 +33,19 @@ export type { ConsumerGroupMetadata, ConsumerMetrics } from './consumer/consumer
 export type { HistoryOptions } from './consumer/key-history.js';
 export type { OffsetCommitCallback } from './consumer/commits.js';
 export type { BatchHandler, HandlerContext, RecordHandler, RunOptions } from './consumer/run-options.js';
-export type { GivenPartition, RebalanceListener, SubscribedTopics } from './consumer/subscription.js';
+export type {
+  GivenPartition,
+  RebalanceListener,
+  RebalancePartition,
+  SubscribedTopics,
+} from './consumer/subscription.js';
 export { ConsumerBatch } from './consumer/consumer-batch.js';
 export type { BatchRecord } from './consumer/consumer-batch.js';
 export { listEachOffset, listOffsets } from './consumer/list-offsets.js';
 export type {
   FoundOffset,
   ListOffsetsOptions,
+  OffsetQuery,
   OffsetQuestion,
   OffsetSpec,
   RemoteOffsetSpec,
@@ -87,7 +93,7 @@ export type {
 export { SchemaAdmin } from './admin/schema-admin.js';
 export type * from './admin/schema-admin.js';
 export type * from './admin/group-admin-types.js';
-export { paceVerdict, whyBehind } from './admin/why-behind.js';
+export { explainLag, paceVerdict, whyBehind } from './admin/why-behind.js';
 export type { GroupPace, GroupVerdict } from './admin/why-behind.js';
 export type { BrokerLogDirs, LogDir, LogDirReplica, ReplicaLogDir, StalledCleanup } from './admin/log-dirs.js';
 export { listStalledCleanups } from './admin/stalled-cleanup.js';

@@ -66,7 +66,7 @@ describe('Amazon S3', () => {
     expect(await bucket.get('a')).toEqual(BODY);
     mock.reply = () => [200, '123456780', checksum];
     await expect(bucket.get('a')).rejects.toMatchObject({
-      mayPass: true,
+      isRetriable: true,
       message: expect.stringMatching(/Checksum/) as string,
     });
   });
@@ -133,7 +133,7 @@ describe('multipart uploads', () => {
     ],
   ])('are aborted if %s', async (_, fail) => {
     mock.reply = (request) => fail(request) ?? replyTo(request);
-    await expect(open({ partBytes: MIN_PART_BYTES }).put('a', large)).rejects.toMatchObject({ mayPass: true });
+    await expect(open({ partBytes: MIN_PART_BYTES }).put('a', large)).rejects.toMatchObject({ isRetriable: true });
     const last = mock.requests.at(-1);
     expect([last?.method, last?.url.search]).toEqual(['DELETE', '?uploadId=u']);
   });
@@ -145,17 +145,17 @@ test.each([
   [400, 'ExpiredToken', true],
   [429, 'TooManyRequests', true],
   [503, 'SlowDown', true],
-])('reports %d %s after one attempt', async (status, code, mayPass) => {
+])('reports %d %s after one attempt', async (status, code, isRetriable) => {
   mock.reply = () => [status, errorXml(code), { 'retry-after': '2' }];
   const message = `GET s3://logs/a failed with ${status} ${code}: because`;
-  await expect(open().get('a')).rejects.toMatchObject({ name: 'S3Error', message, mayPass, delayMs: 2_000 });
+  await expect(open().get('a')).rejects.toMatchObject({ name: 'S3Error', message, isRetriable, delayMs: 2_000 });
   expect(mock.requests).toHaveLength(1);
 });
 
 test('an error page of a proxy is retriable', async () => {
   mock.reply = () => [502, '<html><body>Bad Gateway<hr></html>'];
   await expect(open().put('a', BODY)).rejects.toMatchObject({
-    mayPass: true,
+    isRetriable: true,
     message: expect.stringContaining('502') as string,
   });
 });
@@ -185,7 +185,7 @@ test('rejects a truncated listing that cannot be continued', async () => {
 });
 
 test('rejects a key that would address another bucket, and half a key pair', async () => {
-  await expect(open().put('../other/a', BODY)).rejects.toMatchObject({ mayPass: false });
+  await expect(open().put('../other/a', BODY)).rejects.toMatchObject({ isRetriable: false });
   expect(mock.requests).toEqual([]);
   expect(() => open({ secretAccessKey: undefined })).toThrow('must be given together');
 });

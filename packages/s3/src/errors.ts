@@ -6,12 +6,17 @@ export class S3Error extends Error {
   constructor(
     message: string,
     /** Whether the error is retriable. */
-    readonly mayPass: boolean,
+    readonly isRetriable: boolean,
     /** The delay that the store asked for with Retry-After. */
     readonly delayMs = 0,
     options?: { readonly cause: unknown },
   ) {
     super(message, options);
+  }
+
+  /** @deprecated Use `isRetriable`. */
+  get mayPass(): boolean {
+    return this.isRetriable;
   }
 }
 
@@ -48,7 +53,7 @@ export function reasonOf(error: unknown): string {
 /** `request` is like `PUT s3://bucket/key`. */
 export function toS3Error(request: string, error: unknown): S3Error {
   if (error instanceof S3Error)
-    return new S3Error(`${request} failed: ${error.message}`, error.mayPass, 0, { cause: error });
+    return new S3Error(`${request} failed: ${error.message}`, error.isRetriable, 0, { cause: error });
   const { status, code, headers } = responseOf(error);
   if (status === undefined) return new S3Error(`${request} failed: ${reasonOf(error)}`, true, 0, { cause: error });
   // A successful status with an error means that the body was damaged or cut short.

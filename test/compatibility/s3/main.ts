@@ -61,7 +61,7 @@ const COMMON: Readonly<Record<string, Check>> = {
     );
   },
   async 'a missing bucket is an error, not a missing object'(open) {
-    await assert.rejects(open({ bucket: 'missing' }).get('a'), { mayPass: false, message: /NoSuchBucket/ });
+    await assert.rejects(open({ bucket: 'missing' }).get('a'), { isRetriable: false, message: /NoSuchBucket/ });
   },
 };
 
@@ -83,7 +83,7 @@ const MOTO: Readonly<Record<string, Check>> = {
 const SEAWEED: Readonly<Record<string, Check>> = {
   async 'a wrong secret is rejected'(open) {
     await assert.rejects(open({ secretAccessKey: 'wrong' }).get('a'), {
-      mayPass: false,
+      isRetriable: false,
       message: /SignatureDoesNotMatch/,
     });
   },

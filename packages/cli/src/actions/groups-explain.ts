@@ -1,6 +1,6 @@
 /** `barnabas groups explain`: samples groups twice and describes their status in plain language. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { whyBehind } from '@barnabas/client';
+import { explainLag } from '@barnabas/client';
 import type { GroupLag, GroupPace, PartitionLag } from '@barnabas/client';
 import type { Action } from '../command-context.js';
 import { totalsOf } from '../groups/lag-table.js';
@@ -34,7 +34,7 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
     before.forEach((first, index) => {
       const group = now.get(first.groupId) ?? first;
       const pace = paceOf(first, group, seconds);
-      const sentences = whyBehind(group, pace).map(({ text }) => text);
+      const sentences = explainLag(group, pace).map(({ text }) => text);
       if (context.json) context.output.json({ groupId: group.groupId, lag: pace.lag, sentences });
       else context.output.line(`${index === 0 ? '' : '\n'}${group.groupId}: ${sentences.join('\n')}`);
     });

@@ -2,7 +2,7 @@
  * `barnabas groups reset-offsets`: previews an offset reset, or applies it with --execute. groups/reset-plan.ts
  * computes the new offsets. A group with active members is rejected, because their commits would overwrite the reset.
  */
-import type { Admin, OffsetQuestion } from '@barnabas/client';
+import type { Admin, OffsetQuery } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError, hasCode } from '../errors.js';
 import { formatOffsets, parseOffsets } from '../groups/reset-file.js';
@@ -218,7 +218,7 @@ export async function plan(
 ): Promise<readonly PlannedOffset[]> {
   const committedOf = (aim: Aim) => committed.get(nameOf(aim))?.offset;
   /** Query only the leaders whose offsets are needed. A reset from a file needs none. */
-  const ask = async (spec: OffsetQuestion['spec'], isAsked: (aim: Aim) => boolean) => {
+  const ask = async (spec: OffsetQuery['spec'], isAsked: (aim: Aim) => boolean) => {
     const asked = aims.filter(isAsked);
     const found = await admin.listOffsets(asked.map(({ topic, partition }) => ({ topic, partition, spec })));
     return new Map(asked.map((aim, index) => [aim, found[index]?.offset ?? -1]));

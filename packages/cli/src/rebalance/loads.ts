@@ -1,6 +1,6 @@
 /** The load that each partition puts on its brokers: its log size, and its write rate in bytes per second. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Admin, BrokerLogDirs, OffsetQuestion } from '@barnabas/client';
+import type { Admin, BrokerLogDirs, OffsetQuery } from '@barnabas/client';
 import { machineOf } from '@barnabas/common';
 import { CliError } from '../errors.js';
 import { nameOf, placesOf } from '../reassign/moves.js';
@@ -104,7 +104,7 @@ async function writtenRecords(
   const led = (await admin.listTopics({ internal: true })).flatMap(({ name, partitions }) =>
     partitions.filter(({ leader }) => leader >= 0).map(({ partition }) => ({ topic: name, partition })),
   );
-  const ask = async (spec: OffsetQuestion['spec']): Promise<ReadonlyMap<string, number>> => {
+  const ask = async (spec: OffsetQuery['spec']): Promise<ReadonlyMap<string, number>> => {
     const found = led.length === 0 ? [] : await admin.listOffsets(led.map((place) => ({ ...place, spec })));
     return new Map(found.map((one) => [nameOf(one), one.offset]));
   };

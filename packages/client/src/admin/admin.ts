@@ -10,7 +10,7 @@ import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { callLeaders } from '../cluster/leader-calls.js';
 import { addressOf } from '../cluster/wire-broker.js';
 import { listOffsets } from '../consumer/list-offsets.js';
-import type { FoundOffset, OffsetQuestion } from '../consumer/list-offsets.js';
+import type { FoundOffset, OffsetQuery } from '../consumer/list-offsets.js';
 import type {
   AdminCallOptions,
   AlterConfigs,
@@ -280,7 +280,7 @@ export class Admin {
    * order.
    */
   listOffsets(
-    questions: readonly OffsetQuestion[],
+    questions: readonly OffsetQuery[],
     options: AdminCallOptions & { readonly isolationLevel?: 'read_uncommitted' | 'read_committed' } = {},
   ): Promise<readonly FoundOffset[]> {
     const isCommitted = options.isolationLevel === 'read_committed';

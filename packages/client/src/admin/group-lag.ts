@@ -3,7 +3,7 @@ import { BarnabasError, v1 } from '@barnabas/protocol';
 import { countdown } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { listEachOffset } from '../consumer/list-offsets.js';
-import type { FoundOffset, OffsetQuestion } from '../consumer/list-offsets.js';
+import type { FoundOffset, OffsetQuery } from '../consumer/list-offsets.js';
 import { groupPartitionKey } from '../group/group-types.js';
 import type { FetchedOffset, GroupTopicPartition } from '../group/group-types.js';
 import type { GroupDescription, GroupLag, GroupMemberDescription, PartitionLag } from './group-admin-types.js';
@@ -66,14 +66,14 @@ function rowsOf({ group, offsets }: GroupOffsets): readonly Row[] {
   );
 }
 
-function questionsOf({ partition: { topic, partition }, offset }: Row): readonly OffsetQuestion[] {
-  const end: OffsetQuestion = { topic, partition, spec: 'latest', lagFrom: offset?.offset };
+function questionsOf({ partition: { topic, partition }, offset }: Row): readonly OffsetQuery[] {
+  const end: OffsetQuery = { topic, partition, spec: 'latest', lagFrom: offset?.offset };
   return offset === undefined ? [end] : [end, { topic, partition, spec: { atOffset: offset.offset } }];
 }
 
 async function ask(
   router: ClusterRouter,
-  questions: readonly OffsetQuestion[],
+  questions: readonly OffsetQuery[],
   timeoutMs: number,
 ): Promise<readonly (FoundOffset | BarnabasError)[]> {
   const answers: (FoundOffset | BarnabasError)[] = [];

@@ -1,6 +1,6 @@
 import { BarnabasError } from '@barnabas/protocol';
 import type { GroupLag, GroupMemberDescription, PartitionLag } from './group-admin-types.js';
-import { paceVerdict, whyBehind } from './why-behind.js';
+import { paceVerdict, explainLag } from './why-behind.js';
 
 const pace = (lag: number, read?: number, written?: number) => ({ lag, read, written });
 
@@ -56,7 +56,7 @@ const say = (
   members: readonly string[],
   given: ReturnType<typeof pace>,
   partitions = [partition(0, 5), partition(1, 5)],
-) => whyBehind(group(members, partitions), given).map(({ text }) => text);
+) => explainLag(group(members, partitions), given).map(({ text }) => text);
 
 test('explains the lag of a group', () => {
   expect(say([], pace(0), [])).toEqual(['The group has read nothing yet.']);
@@ -68,7 +68,7 @@ test('explains the lag of a group', () => {
   ]);
   expect(say(['m', 'n'], pace(1_000, 10, 20))[0]).toContain('add partitions');
   expect(say(['m', 'n'], pace(1_200, 30, 20))[0]).toContain('will catch up in about 2 minutes');
-  const [assigning] = whyBehind(group(['m', 'late'], [partition(0, 5)], 'Reconciling'), pace(5));
+  const [assigning] = explainLag(group(['m', 'late'], [partition(0, 5)], 'Reconciling'), pace(5));
   expect(assigning?.text).toContain('late at h has yet to release some partitions.');
 });
 

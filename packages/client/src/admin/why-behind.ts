@@ -38,7 +38,7 @@ export function paceVerdict(state: string, members: number, { lag, read, written
 }
 
 /** Returns the full explanation of a group's lag, most important finding first. */
-export function whyBehind(group: GroupLag, pace: GroupPace): readonly GroupVerdict[] {
+export function explainLag(group: GroupLag, pace: GroupPace): readonly GroupVerdict[] {
   const { state, members, partitions } = group;
   const said = paceVerdict(state, members.length, pace);
   const waiting = partitions.filter(({ lag = 0 }) => lag > 0);
@@ -135,3 +135,6 @@ function spanText(seconds: number): string {
   const count = Math.max(1, Math.round(seconds / size));
   return `about ${count.toLocaleString('en')} ${unit}${count === 1 ? '' : 's'}`;
 }
+
+/** @deprecated Use `explainLag`. */
+export const whyBehind = explainLag;

@@ -23,7 +23,7 @@ import type { OffsetCommitCallback } from './commits.js';
 import type { ConsumerBatch } from './consumer-batch.js';
 import { GroupConsumer, forApplication } from './group-consumer.js';
 import { listOffsets } from './list-offsets.js';
-import type { FoundOffset, OffsetQuestion } from './list-offsets.js';
+import type { FoundOffset, OffsetQuery } from './list-offsets.js';
 import { Reading } from './reading.js';
 import { resolveRunOptions } from './run-options.js';
 import type { RunOptions } from './run-options.js';
@@ -465,7 +465,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#reading.changed();
   }
 
-  #listOffsets(questions: readonly OffsetQuestion[]): Promise<FoundOffset[]> {
+  #listOffsets(questions: readonly OffsetQuery[]): Promise<FoundOffset[]> {
     const { isolationLevel } = this.#reading.lookup;
     return listOffsets(this.#router, questions, { isolationLevel, timeoutMs: this.#options.defaultApiTimeoutMs });
   }

@@ -29,7 +29,7 @@ import { PollClock } from './poll-clock.js';
 import type { Activity } from './poll-clock.js';
 import type { Reading } from './reading.js';
 import { NO_SUBSCRIPTION } from './subscription.js';
-import type { GivenPartition, RebalanceListener, Subscription } from './subscription.js';
+import type { RebalancePartition, RebalanceListener, Subscription } from './subscription.js';
 
 export interface GroupConsumerParts {
   readonly router: ClusterRouter;
@@ -334,7 +334,7 @@ function toAssigned(
   return assigned;
 }
 
-function toGiven({ topic, partition, assignedTopicId: topicId = '' }: AssignedPartition): GivenPartition {
+function toGiven({ topic, partition, assignedTopicId: topicId = '' }: AssignedPartition): RebalancePartition {
   return { topic, partition, ...(topicId !== '' && { topicId }) };
 }
 

@@ -24,7 +24,7 @@ export type OffsetSpec =
   | { readonly timestamp: number }
   | { readonly atOffset: number };
 
-export interface OffsetQuestion extends TopicPartition {
+export interface OffsetQuery extends TopicPartition {
   /** The id of the intended topic. If omitted, the topic is identified by name. */
   readonly topicId?: string | undefined;
   readonly spec: OffsetSpec;
@@ -46,7 +46,7 @@ export interface ListOffsetsOptions {
 /** Looks up offsets and returns them in request order. Rejects with the first error. */
 export async function listOffsets(
   router: ClusterRouter,
-  questions: readonly OffsetQuestion[],
+  questions: readonly OffsetQuery[],
   options: ListOffsetsOptions,
 ): Promise<FoundOffset[]> {
   return (await listEachOffset(router, questions, options)).map((result) => {
@@ -58,7 +58,7 @@ export async function listOffsets(
 /** Like `listOffsets`, but returns each error in place of its result. */
 export async function listEachOffset(
   router: ClusterRouter,
-  questions: readonly OffsetQuestion[],
+  questions: readonly OffsetQuery[],
   { isolationLevel, timeoutMs }: ListOffsetsOptions,
 ): Promise<(FoundOffset | BarnabasError)[]> {
   for (const question of questions) check(question);
@@ -73,14 +73,14 @@ export async function listEachOffset(
   });
   return results.map((result, index) => {
     if (result instanceof BarnabasError) return result;
-    const { topic, partition } = questions[index] as OffsetQuestion;
+    const { topic, partition } = questions[index] as OffsetQuery;
     const { offset, timestampMs, leaderEpoch, lag } = result;
     return { topic, partition, offset, timestamp: timestampMs, leaderEpoch, ...(lag !== undefined && { lag }) };
   });
 }
 
 /** On the wire, an invalid number would request the first available record. */
-function check({ topic, partition, spec }: OffsetQuestion): void {
+function check({ topic, partition, spec }: OffsetQuery): void {
   if (typeof spec !== 'object') return;
   const value = 'atOffset' in spec ? spec.atOffset : spec.timestamp;
   if (Number.isSafeInteger(value) && value >= 0) return;
@@ -93,7 +93,7 @@ function check({ topic, partition, spec }: OffsetQuestion): void {
 }
 
 function toEntry(
-  { topic, topicId, partition, spec, lagFrom }: OffsetQuestion,
+  { topic, topicId, partition, spec, lagFrom }: OffsetQuery,
   currentLeaderEpoch = -1,
 ): v1.ListOffsetsEntry {
   return { topic, topicId, partition, spec: toSpec(spec), currentLeaderEpoch, lagFrom };
@@ -118,3 +118,6 @@ function toSpec(spec: OffsetSpec): v1.ListOffsetsEntry['spec'] {
       return { $case: 'timestampMs', timestampMs: spec.timestamp };
   }
 }
+
+/** @deprecated Use `OffsetQuery`. */
+export type OffsetQuestion = OffsetQuery;

@@ -10,7 +10,7 @@ import type { ResolvedConsumerOptions } from '../options/consumer-options.js';
 import { partitionName } from '../records.js';
 import type { Assignment, Position, TopicPartition } from '../records.js';
 import { listEachOffset } from './list-offsets.js';
-import type { OffsetQuestion, OffsetSpec } from './list-offsets.js';
+import type { OffsetQuery, OffsetSpec } from './list-offsets.js';
 import { resetPosition } from './offset-reset.js';
 
 export interface StartPositionsParts {
@@ -88,7 +88,7 @@ async function fill(
 ): Promise<void> {
   const open = [...offsets.keys()].filter((index) => offsets[index] === -1);
   if (open.length === 0) return;
-  const questions = open.map((index): OffsetQuestion => {
+  const questions = open.map((index): OffsetQuery => {
     const { topic, topicId, partition } = assignments[index] as AssignmentToFind;
     return { topic, topicId, partition, spec: specFor(index) };
   });

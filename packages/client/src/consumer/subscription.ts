@@ -3,7 +3,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { TopicPartition } from '../records.js';
 
 /** A partition assigned to a consumer. */
-export interface GivenPartition extends TopicPartition {
+export interface RebalancePartition extends TopicPartition {
   /**
    * The topic id, which changes if the topic is deleted and recreated. An application that stores its own offsets
    * should store the id with them, because offsets of the old topic are meaningless in the new one.
@@ -18,7 +18,7 @@ export interface GivenPartition extends TopicPartition {
  */
 export interface RebalanceListener {
   /** Called when partitions are assigned. Their first records are delivered after it completes. */
-  onAssigned?(partitions: readonly GivenPartition[]): void | Promise<void>;
+  onAssigned?(partitions: readonly RebalancePartition[]): void | Promise<void>;
   /** Called when partitions are being revoked, after work in progress has finished and before it is committed. */
   onRevoked?(partitions: readonly TopicPartition[]): void | Promise<void>;
   /**
@@ -70,3 +70,6 @@ function matching(pattern: string | RegExp, listener: RebalanceListener): Subscr
   if (typeof source === 'string' && source !== '') return { topics: [], pattern: source, listener };
   throw new BarnabasError('INVALID_REQUEST', 'A topic pattern must not be empty');
 }
+
+/** @deprecated Use `RebalancePartition`. */
+export type GivenPartition = RebalancePartition;

@@ -26,7 +26,7 @@ export class S3Store implements ObjectStore {
   #retried<T>(request: () => Promise<T>): Promise<T> {
     const fail = (error: Error): never => {
       if (!(error instanceof S3Error)) throw error;
-      throw error.mayPass ? new LaterError(error.message, error.delayMs) : new FinalError(error.message);
+      throw error.isRetriable ? new LaterError(error.message, error.delayMs) : new FinalError(error.message);
     };
     return retried(() => request().catch(fail), this.options);
   }

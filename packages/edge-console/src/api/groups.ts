@@ -1,5 +1,5 @@
 /** Console API for consumer groups: lag, offset resets, and the groups that are streams applications. */
-import { paceVerdict, whyBehind } from '@barnabas/client';
+import { paceVerdict, explainLag } from '@barnabas/client';
 import type { Admin, OffsetSpec } from '@barnabas/client';
 import { TIME_FORMS, parseMoment } from '@barnabas/common/text';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -86,7 +86,7 @@ async function group(view: CallerView, id: string) {
   }));
   const lag = sumOf(partitions);
   const pace = 'value' in history ? history.value.pace : undefined;
-  const why = whyBehind(found, { lag, read: pace?.read, written: pace?.written });
+  const why = explainLag(found, { lag, read: pace?.read, written: pace?.written });
   return { ...found, now, history, lag, partitions, why };
 }
 

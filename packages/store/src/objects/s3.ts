@@ -52,8 +52,8 @@ async function retried<T>(request: () => Promise<T>): Promise<T> {
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
       const delayMs = RETRY_DELAYS_MS[retries];
-      if (delayMs === undefined || !error.mayPass) {
-        throw new ObjectStoreError(error.message, error.mayPass, { cause: error });
+      if (delayMs === undefined || !error.isRetriable) {
+        throw new ObjectStoreError(error.message, error.isRetriable, { cause: error });
       }
       await new Promise((resolve) => setTimeout(resolve, delayMs));
     }

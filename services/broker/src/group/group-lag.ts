@@ -6,7 +6,7 @@
  */
 import type { Metrics, Sample } from '@barnabas/common';
 import { listEachOffset } from '@barnabas/client';
-import type { FoundOffset, OffsetQuestion } from '@barnabas/client';
+import type { FoundOffset, OffsetQuery } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { GroupCoordinator } from './group-coordinator.js';
@@ -161,13 +161,13 @@ function commitsOf(groups: Pick<GroupCoordinator, 'runners'>): readonly Commit[]
   return commits;
 }
 
-function placeOf({ topic, topicId, partition }: Commit): Omit<OffsetQuestion, 'spec'> {
+function placeOf({ topic, topicId, partition }: Commit): Omit<OffsetQuery, 'spec'> {
   return { topic, topicId, partition };
 }
 
 async function ask(
   router: ClusterRouter,
-  questions: readonly OffsetQuestion[],
+  questions: readonly OffsetQuery[],
 ): Promise<readonly (FoundOffset | BarnabasError)[]> {
   const answers: (FoundOffset | BarnabasError)[] = [];
   for (let at = 0; at < questions.length; at += MAX_QUESTIONS) {
