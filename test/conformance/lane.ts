@@ -64,14 +64,16 @@ export class Lane {
     await driver.call({ op: 'connect', addresses: this.options.addresses, requestTimeoutMs: REQUEST_TIMEOUT_MS });
   }
 
-  async createTopic(topic: string, partitions: number): Promise<void> {
-    await this.driver.call({ op: 'createTopic', topic, partitions, replicationFactor: 3 });
+  /** Creates topics in one call of the observer, whose timeouts are longer than the lane's. */
+  async createTopics(names: readonly string[], partitions: number): Promise<void> {
+    await this.options.observer.admin().createTopics(names.map((name) => ({ name, partitions, replicationFactor: 3 })));
   }
 
   async start(): Promise<void> {
     const { name, driver, options } = this;
     await this.connect(driver);
-    await Promise.all([name, `${name}.out`, `${name}.dead`].map((topic) => this.createTopic(topic, PARTITIONS)));
+    await driver.call({ op: 'createTopic', topic: name, partitions: PARTITIONS, replicationFactor: 3 });
+    await this.createTopics([`${name}.out`, `${name}.dead`], PARTITIONS);
     this.#input = await follow(options.observer, name, PARTITIONS);
     this.#output = await follow(options.observer, `${name}.out`, PARTITIONS);
     this.#reader = driver.start({ op: 'consume', topic: name, delayMs: 0 });

@@ -90,7 +90,7 @@ async function slowHandler(stage: Stage): Promise<void> {
   await inEach(stage, async (lane) => {
     const { driver } = lane;
     const [topic, failing] = [`${lane.name}.slow`, `${lane.name}.failing`];
-    await Promise.all([topic, `${topic}.dead`, failing, `${failing}.dead`].map((name) => lane.createTopic(name, 1)));
+    await lane.createTopics([topic, `${topic}.dead`, failing, `${failing}.dead`], 1);
     const records = { op: 'produce', first: 0, keys: 3, padding: 0, intervalMs: 0 } as const;
     await Promise.all([
       driver.call({ ...records, topic, count: 1 }),
