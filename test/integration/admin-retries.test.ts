@@ -46,7 +46,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await client.close();
   connector.close();
-  await node.stop();
+  await node.stop(0);
 });
 
 test('creating, growing and deleting a topic succeed', async () => {
