@@ -42,25 +42,25 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A topic of a Barnabas cluster.
+          description: A topic in a Barnabas cluster.
           properties:
             spec:
               type: object
-              description: What the topic is to be. What is left out stays as it is.
+              description: Desired state of the topic. Omitted fields are left unchanged.
               properties:
                 partitions:
                   type: integer
-                  description: "Partitions, which can only grow. Default: num.partitions."
+                  description: "Number of partitions. It can only be increased. Default: num.partitions."
                   minimum: 1
                   maximum: 1000000
                 replicationFactor:
                   type: integer
-                  description: "Replicas of each partition. Default: default.replication.factor."
+                  description: "Number of replicas of each partition. Default: default.replication.factor."
                   minimum: 1
                   maximum: 32767
                 config:
                   type: object
-                  description: Settings of the topic. Those that are not in it go back to the defaults.
+                  description: Topic configuration. Keys that are not listed are reset to their defaults.
                   properties:
                     cleanup.policy:
                       type: string
@@ -234,54 +234,54 @@ spec:
                         - registered
                 name:
                   type: string
-                  description: "The name in the cluster, where Kubernetes does not take it. Default: metadata.name."
+                  description: "Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name."
                   minLength: 1
                 deletionPolicy:
                   type: string
-                  description: What becomes of it in the cluster when this is deleted.
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
                   enum:
                     - Retain
                     - Delete
                 topicName:
                   type: string
-                  description: "The name in the cluster: as spec.name."
+                  description: Topic name in the cluster. Equivalent to spec.name.
                   minLength: 1
                 replicas:
                   type: integer
-                  description: "Replicas of each partition: as spec.replicationFactor."
+                  description: Number of replicas of each partition. Equivalent to spec.replicationFactor.
                   minimum: 1
                   maximum: 32767
             status:
               type: object
-              description: What the operator found.
+              description: Status observed by the operator.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: The generation of the spec that it saw.
+                  description: Generation of the spec that the operator last processed.
                 name:
                   type: string
-                  description: What this stands for in the cluster.
+                  description: The cluster object that this resource manages.
                 secret:
                   type: string
-                  description: The Secret with the password or certificate that the operator made.
+                  description: Secret that holds the generated password or certificate.
                 topicId:
                   type: string
-                  description: Of a topic.
+                  description: Topic id (topics only).
                 sourceClusterId:
                   type: string
-                  description: "Of a mirror: the other cluster."
+                  description: Id of the source cluster (mirrors only).
                 lag:
                   type: integer
                   format: int64
-                  description: Records that a group, a sink connector or a mirror has not taken yet, when that was last looked at.
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
                 connectorStatus:
                   type: object
-                  description: "Of a connector: its state and that of its tasks, as Kafka Connect tells them."
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   type: array
-                  description: "Ready: whether the cluster is as declared."
+                  description: The Ready condition reports whether the cluster matches the spec.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -317,7 +317,8 @@ spec:
                 self.spec.topicName : self.metadata.name) == (has(oldSelf.spec) && has(oldSelf.spec.name) ?
                 oldSelf.spec.name : has(oldSelf.spec) && has(oldSelf.spec.topicName) ? oldSelf.spec.topicName :
                 oldSelf.metadata.name)"
-              message: "spec.name cannot change: what it names would stay behind. Delete this, and declare another"
+              message: spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create
+                another.
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -358,43 +359,43 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A schema of records, under a subject of the registry.
+          description: A record schema, registered under a subject in the schema registry.
           properties:
             spec:
               type: object
-              description: "What the newest version of the subject is to be. The subject is the name: TOPIC-value or TOPIC-key."
+              description: "Desired latest version of the subject. The resource name is the subject: TOPIC-value or TOPIC-key."
               properties:
                 type:
                   type: string
-                  description: "The language of the schema. Default: AVRO."
+                  description: "Schema type. Default: AVRO."
                   enum:
                     - AVRO
                     - JSON
                     - PROTOBUF
                 schema:
                   type: string
-                  description: The schema itself.
+                  description: Text of the schema.
                   minLength: 1
                   maxLength: 1000000
                 references:
                   type: array
-                  description: Other schemas that it uses.
+                  description: Schemas that this schema references.
                   maxItems: 100
                   items:
                     type: object
-                    description: Another schema.
+                    description: A schema reference.
                     properties:
                       name:
                         type: string
-                        description: "How the schema calls it: a type’s full name, a URI, the path of an import."
+                        description: "Name used for the reference in the schema: a fully qualified type name, a URI or an import path."
                         minLength: 1
                       subject:
                         type: string
-                        description: Its subject.
+                        description: Subject of the referenced schema.
                         minLength: 1
                       version:
                         type: integer
-                        description: "Its version. Default: the latest."
+                        description: "Version of the referenced schema. Default: the latest."
                         minimum: 1
                         maximum: 2147483647
                     required:
@@ -402,7 +403,7 @@ spec:
                       - subject
                 compatibility:
                   type: string
-                  description: What new versions must fit. Left out, it stays as it is.
+                  description: Compatibility level for new versions. If omitted, it is left unchanged.
                   enum:
                     - BACKWARD
                     - BACKWARD_TRANSITIVE
@@ -413,11 +414,11 @@ spec:
                     - NONE
                 name:
                   type: string
-                  description: "The name in the cluster, where Kubernetes does not take it. Default: metadata.name."
+                  description: "Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name."
                   minLength: 1
                 deletionPolicy:
                   type: string
-                  description: What becomes of it in the cluster when this is deleted.
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
                   enum:
                     - Retain
                     - Delete
@@ -426,35 +427,35 @@ spec:
                   message: must have one of schema
             status:
               type: object
-              description: What the operator found.
+              description: Status observed by the operator.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: The generation of the spec that it saw.
+                  description: Generation of the spec that the operator last processed.
                 name:
                   type: string
-                  description: What this stands for in the cluster.
+                  description: The cluster object that this resource manages.
                 secret:
                   type: string
-                  description: The Secret with the password or certificate that the operator made.
+                  description: Secret that holds the generated password or certificate.
                 topicId:
                   type: string
-                  description: Of a topic.
+                  description: Topic id (topics only).
                 sourceClusterId:
                   type: string
-                  description: "Of a mirror: the other cluster."
+                  description: Id of the source cluster (mirrors only).
                 lag:
                   type: integer
                   format: int64
-                  description: Records that a group, a sink connector or a mirror has not taken yet, when that was last looked at.
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
                 connectorStatus:
                   type: object
-                  description: "Of a connector: its state and that of its tasks, as Kafka Connect tells them."
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   type: array
-                  description: "Ready: whether the cluster is as declared."
+                  description: The Ready condition reports whether the cluster matches the spec.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -490,7 +491,8 @@ spec:
           x-kubernetes-validations:
             - rule: "(has(self.spec) && has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec) &&
                 has(oldSelf.spec.name) ? oldSelf.spec.name : oldSelf.metadata.name)"
-              message: "spec.name cannot change: what it names would stay behind. Delete this, and declare another"
+              message: spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create
+                another.
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -528,35 +530,36 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A user of a Barnabas cluster, with its quotas and access rules.
+          description: A user of a Barnabas cluster, with its quotas and ACLs.
           properties:
             spec:
               type: object
-              description: What the user is to have. What is left out stays as it is.
+              description: Desired state of the user. Omitted fields are left unchanged.
               properties:
                 authentication:
                   type: object
-                  description: How the user proves who it is.
+                  description: How the user authenticates.
                   properties:
                     type:
                       type: string
-                      description: "tls: by a certificate that the operator issues, in the Secret NAME-barnabas. tls-external: by one that
-                        others issue. The principal of both is User:CN=NAME. scram-sha-512: by password."
+                      description: "tls: a certificate that the operator issues and stores in the Secret NAME-barnabas. tls-external: a
+                        certificate issued elsewhere. In both cases the principal is User:CN=NAME. scram-sha-512: a
+                        password."
                       enum:
                         - tls
                         - tls-external
                         - scram-sha-512
                     password:
                       type: object
-                      description: "Where the password is: as spec.password."
+                      description: Source of the password. Equivalent to spec.password.
                       properties:
                         valueFrom:
                           type: object
-                          description: Its place.
+                          description: Location of the password.
                           properties:
                             secretKeyRef:
                               type: object
-                              description: In a Secret of the same namespace.
+                              description: Reads the password from a Secret in the same namespace.
                               properties:
                                 name:
                                   type: string
@@ -564,7 +567,7 @@ spec:
                                   minLength: 1
                                 key:
                                   type: string
-                                  description: Key in it.
+                                  description: Key in the Secret.
                                   minLength: 1
                               required:
                                 - name
@@ -577,17 +580,17 @@ spec:
                     - type
                 password:
                   type: object
-                  description: Where the password is. Left out, the operator makes one, and puts it into a Secret.
+                  description: Source of the password. If omitted, the operator generates one and stores it in a Secret.
                   properties:
                     mechanism:
                       type: string
-                      description: "How it is kept. It logs in by PLAIN as well. Default: SCRAM-SHA-512."
+                      description: "SCRAM mechanism used to store the password. The password also works with PLAIN. Default: SCRAM-SHA-512."
                       enum:
                         - SCRAM-SHA-512
                         - SCRAM-SHA-256
                     secretKeyRef:
                       type: object
-                      description: In a Secret of the same namespace.
+                      description: Reads the password from a Secret in the same namespace.
                       properties:
                         name:
                           type: string
@@ -595,19 +598,19 @@ spec:
                           minLength: 1
                         key:
                           type: string
-                          description: "Key in it. Default: password."
+                          description: "Key in the Secret. Default: password."
                           minLength: 1
                       required:
                         - name
                     none:
                       type: boolean
-                      description: "The user has no password: it is known by its certificate or token."
+                      description: Whether the user has no password and authenticates with a certificate or token.
                   x-kubernetes-validations:
                     - rule: "[has(self.secretKeyRef), has(self.none)].filter(given, given).size() == 1"
                       message: must have one of secretKeyRef, none
                 quotas:
                   type: object
-                  description: What the user may take of each node. All others of the user are taken away.
+                  description: Per-node quotas of the user. Quotas that are not listed are removed.
                   properties:
                     connection_creation_rate:
                       description: Maximum new connections per second that each node accepts from the address. Must be a whole number, at
@@ -629,42 +632,42 @@ spec:
                         0.01.
                 acls:
                   type: array
-                  description: What the user may do. All other rules about the user are taken away.
+                  description: ACLs of the user. ACLs that are not listed are removed.
                   maxItems: 1000
                   items:
                     type: object
-                    description: A rule, in the words of "barnabas acls add".
+                    description: An ACL. The fields match the options of "barnabas acls add".
                     properties:
                       topic:
                         type: string
-                        description: A topic, or * for all.
+                        description: Topic name, or * for all topics.
                         minLength: 1
                       group:
                         type: string
-                        description: A group, or * for all.
+                        description: Group id, or * for all groups.
                         minLength: 1
                       transactionalId:
                         type: string
-                        description: A transactional id, or * for all.
+                        description: Transactional id, or * for all ids.
                         minLength: 1
                       cluster:
                         type: boolean
-                        description: The cluster itself.
+                        description: Whether the ACL applies to the cluster resource.
                       operation:
                         type: string
-                        description: "What, with commas between: read, write, create, …, or all."
+                        description: "Comma-separated operations: read, write, create, …, or all."
                         minLength: 1
                         pattern: ^(?i)\s*(READ|WRITE|CREATE|DELETE|ALTER|DESCRIBE|CLUSTER[-_]?ACTION|DESCRIBE[-_]?CONFIGS|ALTER[-_]?CONFIGS|ALL)\s*(,\s*(READ|WRITE|CREATE|DELETE|ALTER|DESCRIBE|CLUSTER[-_]?ACTION|DESCRIBE[-_]?CONFIGS|ALTER[-_]?CONFIGS|ALL)\s*)*$
                       host:
                         type: string
-                        description: "From which address. Default: any."
+                        description: "Client address that the ACL applies to. Default: any."
                         minLength: 1
                       prefixed:
                         type: boolean
-                        description: The name is the beginning of names.
+                        description: Whether the resource name is a prefix.
                       deny:
                         type: boolean
-                        description: The rule denies, which wins over what others allow.
+                        description: Whether the ACL denies access. Deny takes precedence over allow.
                     required:
                       - operation
                     x-kubernetes-validations:
@@ -673,44 +676,44 @@ spec:
                         message: must have at least one of topic, group, transactionalId, cluster
                 name:
                   type: string
-                  description: "The name in the cluster, where Kubernetes does not take it. Default: metadata.name."
+                  description: "Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name."
                   minLength: 1
                 deletionPolicy:
                   type: string
-                  description: What becomes of it in the cluster when this is deleted.
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
                   enum:
                     - Retain
                     - Delete
                 authorization:
                   type: object
-                  description: "What the user may do: as spec.acls."
+                  description: Permissions of the user. Equivalent to spec.acls.
                   properties:
                     type:
                       type: string
-                      description: By access rules.
+                      description: Authorization type. "simple" uses ACLs.
                       enum:
                         - simple
                     acls:
                       type: array
-                      description: All rules about the user.
+                      description: All ACLs of the user.
                       maxItems: 1000
                       items:
                         type: object
-                        description: A rule.
+                        description: An ACL.
                         properties:
                           type:
                             type: string
-                            description: "What it does. Default: allow."
+                            description: "Whether the ACL allows or denies access. Default: allow."
                             enum:
                               - allow
                               - deny
                           resource:
                             type: object
-                            description: What the rule is about.
+                            description: The resource that the ACL applies to.
                             properties:
                               type:
                                 type: string
-                                description: Its type.
+                                description: Resource type.
                                 enum:
                                   - topic
                                   - group
@@ -718,11 +721,11 @@ spec:
                                   - transactionalId
                               name:
                                 type: string
-                                description: Its name; the cluster has none.
+                                description: Resource name. Omit it for the cluster.
                                 minLength: 1
                               patternType:
                                 type: string
-                                description: "Whether the name is whole. Default: literal."
+                                description: "Whether the name is a literal or a prefix. Default: literal."
                                 enum:
                                   - literal
                                   - prefix
@@ -730,7 +733,7 @@ spec:
                               - type
                           operations:
                             type: array
-                            description: What it is about.
+                            description: Operations that the ACL applies to.
                             maxItems: 20
                             items:
                               type: string
@@ -739,7 +742,7 @@ spec:
                               pattern: ^(?i)\s*(READ|WRITE|CREATE|DELETE|ALTER|DESCRIBE|CLUSTER[-_]?ACTION|DESCRIBE[-_]?CONFIGS|ALTER[-_]?CONFIGS|ALL)\s*(,\s*(READ|WRITE|CREATE|DELETE|ALTER|DESCRIBE|CLUSTER[-_]?ACTION|DESCRIBE[-_]?CONFIGS|ALTER[-_]?CONFIGS|ALL)\s*)*$
                           host:
                             type: string
-                            description: "From which address. Default: any."
+                            description: "Client address that the ACL applies to. Default: any."
                             minLength: 1
                         required:
                           - resource
@@ -749,35 +752,35 @@ spec:
                     - acls
             status:
               type: object
-              description: What the operator found.
+              description: Status observed by the operator.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: The generation of the spec that it saw.
+                  description: Generation of the spec that the operator last processed.
                 name:
                   type: string
-                  description: What this stands for in the cluster.
+                  description: The cluster object that this resource manages.
                 secret:
                   type: string
-                  description: The Secret with the password or certificate that the operator made.
+                  description: Secret that holds the generated password or certificate.
                 topicId:
                   type: string
-                  description: Of a topic.
+                  description: Topic id (topics only).
                 sourceClusterId:
                   type: string
-                  description: "Of a mirror: the other cluster."
+                  description: Id of the source cluster (mirrors only).
                 lag:
                   type: integer
                   format: int64
-                  description: Records that a group, a sink connector or a mirror has not taken yet, when that was last looked at.
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
                 connectorStatus:
                   type: object
-                  description: "Of a connector: its state and that of its tasks, as Kafka Connect tells them."
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   type: array
-                  description: "Ready: whether the cluster is as declared."
+                  description: The Ready condition reports whether the cluster matches the spec.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -811,7 +814,8 @@ spec:
           x-kubernetes-validations:
             - rule: "(has(self.spec) && has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec) &&
                 has(oldSelf.spec.name) ? oldSelf.spec.name : oldSelf.metadata.name)"
-              message: "spec.name cannot change: what it names would stay behind. Delete this, and declare another"
+              message: spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create
+                another.
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -858,27 +862,27 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: Quotas of callers, by default or together.
+          description: Client quotas, including default quotas and quotas for a user and client id pair.
           properties:
             spec:
               type: object
-              description: "What callers may take of each node: a user, a client id, both together, or an address."
+              description: Per-node quotas for a user, a client id, a combination of both, or an IP address.
               properties:
                 user:
                   type: string
-                  description: A user, or <default> for all that have none of their own.
+                  description: User name, or <default> for all users without their own quota.
                   minLength: 1
                 clientId:
                   type: string
-                  description: A client id, or <default>.
+                  description: Client id, or <default>.
                   minLength: 1
                 ip:
                   type: string
-                  description: An address, or <default>. It stands alone.
+                  description: IP address, or <default>. It cannot be combined with user or clientId.
                   minLength: 1
                 quotas:
                   type: object
-                  description: The quotas. All others of these callers are taken away.
+                  description: Quotas of this entity. Quotas that are not listed are removed.
                   properties:
                     connection_creation_rate:
                       description: Maximum new connections per second that each node accepts from the address. Must be a whole number, at
@@ -900,7 +904,7 @@ spec:
                         0.01.
                 deletionPolicy:
                   type: string
-                  description: What becomes of it in the cluster when this is deleted.
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
                   enum:
                     - Retain
                     - Delete
@@ -911,35 +915,35 @@ spec:
                   message: must have at least one of user, clientId, ip
             status:
               type: object
-              description: What the operator found.
+              description: Status observed by the operator.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: The generation of the spec that it saw.
+                  description: Generation of the spec that the operator last processed.
                 name:
                   type: string
-                  description: What this stands for in the cluster.
+                  description: The cluster object that this resource manages.
                 secret:
                   type: string
-                  description: The Secret with the password or certificate that the operator made.
+                  description: Secret that holds the generated password or certificate.
                 topicId:
                   type: string
-                  description: Of a topic.
+                  description: Topic id (topics only).
                 sourceClusterId:
                   type: string
-                  description: "Of a mirror: the other cluster."
+                  description: Id of the source cluster (mirrors only).
                 lag:
                   type: integer
                   format: int64
-                  description: Records that a group, a sink connector or a mirror has not taken yet, when that was last looked at.
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
                 connectorStatus:
                   type: object
-                  description: "Of a connector: its state and that of its tasks, as Kafka Connect tells them."
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   type: array
-                  description: "Ready: whether the cluster is as declared."
+                  description: The Ready condition reports whether the cluster matches the spec.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -977,7 +981,8 @@ spec:
                 has(self.spec.clientId) == has(oldSelf.spec.clientId) && (!has(self.spec.clientId) || self.spec.clientId
                 == oldSelf.spec.clientId) && has(self.spec.ip) == has(oldSelf.spec.ip) && (!has(self.spec.ip) ||
                 self.spec.ip == oldSelf.spec.ip)
-              message: "user, clientId, ip cannot change: the quotas would stay. Delete this, and declare others"
+              message: user, clientId, ip cannot be changed, because the existing quotas would be orphaned. Delete this resource and
+                create another.
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -1018,48 +1023,48 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: "A team with a part of a Barnabas cluster: its users, limits and quotas. Its deletion leaves its topics."
+          description: A tenant of a Barnabas cluster, with its users, limits and quotas. Deleting it keeps its topics.
           properties:
             spec:
               type: object
-              description: What the tenant is to have. What is left out stays as it is.
+              description: Desired state of the tenant. Omitted fields are left unchanged.
               properties:
                 prefix:
                   type: string
-                  description: "How the names of its topics begin. Default: its name and a dot."
+                  description: "Prefix of the tenant's topic names. Default: the tenant name followed by a dot."
                   minLength: 1
                   maxLength: 100
                 users:
                   type: array
-                  description: Who may do everything with names that begin so. Others may no longer.
+                  description: Users with full access to names that have the prefix. Users that are not listed lose this access.
                   maxItems: 1000
                   items:
                     type: string
-                    description: A user.
+                    description: A user name.
                     minLength: 1
                     maxLength: 255
                 limits:
                   type: object
-                  description: How much it may have, replicas not counted. A limit that is left out is none.
+                  description: Resource limits, not counting replicas. An omitted limit is unlimited.
                   properties:
                     topics:
                       type: integer
-                      description: Topics.
+                      description: Maximum number of topics.
                       minimum: 0
                       maximum: 9007199254740991
                     partitions:
                       type: integer
-                      description: Partitions of all its topics.
+                      description: Maximum number of partitions across all topics of the tenant.
                       minimum: 0
                       maximum: 9007199254740991
                     storedBytes:
                       type: integer
-                      description: Bytes in all its topics.
+                      description: Maximum number of bytes across all topics of the tenant.
                       minimum: 0
                       maximum: 9007199254740991
                 quotas:
                   type: object
-                  description: What its users may take of each node together. All others are taken away.
+                  description: Per-node quotas shared by the users of the tenant. Quotas that are not listed are removed.
                   properties:
                     consumer_byte_rate:
                       description: Maximum bytes per second that the caller may fetch from each node. Must be a whole number, at least 1.
@@ -1077,45 +1082,45 @@ spec:
                         0.01.
                 name:
                   type: string
-                  description: "The name in the cluster, where Kubernetes does not take it. Default: metadata.name."
+                  description: "Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name."
                   minLength: 1
                 deletionPolicy:
                   type: string
-                  description: What becomes of it in the cluster when this is deleted.
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
                   enum:
                     - Retain
                     - Delete
             status:
               type: object
-              description: What the operator found.
+              description: Status observed by the operator.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: The generation of the spec that it saw.
+                  description: Generation of the spec that the operator last processed.
                 name:
                   type: string
-                  description: What this stands for in the cluster.
+                  description: The cluster object that this resource manages.
                 secret:
                   type: string
-                  description: The Secret with the password or certificate that the operator made.
+                  description: Secret that holds the generated password or certificate.
                 topicId:
                   type: string
-                  description: Of a topic.
+                  description: Topic id (topics only).
                 sourceClusterId:
                   type: string
-                  description: "Of a mirror: the other cluster."
+                  description: Id of the source cluster (mirrors only).
                 lag:
                   type: integer
                   format: int64
-                  description: Records that a group, a sink connector or a mirror has not taken yet, when that was last looked at.
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
                 connectorStatus:
                   type: object
-                  description: "Of a connector: its state and that of its tasks, as Kafka Connect tells them."
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   type: array
-                  description: "Ready: whether the cluster is as declared."
+                  description: The Ready condition reports whether the cluster matches the spec.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -1149,7 +1154,8 @@ spec:
           x-kubernetes-validations:
             - rule: "(has(self.spec) && has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec) &&
                 has(oldSelf.spec.name) ? oldSelf.spec.name : oldSelf.metadata.name)"
-              message: "spec.name cannot change: what it names would stay behind. Delete this, and declare another"
+              message: spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create
+                another.
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -1187,15 +1193,15 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: The settings of a consumer group or share group. Its deletion leaves the group and what it has read.
+          description: The configuration of a consumer group or share group. Deleting it keeps the group and its offsets.
           properties:
             spec:
               type: object
-              description: What is set for a group before what its members ask for.
+              description: Group configuration, which overrides the values that members request.
               properties:
                 config:
                   type: object
-                  description: Settings of a consumer group, or of a share group. Those that are not in it go back to the defaults.
+                  description: Consumer group or share group configuration. Keys that are not listed are reset to their defaults.
                   properties:
                     consumer.heartbeat.interval.ms:
                       description: "Heartbeat interval for members of this group. Default: group.consumer.heartbeat.interval.ms, or a third of
@@ -1235,12 +1241,12 @@ spec:
                       x-kubernetes-int-or-string: true
                     errors.deadletterqueue.topic.name:
                       type: string
-                      description: Dead-letter topic for records that are rejected, exceed the delivery limit or expire. Must be a text that
-                        is not empty.
+                      description: Dead-letter topic for records that are rejected, exceed the delivery limit or expire. Must be a non-empty
+                        string.
                     share.auto.offset.reset:
                       type: string
-                      description: Where the group starts in partitions for which it has no offset. Must be earliest, latest, or a time such
-                        as by_duration:PT1H.
+                      description: Where the group starts in partitions for which it has no offset. Must be earliest, latest, or a duration
+                        such as by_duration:PT1H.
                     share.delivery.count.limit:
                       description: Maximum number of delivery attempts for a record. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
@@ -1259,11 +1265,11 @@ spec:
                       x-kubernetes-int-or-string: true
                 name:
                   type: string
-                  description: "The name in the cluster, where Kubernetes does not take it. Default: metadata.name."
+                  description: "Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name."
                   minLength: 1
                 deletionPolicy:
                   type: string
-                  description: What becomes of it in the cluster when this is deleted.
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
                   enum:
                     - Retain
                     - Delete
@@ -1271,35 +1277,35 @@ spec:
                 - config
             status:
               type: object
-              description: What the operator found.
+              description: Status observed by the operator.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: The generation of the spec that it saw.
+                  description: Generation of the spec that the operator last processed.
                 name:
                   type: string
-                  description: What this stands for in the cluster.
+                  description: The cluster object that this resource manages.
                 secret:
                   type: string
-                  description: The Secret with the password or certificate that the operator made.
+                  description: Secret that holds the generated password or certificate.
                 topicId:
                   type: string
-                  description: Of a topic.
+                  description: Topic id (topics only).
                 sourceClusterId:
                   type: string
-                  description: "Of a mirror: the other cluster."
+                  description: Id of the source cluster (mirrors only).
                 lag:
                   type: integer
                   format: int64
-                  description: Records that a group, a sink connector or a mirror has not taken yet, when that was last looked at.
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
                 connectorStatus:
                   type: object
-                  description: "Of a connector: its state and that of its tasks, as Kafka Connect tells them."
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   type: array
-                  description: "Ready: whether the cluster is as declared."
+                  description: The Ready condition reports whether the cluster matches the spec.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -1333,7 +1339,8 @@ spec:
           x-kubernetes-validations:
             - rule: "(has(self.spec) && has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec) &&
                 has(oldSelf.spec.name) ? oldSelf.spec.name : oldSelf.metadata.name)"
-              message: "spec.name cannot change: what it names would stay behind. Delete this, and declare another"
+              message: spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create
+                another.
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -1371,20 +1378,20 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A link to another cluster. It can be deleted once its topics are promoted or deleted.
+          description: A mirror link to another cluster. It can be deleted once its topics are promoted or deleted.
           properties:
             spec:
               type: object
-              description: A link over which topics follow those of another cluster.
+              description: A link that mirrors topics from another cluster.
               properties:
                 config:
                   type: object
-                  description: Settings of the link. Those that are not in it go back to the defaults.
+                  description: Link configuration. Keys that are not listed are reset to their defaults.
                   properties:
                     bootstrap.servers:
                       type: string
-                      description: Comma-separated host:port addresses of the source cluster’s gateways or brokers. Required. Must be
-                        addresses as host:port, with commas between.
+                      description: Comma-separated host:port addresses of the source cluster’s gateways or brokers. Required. Must be a
+                        comma-separated list of host:port addresses.
                     config.properties.exclude:
                       type: string
                       description: Regular expression for topic configuration keys that are not copied, so that mirrors can set their own. It
@@ -1422,13 +1429,13 @@ spec:
                         - OAUTHBEARER
                     sasl.oauthbearer.token.endpoint.url:
                       type: string
-                      description: "A file: URL of a token that another process keeps refreshed. Must be a text that is not empty."
+                      description: "A file: URL of a token that another process keeps refreshed. Must be a non-empty string."
                     sasl.password.location:
                       type: string
-                      description: File that contains only the password. Must be a text that is not empty.
+                      description: File that contains only the password. Must be a non-empty string.
                     sasl.username:
                       type: string
-                      description: User name that the brokers authenticate with. Must be a text that is not empty.
+                      description: User name that the brokers authenticate with. Must be a non-empty string.
                     security.protocol:
                       type: string
                       description: Security protocol for connections to the source cluster. Must be one of PLAINTEXT, SSL, SASL_PLAINTEXT,
@@ -1448,13 +1455,13 @@ spec:
                     ssl.endpoint.identification.algorithm:
                       type: string
                       description: Set to https to verify the host name in the server’s certificate, or leave empty to skip verification. Must
-                        be a text.
+                        be a string.
                     ssl.keystore.location:
                       type: string
-                      description: PEM file with the brokers’ client certificate and key. Must be a text that is not empty.
+                      description: PEM file with the brokers’ client certificate and key. Must be a non-empty string.
                     ssl.truststore.location:
                       type: string
-                      description: PEM file of trusted CA certificates. Must be a text that is not empty.
+                      description: PEM file of trusted CA certificates. Must be a non-empty string.
                     sync.topic.acls.enabled:
                       description: Whether literal ACLs on a mirrored topic are kept in sync with those on its source. Must be true or false.
                       x-kubernetes-preserve-unknown-fields: true
@@ -1477,7 +1484,7 @@ spec:
                     topic.prefix:
                       type: string
                       description: Prefix added to the name of each mirrored topic. Required when two clusters mirror same-named topics from
-                        each other. Must be up to 200 characters of a topic name.
+                        each other. Must be up to 200 characters that are valid in a topic name.
                     topics:
                       type: string
                       description: Regular expression for the topics to mirror, matched against the whole name. Internal topics are never
@@ -1488,11 +1495,11 @@ spec:
                         be a regular expression.
                 name:
                   type: string
-                  description: "The name in the cluster, where Kubernetes does not take it. Default: metadata.name."
+                  description: "Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name."
                   minLength: 1
                 deletionPolicy:
                   type: string
-                  description: What becomes of it in the cluster when this is deleted.
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
                   enum:
                     - Retain
                     - Delete
@@ -1500,35 +1507,35 @@ spec:
                 - config
             status:
               type: object
-              description: What the operator found.
+              description: Status observed by the operator.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: The generation of the spec that it saw.
+                  description: Generation of the spec that the operator last processed.
                 name:
                   type: string
-                  description: What this stands for in the cluster.
+                  description: The cluster object that this resource manages.
                 secret:
                   type: string
-                  description: The Secret with the password or certificate that the operator made.
+                  description: Secret that holds the generated password or certificate.
                 topicId:
                   type: string
-                  description: Of a topic.
+                  description: Topic id (topics only).
                 sourceClusterId:
                   type: string
-                  description: "Of a mirror: the other cluster."
+                  description: Id of the source cluster (mirrors only).
                 lag:
                   type: integer
                   format: int64
-                  description: Records that a group, a sink connector or a mirror has not taken yet, when that was last looked at.
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
                 connectorStatus:
                   type: object
-                  description: "Of a connector: its state and that of its tasks, as Kafka Connect tells them."
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   type: array
-                  description: "Ready: whether the cluster is as declared."
+                  description: The Ready condition reports whether the cluster matches the spec.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -1562,7 +1569,8 @@ spec:
           x-kubernetes-validations:
             - rule: "(has(self.spec) && has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec) &&
                 has(oldSelf.spec.name) ? oldSelf.spec.name : oldSelf.metadata.name)"
-              message: "spec.name cannot change: what it names would stay behind. Delete this, and declare another"
+              message: spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create
+                another.
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -1604,44 +1612,45 @@ spec:
           properties:
             spec:
               type: object
-              description: A connector of the Connect workers.
+              description: A connector that runs on the Connect workers.
               properties:
                 config:
                   type: object
-                  description: Its whole configuration. Secrets are read by the workers, as in ${file:/secrets/db.properties:password}.
+                  description: Complete connector configuration. The workers resolve secret references such as
+                    ${file:/secrets/db.properties:password}.
                   additionalProperties:
                     x-kubernetes-preserve-unknown-fields: true
                 initialState:
                   type: string
-                  description: "The state that it is made in. Default: RUNNING."
+                  description: "State in which the connector is created. Default: RUNNING."
                   enum:
                     - RUNNING
                     - PAUSED
                     - STOPPED
                 state:
                   type: string
-                  description: The state that it is kept in. Left out, it stays as it is told to be elsewhere.
+                  description: State in which the connector is kept. If omitted, state changes made elsewhere are preserved.
                   enum:
                     - running
                     - paused
                     - stopped
                 name:
                   type: string
-                  description: "The name in the cluster, where Kubernetes does not take it. Default: metadata.name."
+                  description: "Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name."
                   minLength: 1
                 deletionPolicy:
                   type: string
-                  description: What becomes of it in the cluster when this is deleted.
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
                   enum:
                     - Retain
                     - Delete
                 class:
                   type: string
-                  description: "The connector: as connector.class in spec.config."
+                  description: Connector class. Equivalent to connector.class in spec.config.
                   minLength: 1
                 tasksMax:
                   type: integer
-                  description: "The most tasks: as tasks.max in spec.config."
+                  description: Maximum number of tasks. Equivalent to tasks.max in spec.config.
                   minimum: 1
                   maximum: 10000
               anyOf:
@@ -1655,35 +1664,35 @@ spec:
                         - connector.class
             status:
               type: object
-              description: What the operator found.
+              description: Status observed by the operator.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: The generation of the spec that it saw.
+                  description: Generation of the spec that the operator last processed.
                 name:
                   type: string
-                  description: What this stands for in the cluster.
+                  description: The cluster object that this resource manages.
                 secret:
                   type: string
-                  description: The Secret with the password or certificate that the operator made.
+                  description: Secret that holds the generated password or certificate.
                 topicId:
                   type: string
-                  description: Of a topic.
+                  description: Topic id (topics only).
                 sourceClusterId:
                   type: string
-                  description: "Of a mirror: the other cluster."
+                  description: Id of the source cluster (mirrors only).
                 lag:
                   type: integer
                   format: int64
-                  description: Records that a group, a sink connector or a mirror has not taken yet, when that was last looked at.
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
                 connectorStatus:
                   type: object
-                  description: "Of a connector: its state and that of its tasks, as Kafka Connect tells them."
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   type: array
-                  description: "Ready: whether the cluster is as declared."
+                  description: The Ready condition reports whether the cluster matches the spec.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -1717,7 +1726,8 @@ spec:
           x-kubernetes-validations:
             - rule: "(has(self.spec) && has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec) &&
                 has(oldSelf.spec.name) ? oldSelf.spec.name : oldSelf.metadata.name)"
-              message: "spec.name cannot change: what it names would stay behind. Delete this, and declare another"
+              message: spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create
+                another.
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -1755,25 +1765,24 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A stream or table of SQL, or a query that adds to a stream. Its deletion leaves the topic.
+          description: A SQL stream or table, or a query that inserts into a stream. Deleting it keeps the topic.
           properties:
             spec:
               type: object
-              description: "The statement that makes it: CREATE STREAM, CREATE TABLE, or INSERT INTO … SELECT for a query of this
-                name."
+              description: "The defining statement: CREATE STREAM, CREATE TABLE, or INSERT INTO … SELECT for a query with this name."
               properties:
                 statement:
                   type: string
-                  description: The statement itself.
+                  description: Text of the statement.
                   minLength: 1
                   maxLength: 1000000
                 name:
                   type: string
-                  description: "The name in the cluster, where Kubernetes does not take it. Default: metadata.name."
+                  description: "Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name."
                   minLength: 1
                 deletionPolicy:
                   type: string
-                  description: What becomes of it in the cluster when this is deleted.
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
                   enum:
                     - Retain
                     - Delete
@@ -1782,35 +1791,35 @@ spec:
                   message: must have one of statement
             status:
               type: object
-              description: What the operator found.
+              description: Status observed by the operator.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: The generation of the spec that it saw.
+                  description: Generation of the spec that the operator last processed.
                 name:
                   type: string
-                  description: What this stands for in the cluster.
+                  description: The cluster object that this resource manages.
                 secret:
                   type: string
-                  description: The Secret with the password or certificate that the operator made.
+                  description: Secret that holds the generated password or certificate.
                 topicId:
                   type: string
-                  description: Of a topic.
+                  description: Topic id (topics only).
                 sourceClusterId:
                   type: string
-                  description: "Of a mirror: the other cluster."
+                  description: Id of the source cluster (mirrors only).
                 lag:
                   type: integer
                   format: int64
-                  description: Records that a group, a sink connector or a mirror has not taken yet, when that was last looked at.
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
                 connectorStatus:
                   type: object
-                  description: "Of a connector: its state and that of its tasks, as Kafka Connect tells them."
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   type: array
-                  description: "Ready: whether the cluster is as declared."
+                  description: The Ready condition reports whether the cluster matches the spec.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -1846,4 +1855,5 @@ spec:
           x-kubernetes-validations:
             - rule: "(has(self.spec) && has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec) &&
                 has(oldSelf.spec.name) ? oldSelf.spec.name : oldSelf.metadata.name)"
-              message: "spec.name cannot change: what it names would stay behind. Delete this, and declare another"
+              message: spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create
+                another.

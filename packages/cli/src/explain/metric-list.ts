@@ -9,7 +9,7 @@ barnabas_client_metrics{metric,client_id,instance} gauge Latest values that clie
 barnabas_client_metrics_clients gauge Clients that push their metrics to this node.
 barnabas_client_metrics_left_out gauge Client metrics pushes dropped because the node was at capacity.
 barnabas_connect_connectors{state} gauge Connectors by state, reported by the leader worker (connector-count).
-barnabas_connect_dead_letters_total{connector,task} counter Records written to dead-letter topics (deadletterqueue-produce-requests).
+barnabas_connect_dead_letters_total{connector,task} counter Records written to dead letter queue topics (deadletterqueue-produce-requests).
 barnabas_connect_offset_commit_failures_total{connector,task} counter Failed offset commits (offset-commit-failure-percentage).
 barnabas_connect_offset_commit_seconds_total{connector,task} counter Time spent committing offsets (offset-commit-avg-time-ms).
 barnabas_connect_offset_commits_total{connector,task} counter Offset commits (offset-commit-completion-total).
@@ -73,8 +73,8 @@ barnabas_gateway_subscribe_streams gauge Open Subscribe streams.
 barnabas_gateway_subscribe_unacknowledged_records gauge Records pushed to members and not acknowledged.
 barnabas_group_heartbeat_seconds histogram Heartbeat latency, excluding the time that the member allowed the heartbeat to be held.
 barnabas_group_heartbeats_held gauge Heartbeats held until there is an update for their members.
-barnabas_group_lag_records{group,topic} gauge Records that a group has not consumed, summed over the partitions of a topic; at its coordinator, as of the scrape before (ConsumerLag, records-lag-max).
-barnabas_group_lag_seconds{group,topic} gauge Age of the oldest record that a group has not consumed in a topic; at its coordinator, as of the scrape before.
+barnabas_group_lag_records{group,topic} gauge Records that a group has not consumed, summed over the partitions of a topic. Reported by its coordinator, as of the previous scrape (ConsumerLag, records-lag-max).
+barnabas_group_lag_seconds{group,topic} gauge Age of the oldest record that a group has not consumed in a topic. Reported by its coordinator, as of the previous scrape.
 barnabas_group_load_seconds histogram Time from becoming leader of a __consumer_offsets partition to the first response (partition-load-time).
 barnabas_group_members gauge Members of groups coordinated by this broker.
 barnabas_group_offset_commits_total counter Offsets committed (OffsetCommitsPerSec).
@@ -89,12 +89,12 @@ barnabas_isr_expands_total counter ISR expansions (IsrExpandsPerSec).
 barnabas_isr_shrinks_total counter ISR shrinks (IsrShrinksPerSec).
 barnabas_leader_partitions gauge Partitions that this broker leads (LeaderCount).
 barnabas_log_cleanup_stalled_partitions{task} gauge Replicas for which retention, compaction or tiering makes no progress (uncleanable-partitions-count).
-barnabas_log_end_offset{topic,partition} gauge End of the log of a partition, of the 1000 largest here (LogEndOffset).
+barnabas_log_end_offset{topic,partition} gauge Log end offset of a partition, for the 1000 largest logs on this broker (LogEndOffset).
 barnabas_log_offline_partitions gauge Partition logs that are offline.
 barnabas_log_open_databases gauge Open partition databases.
 barnabas_log_read_bytes_total{from} counter Bytes of record batches read from partition logs, by source: memory, disk or remote storage.
-barnabas_log_size_bytes{topic,partition} gauge Bytes in the log of a partition, of the 1000 largest here (Size).
-barnabas_log_start_offset{topic,partition} gauge First offset in the log of a partition, of the 1000 largest here (LogStartOffset).
+barnabas_log_size_bytes{topic,partition} gauge Size in bytes of a partition’s log, for the 1000 largest logs on this broker (Size).
+barnabas_log_start_offset{topic,partition} gauge Log start offset of a partition, for the 1000 largest logs on this broker (LogStartOffset).
 barnabas_log_tail_cache_bytes gauge Bytes of recent batches in memory.
 barnabas_log_write_seconds{synced} histogram Duration of one coalesced write to a partition log, with or without a sync.
 barnabas_log_written_bytes_total counter Bytes of record batches written to partition logs.
@@ -115,11 +115,11 @@ barnabas_producer_ids gauge Idempotent producers tracked by the partitions on th
 barnabas_queued_request_bytes gauge Bytes waiting to be written to disk; see queued.max.request.bytes.
 barnabas_quota_throttle_ms_total{quota,entity} counter Milliseconds for which callers were throttled, by the exceeded quota and the entity it is set for
 barnabas_reassigning_partitions gauge Partitions led by this broker that are being reassigned (ReassigningPartitions).
-barnabas_remote_copy_bytes_total counter Bytes of closed segments copied to the remote store (RemoteCopyBytesPerSec).
-barnabas_remote_copy_lag_bytes gauge Bytes of closed segments led here that the remote store lacks (RemoteCopyLagBytes).
-barnabas_remote_errors_total{call} counter Calls of the remote store that failed, by kind (RemoteCopyErrorsPerSec, RemoteFetchErrorsPerSec, RemoteDeleteErrorsPerSec).
-barnabas_remote_fetch_bytes_total counter Bytes read from the remote store (RemoteFetchBytesPerSec).
-barnabas_remote_requests_total{call} counter Calls of the remote store, by kind (RemoteCopyRequestsPerSec, RemoteFetchRequestsPerSec, RemoteDeleteRequestsPerSec).
+barnabas_remote_copy_bytes_total counter Bytes of closed segments copied to remote storage (RemoteCopyBytesPerSec).
+barnabas_remote_copy_lag_bytes gauge Bytes of closed segments that this leader has not yet copied to remote storage (RemoteCopyLagBytes).
+barnabas_remote_errors_total{call} counter Failed requests to remote storage, by kind (RemoteCopyErrorsPerSec, RemoteFetchErrorsPerSec, RemoteDeleteErrorsPerSec).
+barnabas_remote_fetch_bytes_total counter Bytes read from remote storage (RemoteFetchBytesPerSec).
+barnabas_remote_requests_total{call} counter Requests to remote storage, by kind (RemoteCopyRequestsPerSec, RemoteFetchRequestsPerSec, RemoteDeleteRequestsPerSec).
 barnabas_replica_max_lag gauge Maximum lag in records of the follower replicas on this broker (MaxLag).
 barnabas_replication_bytes_in_total counter Bytes of batches received from leaders (ReplicationBytesInPerSec).
 barnabas_replication_bytes_out_total counter Bytes of batches sent to followers (ReplicationBytesOutPerSec).
@@ -140,7 +140,7 @@ barnabas_subscribe_streams gauge Open Subscribe streams.
 barnabas_subscribe_unacknowledged_records gauge Records pushed to members and not acknowledged.
 barnabas_tenant_bytes_in_total{tenant} counter Bytes of batches appended to topics of a tenant.
 barnabas_tenant_bytes_out_total{tenant} counter Bytes of batches of a tenant’s topics sent to consumers.
-barnabas_tenant_size_bytes{tenant} gauge Bytes in the logs of a tenant’s partitions led here.
+barnabas_tenant_size_bytes{tenant} gauge Bytes in the logs of a tenant’s partitions that this broker leads.
 barnabas_tls_certificate_days_left{listener} gauge Days until the certificate in use expires.
 barnabas_transaction_partitions_loading gauge Partitions of __transaction_state that are being loaded.
 barnabas_transactional_ids gauge Transactional ids coordinated by this broker.

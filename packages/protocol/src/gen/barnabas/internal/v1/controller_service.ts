@@ -13,61 +13,60 @@ import { Endpoint, FeatureRange, MetadataRecord } from "./metadata_record.js";
 
 /** Asks the controller to watch a broker's connection. */
 export interface WatchBrokerRequest {
-  /** node.id. */
+  /** The node id (node.id). */
   brokerId: number;
   /** The epoch of its current registration. */
   brokerEpoch: number;
 }
 
-/** The controller watches the connection from now on. */
+/** Confirms that the controller is watching the connection. */
 export interface WatchBrokerResponse {
 }
 
-/** A broker joins. */
+/** Registers a broker. */
 export interface RegisterBrokerRequest {
-  /** node.id. */
+  /** The node id (node.id). */
   brokerId: number;
   /** The cluster that the broker's disk belongs to; empty on a new disk. */
   clusterId: string;
   /** A UUID in base64url, new at each start of the process. */
   incarnationId: string;
-  /** Where it is reached. */
+  /** The broker's endpoints. */
   endpoints: Endpoint[];
   /** broker.rack; empty if none. */
   rack: string;
   /**
-   * The broker epoch under which this broker last stopped in good order, with all its logs synced; -1
-   * if it did not, or is new. Where a topic is not fsynced before it is acknowledged (flush.messages
-   * other than 1), a broker that did not may have lost what it had promised: it is no longer known to
-   * hold everything committed (KIP-966).
+   * The broker epoch of the last clean shutdown, with all logs synced; -1 if the shutdown was unclean or the broker is
+   * new. If a topic acknowledges writes before fsync (flush.messages other than 1), an unclean shutdown may lose
+   * acknowledged records, so the broker is no longer assumed to have all committed records (KIP-966).
    */
   previousBrokerEpoch: number;
   /**
-   * The feature levels that this broker can work with; none means metadata.version 1 and nothing else.
-   * UNSUPPORTED_VERSION where the cluster is outside of them.
+   * The feature levels that this broker supports; empty means only metadata.version 1. Registration fails with
+   * UNSUPPORTED_VERSION if the cluster's levels are outside these ranges.
    */
   features: FeatureRange[];
   /** log.flush.interval.messages that this broker was started with; 0 means 1. */
   flushIntervalMessages: number;
   /**
-   * Made with the broker's log directory. With another one than before the broker has lost its disk: it leaves
-   * ISR and eligible replicas, and what it alone held stays without a leader. Absent if it cannot say.
+   * Generated when the log directory is created. A changed id means that the broker has lost its disk: it leaves the
+   * ISR and the eligible leader replicas, and partitions that only it held stay leaderless. Absent if unknown.
    */
   logDirectoryId?:
     | string
     | undefined;
   /**
-   * barnabas.machine: where its process runs. Replicas of a partition go to different machines, as far as there
-   * are enough. Absent if it cannot say.
+   * barnabas.machine: the host that runs the broker. Replicas of a partition are placed on different machines if there
+   * are enough. Absent if unknown.
    */
   machine?:
     | string
     | undefined;
-  /** What the broker has seen of the metadata, also in its previous run. Absent if it does not know. */
+  /** The latest metadata that the broker has seen, including in its previous run. Absent if unknown. */
   seen?: MetadataSeen | undefined;
 }
 
-/** What a broker has seen of the metadata. A controller that has less was restored from an older copy. */
+/** The latest metadata that a broker has seen. A controller that is behind it was restored from an older copy. */
 export interface MetadataSeen {
   /** The metadata offset that it had applied, exclusive. */
   metadataOffset: number;
@@ -79,9 +78,9 @@ export interface MetadataSeen {
   nextProducerId: number;
 }
 
-/** It has joined, fenced. */
+/** The result of a registration. The broker starts out fenced. */
 export interface RegisterBrokerResponse {
-  /** For heartbeats and everything else that the broker asks of the controller. */
+  /** The epoch that the broker sends in heartbeats and all other controller requests. */
   brokerEpoch: number;
   /** The cluster's id. */
   clusterId: string;
@@ -96,78 +95,78 @@ export interface RegisterBrokerResponse {
   isMetadataOlder?: boolean | undefined;
 }
 
-/** A broker is alive. */
+/** A broker's heartbeat. */
 export interface BrokerHeartbeatRequest {
-  /** node.id. */
+  /** The node id (node.id). */
   brokerId: number;
-  /** From registration. */
+  /** The broker epoch from registration. */
   brokerEpoch: number;
   /** The metadata offset up to which the broker has applied the log, exclusive. */
   metadataOffset: number;
-  /** The broker does not want to serve yet. */
+  /** The broker is not ready to serve and wants to stay fenced. */
   wantFence: boolean;
-  /** The broker wants to stop: move its leaderships away first. */
+  /** The broker requests a controlled shutdown, which first moves leadership to other brokers. */
   wantShutDown: boolean;
-  /** What tenants have in the partitions that the broker leads; absent where none has any. */
+  /** Tenant usage in the partitions that the broker leads; absent if there is none. */
   tenants?:
     | TenantUsages
     | undefined;
   /**
-   * Replicas that take no records, since their disk is full: others lead in their place as far as those in sync
-   * have room. Absent: each has room, or the broker cannot say.
+   * Replicas that reject writes because their disk is full. Leadership moves to an in-sync replica with free space, if
+   * there is one. Absent if no disk is full or the broker does not report this.
    */
   fullReplicas?:
     | FullReplicas
     | undefined;
-  /** A number that the broker raises on disk every few seconds, before it reports it. Absent if it keeps none. */
+  /** A counter that the broker increments and persists every few seconds before reporting it. Absent if it keeps none. */
   diskGeneration?: number | undefined;
 }
 
-/** A list that can be absent. */
+/** Wraps a list so that it can be absent. */
 export interface FullReplicas {
-  /** Each topic once. */
+  /** One entry per topic. */
   topics: FullTopic[];
 }
 
 /** Replicas of one topic. */
 export interface FullTopic {
-  /** Its id. */
+  /** The topic id. */
   topicId: string;
-  /** Which, from 0. */
+  /** Partition indexes, from 0. */
   partitions: number[];
 }
 
-/** A list that can be absent. */
+/** Wraps a list so that it can be absent. */
 export interface TenantUsages {
-  /** One for each tenant that has partitions there. */
+  /** One entry per tenant with partitions on the broker. */
   usages: TenantUsage[];
 }
 
-/** What a tenant has at one broker, of partitions that are led there. */
+/** A tenant's usage in the partitions that one broker leads. */
 export interface TenantUsage {
-  /** Its name. */
+  /** The tenant name. */
   name: string;
   /** Bytes in the logs. */
   storedBytes: number;
-  /** Bytes a second that were written lately. */
+  /** Recent write rate in bytes per second. */
   writeRate: number;
-  /** Bytes a second that were read lately. */
+  /** Recent read rate in bytes per second. */
   readRate: number;
 }
 
-/** What the controller thinks of the broker. */
+/** The broker's state according to the controller. */
 export interface BrokerHeartbeatResponse {
-  /** Its metadata is recent enough to serve. */
+  /** The broker's metadata is recent enough for it to serve. */
   caughtUp: boolean;
-  /** It is not to serve. */
+  /** The broker is fenced and must not serve. */
   fenced: boolean;
-  /** Its leaderships have been moved as far as they can be: it may stop now. */
+  /** Leadership has been moved wherever possible, so the broker may shut down. */
   shouldShutDown: boolean;
-  /** Where the metadata log ended when the heartbeat arrived: what had become of the broker by then is below it. */
+  /** The metadata log end offset when the heartbeat arrived. All earlier changes to the broker's state are below it. */
   metadataOffset?:
     | number
     | undefined;
-  /** Tenants that store as much as they may: leaders take no more of their clients' records. Absent: none does. */
+  /** Tenants that have reached their storage limit; leaders reject their writes. Absent if there are none. */
   fullTenants?:
     | TenantNames
     | undefined;
@@ -175,29 +174,29 @@ export interface BrokerHeartbeatResponse {
   isMetadataOlder?: boolean | undefined;
 }
 
-/** A list that can be absent. */
+/** Wraps a list so that it can be absent. */
 export interface TenantNames {
-  /** Their names. */
+  /** The tenant names. */
   names: string[];
 }
 
-/** Asks for the log. */
+/** Subscribes to the metadata log. */
 export interface FollowMetadataRequest {
-  /** Node id of the follower, for the controller's log; -1 for a gateway. */
+  /** The follower's node id, used in the controller's log messages; -1 for a gateway. */
   nodeId: number;
-  /** First offset wanted. */
+  /** The first offset to send. */
   fromOffset: number;
-  /** The cluster that the follower belongs to; empty if it does not know yet. */
+  /** The follower's cluster id; empty if it is not known yet. */
   clusterId: string;
 }
 
-/** A part of the log. */
+/** The next part of the metadata log. */
 export interface FollowMetadataResponse {
   /** The cluster's id. */
   clusterId: string;
   /** Node id of the active controller as this controller knows it, or -1. */
   leaderId: number;
-  /** Who votes, and where they are reached: in the first message, and again when it has changed; else empty. */
+  /** The voters and their endpoints. Sent in the first message and after each change; otherwise empty. */
   voters: QuorumVoter[];
   part?:
     | { $case: "snapshot"; snapshot: MetadataSnapshotChunk }
@@ -205,13 +204,13 @@ export interface FollowMetadataResponse {
     | undefined;
 }
 
-/** A piece of a snapshot. */
+/** A chunk of a snapshot. */
 export interface MetadataSnapshotChunk {
   /** First offset that the snapshot does not contain. */
   endOffset: number;
   /** The records that make up the image. */
   records: MetadataRecord[];
-  /** No more pieces follow. */
+  /** This is the last chunk. */
   last: boolean;
   /** Raft term in which the last record before end_offset was written. */
   term: number;
@@ -221,53 +220,53 @@ export interface MetadataSnapshotChunk {
 export interface MetadataRecordBatch {
   /** Offset of the first record. */
   baseOffset: number;
-  /** In order; they were committed together. */
+  /** The records, in order. They were committed atomically. */
   records: MetadataRecord[];
-  /** First offset that follows. */
+  /** The offset after the last record. */
   endOffset: number;
   /** Raft term in which they were written. */
   term: number;
 }
 
-/** Asks for producer ids. */
+/** Requests a block of producer ids. */
 export interface AllocateProducerIdsRequest {
-  /** node.id. */
+  /** The node id (node.id). */
   brokerId: number;
-  /** From registration. */
+  /** The broker epoch from registration. */
   brokerEpoch: number;
 }
 
-/** A block of ids for this broker alone. */
+/** A block of producer ids reserved for this broker. */
 export interface AllocateProducerIdsResponse {
-  /** First id. */
+  /** The first id in the block. */
   firstProducerId: number;
-  /** How many. */
+  /** The number of ids in the block. */
   count: number;
 }
 
-/** Asks for topics that a client has asked about. */
+/** Requests the automatic creation of topics. */
 export interface AutoCreateTopicsRequest {
-  /** Their names. */
+  /** The topic names. */
   names: string[];
 }
 
-/** What became of each. */
+/** The result for each topic. */
 export interface AutoCreateTopicsResponse {
-  /** In the order of the request; UNKNOWN_TOPIC_OR_PARTITION where auto.create.topics.enable is false. */
+  /** In request order. UNKNOWN_TOPIC_OR_PARTITION if auto.create.topics.enable is false. */
   results: CreateTopicsResult[];
-  /** Metadata at or past this offset shows the topics. */
+  /** Metadata at or after this offset includes the topics. */
   metadataOffset: number;
 }
 
-/** Asks for an internal topic. */
+/** Requests the creation of an internal topic. */
 export interface CreateInternalTopicRequest {
-  /** Its name; one of an internal topic. */
+  /** The name of an internal topic. */
   name: string;
-  /** Partitions. */
+  /** The number of partitions. */
   partitions: number;
-  /** Replicas of each. Where fewer brokers serve, it is as many as serve. */
+  /** The replication factor. It is capped at the number of available brokers. */
   replicationFactor: number;
-  /** Its configuration. */
+  /** The topic configuration. */
   configs: { [key: string]: string };
 }
 
@@ -276,113 +275,113 @@ export interface CreateInternalTopicRequest_ConfigsEntry {
   value: string;
 }
 
-/** What became of it. */
+/** The result of creating an internal topic. */
 export interface CreateInternalTopicResponse {
   /**
-   * INVALID_TOPIC_EXCEPTION for any other topic; INVALID_REPLICATION_FACTOR while no broker serves. The
-   * replication factor is that of the topic.
+   * INVALID_TOPIC_EXCEPTION if the topic is not internal; INVALID_REPLICATION_FACTOR while no broker is available. It
+   * contains the topic's actual replication factor.
    */
   result:
     | CreateTopicsResult
     | undefined;
-  /** Metadata at or past this offset shows the topic. */
+  /** Metadata at or after this offset includes the topic. */
   metadataOffset: number;
-  /** The topic was made for this request, and not before. */
+  /** This request created the topic; false if it already existed. */
   created: boolean;
 }
 
-/** Asks for in-sync sets. */
+/** Proposes ISR changes. */
 export interface AlterPartitionRequest {
   /** node.id of the leader. */
   brokerId: number;
-  /** From registration. */
+  /** The broker epoch from registration. */
   brokerEpoch: number;
-  /** A partition at most once. */
+  /** At most one entry per partition. */
   partitions: AlterPartitionEntry[];
 }
 
-/** The in-sync set that a leader wants. */
+/** The ISR that a leader proposes for a partition. */
 export interface AlterPartitionEntry {
-  /** Its topic. */
+  /** The topic id. */
   topicId: string;
-  /** From 0. */
+  /** The partition index, from 0. */
   partition: number;
-  /** In which the sender leads. */
+  /** The sender's leader epoch. */
   leaderEpoch: number;
-  /** That the change builds on. */
+  /** The partition epoch that the change is based on. */
   partitionEpoch: number;
-  /** The whole new in-sync set. */
+  /** The complete new ISR. */
   isr: IsrMember[];
 }
 
-/** A member of an in-sync set. */
+/** A member of an ISR. */
 export interface IsrMember {
-  /** node.id. */
+  /** The node id (node.id). */
   brokerId: number;
   /**
-   * Of the registration that the leader has seen the replica speak under; -1 for the leader itself.
-   * Another one now means that the replica has restarted since (KIP-903).
+   * The replica's broker epoch as the leader last saw it; -1 for the leader itself. If it differs from the current
+   * epoch, the replica has restarted since (KIP-903).
    */
   brokerEpoch: number;
 }
 
-/** What became of each. */
+/** The result for each partition. */
 export interface AlterPartitionResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: AlterPartitionResult[];
 }
 
-/** What became of one. */
+/** The result for one partition. */
 export interface AlterPartitionResult {
-  /** Its topic. */
+  /** The topic id. */
   topicId: string;
-  /** From 0. */
+  /** The partition index, from 0. */
   partition: number;
   /**
-   * FENCED_LEADER_EPOCH (or NOT_CONTROLLER for an epoch that is ahead), INVALID_UPDATE_VERSION (another
-   * partition epoch), INELIGIBLE_REPLICA (a member is fenced, has restarted, or is new and leaving),
-   * INVALID_REQUEST, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NEW_LEADER_ELECTED (done, and with it
-   * the leader epoch is over: a reassignment was completed, or a broker that shuts down could hand over);
-   * absent on success. Either way the rest says how the partition stands now, where it exists. The
-   * ISR may be smaller than what was asked for: members that are leaving are not kept where others are enough.
+   * Absent on success. Errors: FENCED_LEADER_EPOCH (or NOT_CONTROLLER if the epoch is ahead of the controller's),
+   * INVALID_UPDATE_VERSION (wrong partition epoch), INELIGIBLE_REPLICA (a member is fenced, has restarted, or is being
+   * added while it shuts down), INVALID_REQUEST, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NEW_LEADER_ELECTED (the
+   * change was applied and ended the leader epoch, because it completed a reassignment or let a broker in controlled
+   * shutdown hand over). In all cases the other fields give the partition's current state, if it exists. The ISR may be
+   * smaller than proposed: members that are shutting down are dropped if enough others remain.
    */
   error:
     | Error
     | undefined;
-  /** Broker id, or -1. */
+  /** The leader's broker id, or -1. */
   leader: number;
-  /** Its epoch. */
+  /** The current leader epoch. */
   leaderEpoch: number;
-  /** The in-sync set. */
+  /** The current ISR. */
   isr: number[];
-  /** The partition's epoch. */
+  /** The current partition epoch. */
   partitionEpoch: number;
   /**
-   * Out of the ISR, but eligible to lead. While there is any, the high watermark must not advance, whatever
-   * min.insync.replicas the leader knows: they are counted on to hold everything committed (KIP-966).
+   * Replicas outside the ISR that are eligible to lead. While there are any, the high watermark must not advance,
+   * whatever the leader's value of min.insync.replicas, because they must have all committed records (KIP-966).
    */
   eligibleLeaderReplicas: number[];
 }
 
-/** Tells of replicas that cannot be used. */
+/** Reports offline replicas. */
 export interface ReportOfflineReplicasRequest {
-  /** node.id. */
+  /** The node id (node.id). */
   brokerId: number;
-  /** From registration. */
+  /** The broker epoch from registration. */
   brokerEpoch: number;
-  /** Which. */
+  /** The offline replicas. */
   replicas: OfflineReplica[];
 }
 
 /** A replica that cannot be used. */
 export interface OfflineReplica {
-  /** Its topic. */
+  /** The topic id. */
   topicId: string;
-  /** From 0. */
+  /** The partition index, from 0. */
   partition: number;
-  /** As the broker knew it. */
+  /** The leader epoch known to the broker. */
   leaderEpoch: number;
-  /** Records of it are lost. Absent: it cannot be used, and may be whole. */
+  /** The records that the replica has lost. If absent, the replica is unusable but may be intact. */
   lost?:
     | LostRecords
     | undefined;
@@ -393,25 +392,25 @@ export interface OfflineReplica {
   retry?: boolean | undefined;
 }
 
-/** Records that a replica does not have any more. */
+/** A range of records that a replica has lost. */
 export interface LostRecords {
-  /** The first offset that is lost, or -1 if it is not known. */
+  /** The first lost offset, or -1 if unknown. */
   fromOffset: number;
-  /** The next offset that is there, or -1 if it is not known. */
+  /** The first intact offset after the loss, or -1 if unknown. */
   toOffset: number;
 }
 
-/** The controller knows. */
+/** Acknowledges the report. */
 export interface ReportOfflineReplicasResponse {
-  /** Metadata at or past this offset shows the changes. */
+  /** Metadata at or after this offset includes the changes. */
   metadataOffset: number;
 }
 
-/** Asks about the quorum. */
+/** Requests the state of the quorum. */
 export interface DescribeQuorumRequest {
 }
 
-/** The quorum. */
+/** The state of the quorum. */
 export interface DescribeQuorumResponse {
   /** The cluster's id. */
   clusterId: string;
@@ -423,72 +422,72 @@ export interface DescribeQuorumResponse {
   committedOffset: number;
   /** The voters. */
   voters: QuorumVoter[];
-  /** The feature levels that this controller can work with. */
+  /** The feature levels that this controller supports. */
   features: FeatureRange[];
 }
 
 /** A voter. */
 export interface QuorumVoter {
-  /** node.id. */
+  /** The node id (node.id). */
   id: number;
-  /** Where other services reach it. */
+  /** The host at which other services reach it. */
   host: string;
-  /** Where other services reach it. */
+  /** The port at which other services reach it. */
   port: number;
-  /** As the leader knows it: first log offset the voter does not hold. -1 if this controller does not lead. */
+  /** The voter's log end offset as known to the leader; -1 if this controller is not the leader. */
   logEndOffset: number;
-  /** Milliseconds since the leader last heard from it; -1 if this controller does not lead. */
+  /** Milliseconds since the leader last heard from it; -1 if this controller is not the leader. */
   lastContactMs: number;
 }
 
-/** What the leader of a mirror partition has learned. */
+/** Updates the state of a mirror partition. */
 export interface AlterMirrorPartitionRequest {
   /** node.id of the leader. */
   brokerId: number;
-  /** From registration. */
+  /** The broker epoch from registration. */
   brokerEpoch: number;
-  /** Its topic. */
+  /** The topic id. */
   topicId: string;
-  /** From 0. */
+  /** The partition index, from 0. */
   partition: number;
-  /** The one in which it leads. */
+  /** The sender's leader epoch. */
   leaderEpoch: number;
-  /** All of the source's leader epochs that count, and where they begin here. */
+  /** All relevant leader epochs of the source, with their start offsets in the mirror. */
   sourceEpochs: SourceEpoch[];
   /**
-   * The source has other records from this offset on: all replicas are to drop theirs, and a new leader epoch begins.
-   * Absent: nothing is to go.
+   * The offset at which the source has diverged. All replicas truncate to it, and a new leader epoch begins. Absent if
+   * no truncation is needed.
    */
   cutOffset?:
     | number
     | undefined;
-  /** Where the leader's log ends; for reports of a cut. */
+  /** The leader's log end offset, used to report a truncation. */
   logEndOffset: number;
-  /** The topic that is followed, where the metadata log does not have its id yet; absent otherwise. */
+  /** The source topic, if the metadata log does not have its id yet; otherwise absent. */
   source?: MirrorSource | undefined;
 }
 
-/** It is committed. */
+/** Confirms that the update is committed. */
 export interface AlterMirrorPartitionResponse {
 }
 
-/** A gateway is alive, or about to stop. */
+/** A gateway's heartbeat, which may announce its shutdown. */
 export interface GatewayHeartbeatRequest {
-  /** Gateways with the same text stand in for each other before clients. The controller only compares it. */
+  /** Gateways with the same value are interchangeable for clients. The controller only compares it for equality. */
   set: string;
-  /** New at each start of the gateway: several may have one address. */
+  /** New at each start of the gateway, because several gateways may share an address. */
   incarnationId: string;
-  /** Where its clients reach it. */
+  /** The address at which clients reach the gateway. */
   address:
     | GatewayAddress
     | undefined;
-  /** It is about to stop, and is not named any more, whatever it says later. */
+  /** The gateway is shutting down. It is no longer listed as alive, even if it sends more heartbeats. */
   leaving: boolean;
 }
 
-/** Where clients reach a gateway. */
+/** The address at which clients reach a gateway. */
 export interface GatewayAddress {
-  /** A name or an IP address. */
+  /** A host name or an IP address. */
   host: string;
   /** From 1 to 65535. */
   port: number;
@@ -496,11 +495,11 @@ export interface GatewayAddress {
 
 /** The gateways of the set. */
 export interface GatewayHeartbeatResponse {
-  /** Of those that were heard from in the last 3 seconds and are not leaving; each address once. */
+  /** The distinct addresses of gateways that sent a heartbeat in the last 3 seconds and are not shutting down. */
   alive: GatewayAddress[];
-  /** Of those that are leaving, unless another has the address. */
+  /** The addresses of gateways that are shutting down, unless another gateway has the same address. */
   leaving: GatewayAddress[];
-  /** The controller has not listened for 3 seconds yet: gateways that it does not name may be alive. */
+  /** The controller has been receiving heartbeats for less than 3 seconds, so the list may be incomplete. */
   partial: boolean;
 }
 
@@ -3463,9 +3462,9 @@ export const GatewayHeartbeatResponse = {
 };
 
 /**
- * What controllers offer to brokers and gateways, beside barnabas.v1.AdminService, which they
- * serve for them to pass requests on to. All but FollowMetadata and DescribeQuorum are for the
- * active controller; others answer NOT_CONTROLLER.
+ * The controller API for brokers and gateways. Controllers also serve barnabas.v1.AdminService for forwarded requests.
+ * Only the active controller handles these RPCs, except FollowMetadata and DescribeQuorum; other controllers return
+ * NOT_CONTROLLER.
  */
 export type ControllerServiceDefinition = typeof ControllerServiceDefinition;
 export const ControllerServiceDefinition = {
@@ -3473,8 +3472,8 @@ export const ControllerServiceDefinition = {
   fullName: "barnabas.internal.v1.ControllerService",
   methods: {
     /**
-     * A broker joins, or joins again after a restart. DUPLICATE_BROKER_REGISTRATION while another
-     * incarnation of the id is alive; INCONSISTENT_CLUSTER_ID for a broker of another cluster.
+     * Registers a broker, including after a restart. Fails with DUPLICATE_BROKER_REGISTRATION while another incarnation
+     * of the id is alive, and with INCONSISTENT_CLUSTER_ID if the broker belongs to another cluster.
      */
     registerBroker: {
       name: "RegisterBroker",
@@ -3484,7 +3483,7 @@ export const ControllerServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** A broker is alive. STALE_BROKER_EPOCH means: register again. */
+    /** Renews a broker's session. After STALE_BROKER_EPOCH, the broker must register again. */
     brokerHeartbeat: {
       name: "BrokerHeartbeat",
       requestType: BrokerHeartbeatRequest,
@@ -3515,7 +3514,7 @@ export const ControllerServiceDefinition = {
       responseStream: true,
       options: {},
     },
-    /** Hands a block of producer ids to a broker (KIP-730). */
+    /** Allocates a block of producer ids to a broker (KIP-730). */
     allocateProducerIds: {
       name: "AllocateProducerIds",
       requestType: AllocateProducerIdsRequest,
@@ -3525,8 +3524,8 @@ export const ControllerServiceDefinition = {
       options: {},
     },
     /**
-     * Creates topics that a client has asked about and that do not exist, with the cluster's defaults,
-     * where auto.create.topics.enable is true.
+     * Creates missing topics that a client has requested, with the cluster's defaults, if auto.create.topics.enable is
+     * true.
      */
     autoCreateTopics: {
       name: "AutoCreateTopics",
@@ -3537,8 +3536,8 @@ export const ControllerServiceDefinition = {
       options: {},
     },
     /**
-     * Creates a topic that Barnabas keeps for itself, as the broker that needs it first describes it. One
-     * that exists by now is left as it is and is no error.
+     * Creates an internal topic with the settings of the first broker that needs it. If the topic already exists, the
+     * call succeeds and changes nothing.
      */
     createInternalTopic: {
       name: "CreateInternalTopic",
@@ -3548,7 +3547,7 @@ export const ControllerServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** A leader changes the in-sync set of partitions that it leads (KIP-497). */
+    /** Changes the ISR of partitions that the caller leads (KIP-497). */
     alterPartition: {
       name: "AlterPartition",
       requestType: AlterPartitionRequest,
@@ -3558,9 +3557,9 @@ export const ControllerServiceDefinition = {
       options: {},
     },
     /**
-     * A broker cannot use replicas that it holds: their disk has failed or is full, or their log is
-     * corrupt. They leave the ISR and the eligible replicas, and another replica leads, as far as there
-     * is any that holds everything committed.
+     * Reports replicas that a broker cannot use because their disk has failed or is full, or their log is corrupt. They
+     * are removed from the ISR and the eligible leader replicas, and leadership moves to another replica if one has all
+     * committed records.
      */
     reportOfflineReplicas: {
       name: "ReportOfflineReplicas",
@@ -3571,8 +3570,8 @@ export const ControllerServiceDefinition = {
       options: {},
     },
     /**
-     * The leader of a mirror partition has learned something of its source that its successors must know.
-     * STALE_BROKER_EPOCH, FENCED_LEADER_EPOCH, UNKNOWN_TOPIC_ID, INVALID_REQUEST (the topic is no mirror now).
+     * Stores state about the source of a mirror partition that future leaders need. Errors: STALE_BROKER_EPOCH,
+     * FENCED_LEADER_EPOCH, UNKNOWN_TOPIC_ID, INVALID_REQUEST (the topic is not currently a mirror).
      */
     alterMirrorPartition: {
       name: "AlterMirrorPartition",
@@ -3583,8 +3582,8 @@ export const ControllerServiceDefinition = {
       options: {},
     },
     /**
-     * A gateway is alive, and hears which others of its set are. Nothing of it is stored. INVALID_REQUEST without an
-     * incarnation or an address.
+     * Renews a gateway's lease and returns the live gateways of its set. Nothing is persisted. Fails with INVALID_REQUEST
+     * if the incarnation id or the address is missing.
      */
     gatewayHeartbeat: {
       name: "GatewayHeartbeat",
@@ -3594,7 +3593,7 @@ export const ControllerServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Who leads, as this controller knows. Any controller serves it. */
+    /** Describes the quorum as this controller sees it. Any controller serves it. */
     describeQuorum: {
       name: "DescribeQuorum",
       requestType: DescribeQuorumRequest,

@@ -9,23 +9,23 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { StreamsEndpoint, StreamsTasks, StreamsTopology } from "../../v1/streams_group.js";
 
-/** How far a member has come on its way to the target assignment. */
+/** A member's progress in reconciling with the target assignment. */
 export enum GroupMemberState {
   /** UNSPECIFIED - Never written. */
   UNSPECIFIED = 0,
-  /** STABLE - Owns what the target assignment of its epoch gives it. */
+  /** STABLE - The member owns its target assignment for its epoch. */
   STABLE = 1,
-  /** UNREVOKED_PARTITIONS - Has been told to give partitions up and has not confirmed that it did. */
+  /** UNREVOKED_PARTITIONS - The member was asked to revoke partitions and has not confirmed it yet. */
   UNREVOKED_PARTITIONS = 2,
-  /** UNRELEASED_PARTITIONS - Waits for partitions that others still own. */
+  /** UNRELEASED_PARTITIONS - The member is waiting for partitions that other members still own. */
   UNRELEASED_PARTITIONS = 3,
 }
 
 /** Type 1: a committed offset. */
 export interface OffsetCommitKey {
-  /** group.id. */
+  /** The group id. */
   groupId: string;
-  /** A UUID in base64url: a topic created again under the same name has no committed offsets. */
+  /** A UUID in base64url, so that a topic recreated under the same name has no committed offsets. */
   topicId: string;
   /** Partition number. */
   partition: number;
@@ -35,86 +35,86 @@ export interface OffsetCommitKey {
 export interface OffsetCommitValue {
   /** The next offset that the group will read. */
   offset: number;
-  /** Leader epoch of the last record consumed; -1: not known. */
+  /** Leader epoch of the last record consumed; -1 if unknown. */
   leaderEpoch: number;
-  /** Whatever the consumer has attached, offset.metadata.max.bytes at most. */
+  /** Arbitrary metadata from the consumer, limited to offset.metadata.max.bytes. */
   metadata: string;
   /** When it was committed, in milliseconds since 1970. */
   commitTimestampMs: number;
-  /** The topic's name when it was committed: for people. */
+  /** The topic's name at the time of the commit. Informational. */
   topic: string;
   /**
-   * How often the group had gone back in the partition: of two commits of a member, the one with the higher
-   * count is the later one, and of the same count the one with the higher offset.
+   * How many times the group had rewound in the partition. It orders a member's commits: the higher count is later and,
+   * for equal counts, the higher offset.
    */
   rewinds: number;
-  /** Copied from the cluster that the topic mirrors: it does not expire while the topic is a mirror. */
+  /** The offset was copied from the topic's source cluster. It does not expire while the topic is a mirror. */
   mirrored?:
     | boolean
     | undefined;
   /**
-   * The topic was deleted, and the offset does not count. One such record is kept of each topic until it expires: for
-   * members that begin with a topic of the same name. A release that does not know this sees an offset of no topic.
+   * The topic was deleted, so the offset is invalid. One such record per topic is kept until it expires, for members
+   * that start reading a new topic with the same name. Older releases see an offset of an unknown topic.
    */
   deleted?: boolean | undefined;
 }
 
 /** Type 3: a group. */
 export interface GroupKey {
-  /** group.id. */
+  /** The group id. */
   groupId: string;
 }
 
 /** Value of type 3. */
 export interface GroupValue {
-  /** Grows when the members, what they subscribe to, or the topics they subscribe to change. */
+  /** Incremented when the members, their subscriptions or the subscribed topics change. */
   epoch: number;
-  /** Of the topics subscribed to, as the target assignment saw them; 0: nothing is subscribed to. */
+  /** Hash of the subscribed topics' metadata when the target assignment was computed; 0 if there are no subscriptions. */
   metadataHash: number;
-  /** Since when the group has had no members, in milliseconds since 1970; -1 while it has some. */
+  /** When the group became empty, in milliseconds since 1970; -1 while it has members. */
   emptySinceMs: number;
   /**
-   * Where the members assign: their last generation, whose number is `epoch`. A release that does not know it sees a
-   * group without members, and they join again.
+   * For a classic group: its last generation, whose number is `epoch`. Older releases see an empty group, and the
+   * members rejoin.
    */
   classic: ClassicGeneration | undefined;
 }
 
-/** Members of a group that assign the work themselves, and what their leader gave each. */
+/** A generation of a classic group: its members, and the assignments that the group leader computed. */
 export interface ClassicGeneration {
-  /** What the members are. */
+  /** The protocol type, such as "consumer". */
   protocolType: string;
-  /** The way to assign that was chosen. */
+  /** The selected protocol (assignment strategy). */
   protocol: string;
-  /** Who assigned. */
+  /** The member id of the group leader. */
   leaderId: string;
-  /** In the order in which they came. */
+  /** In join order. */
   members: ClassicMember[];
 }
 
-/** One of them. */
+/** A member of a classic group. */
 export interface ClassicMember {
   /** The member's id. */
   memberId: string;
   /** group.instance.id of a static member; empty for others. */
   instanceId: string;
-  /** client.id; for people. */
+  /** client.id. Informational. */
   clientId: string;
-  /** The address that the member came from; for people. */
+  /** The member's client address. Informational. */
   clientHost: string;
-  /** The member may be silent for so many milliseconds. */
+  /** Session timeout in milliseconds. */
   sessionTimeoutMs: number;
-  /** Milliseconds that others wait for it to join again. */
+  /** How long a rebalance waits for the member to rejoin, in milliseconds. */
   rebalanceTimeoutMs: number;
-  /** What it gave with the protocol that was chosen. */
+  /** The member's metadata for the selected protocol. */
   metadata: Buffer;
-  /** What the leader gave it. */
+  /** The member's assignment from the group leader. */
   assignment: Buffer;
 }
 
-/** Type 5: a member, as it has described itself. */
+/** Type 5: a member's metadata and subscription. */
 export interface GroupMemberKey {
-  /** group.id. */
+  /** The group id. */
   groupId: string;
   /** The member's id. */
   memberId: string;
@@ -124,43 +124,43 @@ export interface GroupMemberKey {
 export interface GroupMemberValue {
   /** group.instance.id of a static member; empty for others. */
   instanceId: string;
-  /** client.rack; empty: none. */
+  /** client.rack; empty if none. */
   rackId: string;
-  /** client.id; for people. */
+  /** client.id. Informational. */
   clientId: string;
-  /** The address that the member came from; for people. */
+  /** The member's client address. Informational. */
   clientHost: string;
-  /** Topic names subscribed to, sorted. */
+  /** The subscribed topic names, sorted. */
   topicNames: string[];
-  /** Pattern of topic names subscribed to; empty: none. */
+  /** The subscribed topic pattern; empty if none. */
   topicPattern: string;
-  /** Milliseconds that the member may take to give up partitions. */
+  /** Time allowed for the member to revoke partitions, in milliseconds. */
   rebalanceTimeoutMs: number;
-  /** The assignor it prefers; empty: the group's choice. */
+  /** The member's preferred assignor; empty to use the group's. */
   serverAssignor: string;
   /** Counts the streams that the member has opened: a stream with a lower number is fenced. */
   incarnation: number;
-  /** Partitions that another member can work on come to this one only when it says that it is ready for them. */
+  /** Partitions that another member can process move to this member only after it reports that it is ready for them. */
   takesWhenReady: boolean;
-  /** Partitions that it can work on, as it has said last. */
+  /** The partitions that the member last reported it is ready to process. */
   ready: GroupTopicPartitions[];
 }
 
 /** Type 6: the target assignment of a group. */
 export interface GroupTargetKey {
-  /** group.id. */
+  /** The group id. */
   groupId: string;
 }
 
 /** Value of type 6. */
 export interface GroupTargetValue {
-  /** The group epoch for which it was made. */
+  /** The group epoch for which the assignment was computed. */
   assignmentEpoch: number;
 }
 
-/** Type 7: what a member is to own. */
+/** Type 7: a member's target assignment. */
 export interface GroupTargetMemberKey {
-  /** group.id. */
+  /** The group id. */
   groupId: string;
   /** The member's id. */
   memberId: string;
@@ -172,7 +172,7 @@ export interface GroupTopicPartitions {
   topicId: string;
   /** Partition numbers, ascending. */
   partitions: number[];
-  /** In a current assignment: the member epoch at which each of the partitions was given to the member. */
+  /** In a current assignment: the member epoch at which each partition was assigned to the member. */
   assignmentEpochs: number[];
 }
 
@@ -182,9 +182,9 @@ export interface GroupTargetMemberValue {
   topics: GroupTopicPartitions[];
 }
 
-/** Type 8: what a member owns. */
+/** Type 8: a member's current assignment. */
 export interface GroupCurrentAssignmentKey {
-  /** group.id. */
+  /** The group id. */
   groupId: string;
   /** The member's id. */
   memberId: string;
@@ -192,98 +192,98 @@ export interface GroupCurrentAssignmentKey {
 
 /** Value of type 8. */
 export interface GroupCurrentAssignmentValue {
-  /** 0: joining. -2: a static member that has left for a moment. */
+  /** The member epoch. 0 means joining; -2 marks a static member that has left temporarily. */
   memberEpoch: number;
-  /** The epoch before: accepted once more, since the answer that brought the new one may be lost. */
+  /** The previous epoch. It is accepted once more, because the response with the new epoch may have been lost. */
   previousMemberEpoch: number;
   /** See GroupMemberState. */
   state: GroupMemberState;
   /** Partitions that the member owns and keeps. */
   assigned: GroupTopicPartitions[];
-  /** Partitions that it owns until it has confirmed to have given them up. */
+  /** Partitions that the member owns until it confirms their revocation. */
   pendingRevocation: GroupTopicPartitions[];
-  /** Grows whenever one of the two lists above changes: a member confirms a version, not a list. */
+  /** Incremented whenever either list above changes. A member confirms a version, not a list. */
   assignmentVersion: number;
 }
 
-/** Type 9: what a producer commits in a group within its transaction. */
+/** Type 9: the offsets that a producer commits to a group in its transaction. */
 export interface GroupTransactionKey {
-  /** group.id. */
+  /** The group id. */
   groupId: string;
-  /** The producer's. */
+  /** The producer id. */
   producerId: number;
 }
 
-/** Value of type 9. It stays after the transaction, without offsets, so that what is late of it is refused. */
+/** Value of type 9. It remains after the transaction, without offsets, so that late requests are rejected. */
 export interface GroupTransactionValue {
-  /** The transaction's; when it has ended, the one after it: lower ones are refused. */
+  /** The transaction's producer epoch or, after it has ended, the next epoch. Lower epochs are rejected. */
   producerEpoch: number;
-  /** They count once the transaction is committed. */
+  /** Offsets that take effect when the transaction commits. */
   offsets: PendingOffset[];
   /** When this record was written, in milliseconds since 1970. */
   updatedMs: number;
   /**
-   * In this epoch the producer commits offsets here without asking its coordinator, which has noted the group. Needs
-   * level 5 of transaction.version.
+   * In this epoch, the producer may commit offsets to the group without verification, because its transaction
+   * coordinator has registered the group. Requires transaction.version 5.
    */
   isKept: boolean;
 }
 
-/** An offset that is to be committed. */
+/** An offset whose transaction has not committed yet. */
 export interface PendingOffset {
   /** A UUID in base64url. */
   topicId: string;
   /** Partition number. */
   partition: number;
-  /** What is written when the transaction commits. */
+  /** The value that is written when the transaction commits. */
   value: OffsetCommitValue | undefined;
 }
 
 /** Type 10: the topology of a streams group. */
 export interface StreamsTopologyKey {
-  /** group.id. */
+  /** The group id. */
   groupId: string;
 }
 
 /** Value of type 10. */
 export interface StreamsTopologyValue {
-  /** As the member gave it that was the first to have it. */
+  /** The topology, as sent by the first member that had it. */
   topology:
     | StreamsTopology
     | undefined;
-  /** The member that has asked all to end; empty: none. */
+  /** The member that requested the shutdown of all members; empty if none. */
   shutdownBy: string;
 }
 
 /** Key of types 11 to 13. */
 export interface StreamsMemberKey {
-  /** group.id. */
+  /** The group id. */
   groupId: string;
   /** The member's id. */
   memberId: string;
 }
 
-/** Type 11: a member of a streams group, as it has described itself. */
+/** Type 11: the metadata of a streams group member. */
 export interface StreamsMemberValue {
   /** group.instance.id of a static member; empty for others. */
   instanceId: string;
-  /** client.rack; empty: none. */
+  /** client.rack; empty if none. */
   rackId: string;
-  /** client.id; for people. */
+  /** client.id. Informational. */
   clientId: string;
-  /** The address that the member came from; for people. */
+  /** The member's client address. Informational. */
   clientHost: string;
-  /** Milliseconds that the member may take to give up tasks. */
+  /** Time allowed for the member to revoke tasks, in milliseconds. */
   rebalanceTimeoutMs: number;
-  /** Of the topology that the member has. */
+  /** The epoch of the member's topology. */
   topologyEpoch: number;
-  /** Members with the same one share their state. */
+  /** Members with the same process id share their state. */
   processId: string;
-  /** Where it answers questions about its state; absent: nowhere. */
+  /** The endpoint for interactive queries; absent if there is none. */
   userEndpoint:
     | StreamsEndpoint
     | undefined;
-  /** What is known of its place. */
+  /** Tags that describe the member's location. */
   clientTags: { [key: string]: string };
 }
 
@@ -292,29 +292,32 @@ export interface StreamsMemberValue_ClientTagsEntry {
   value: string;
 }
 
-/** Type 12: the tasks that a member is to have. */
+/** Type 12: a member's target tasks. */
 export interface StreamsTargetValue {
-  /** In order of subtopologies and numbers. */
+  /** Sorted by subtopology and task number. */
   tasks: StreamsTasks | undefined;
 }
 
-/** Type 13: the tasks that a member has. */
+/** Type 13: a member's current tasks. */
 export interface StreamsAssignmentValue {
-  /** 0: joining. -2: a static member that has left for a moment. */
+  /** The member epoch. 0 means joining; -2 marks a static member that has left temporarily. */
   memberEpoch: number;
-  /** The epoch before: accepted once more, since the answer that brought the new one may be lost. */
+  /** The previous epoch. It is accepted once more, because the response with the new epoch may have been lost. */
   previousMemberEpoch: number;
-  /** UNREVOKED_PARTITIONS: the member has tasks to give up. UNRELEASED_PARTITIONS: it waits for tasks of others. */
+  /**
+   * UNREVOKED_PARTITIONS: the member has tasks to revoke. UNRELEASED_PARTITIONS: it is waiting for tasks that other
+   * members own.
+   */
   state: GroupMemberState;
-  /** What the member has and keeps. */
+  /** Tasks that the member owns and keeps. */
   assigned:
     | StreamsTasks
     | undefined;
-  /** What it has until it has confirmed to have given it up. */
+  /** Tasks that the member owns until it confirms their revocation. */
   pendingRevocation:
     | StreamsTasks
     | undefined;
-  /** Grows whenever one of the two lists above changes. */
+  /** Incremented whenever either list above changes. */
   assignmentVersion: number;
 }
 

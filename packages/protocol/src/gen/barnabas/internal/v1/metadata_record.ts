@@ -9,7 +9,7 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { MirrorSource, MirrorState, SourceEpoch } from "../../v1/admin_service.js";
 
-/** What a configuration entry belongs to; the numbers are those of barnabas.v1.ConfigResourceType. */
+/** The type of resource that a configuration entry belongs to. The numbers match barnabas.v1.ConfigResourceType. */
 export enum ConfigRecordResourceType {
   /** UNSPECIFIED - Never written. */
   UNSPECIFIED = 0,
@@ -17,25 +17,25 @@ export enum ConfigRecordResourceType {
   TOPIC = 1,
   /** BROKER - A broker, by id; empty for all. */
   BROKER = 2,
-  /** USER - A user, by name: from metadata.version 3 on. */
+  /** USER - A user, by name. Requires metadata.version 3. */
   USER = 3,
-  /** ACL - The access rules of the cluster; the name is empty. From metadata.version 3 on. */
+  /** ACL - The cluster's ACLs; the name is empty. Requires metadata.version 3. */
   ACL = 4,
-  /** MIRROR - A link to another cluster, by name. From metadata.version 4 on. */
+  /** MIRROR - A link to another cluster, by name. Requires metadata.version 4. */
   MIRROR = 5,
-  /** CLIENT_QUOTA - What callers may take of each node, by their path: users/NAME/clients/ID. From metadata.version 4 on. */
+  /** CLIENT_QUOTA - A client quota, by entity path: users/NAME/clients/ID. Requires metadata.version 4. */
   CLIENT_QUOTA = 6,
-  /** CLIENT_METRICS - What is wanted of clients' metrics, by the subscription's name. From metadata.version 5 on. */
+  /** CLIENT_METRICS - A client metrics subscription, by name. Requires metadata.version 5. */
   CLIENT_METRICS = 7,
-  /** GROUP - A consumer group, by its id. From metadata.version 5 on. */
+  /** GROUP - A consumer group, by id. Requires metadata.version 5. */
   GROUP = 8,
-  /** TENANT - A tenant, by name. From metadata.version 6 on. */
+  /** TENANT - A tenant, by name. Requires metadata.version 6. */
   TENANT = 9,
 }
 
 /**
- * A fact in the metadata log. The state of a cluster is what these records, replayed in order,
- * make of an empty image. One type for each fact; fields are only ever added.
+ * A record in the metadata log. Replaying these records in order on an empty image yields the cluster's state. Each
+ * kind of change has its own type, and fields are only ever added.
  */
 export interface MetadataRecord {
   record?:
@@ -54,25 +54,25 @@ export interface MetadataRecord {
     | undefined;
 }
 
-/** How a topic mirrors another; replaces what was said before. */
+/** The mirroring state of a topic. It replaces the previous state. */
 export interface MirrorTopicRecord {
-  /** Its topic. */
+  /** The topic id. */
   topicId: string;
-  /** What it follows. */
+  /** The source topic. */
   source:
     | MirrorSource
     | undefined;
-  /** Whether it does now. */
+  /** Whether the topic is currently mirroring. */
   state: MirrorState;
 }
 
-/** Names the cluster. */
+/** Sets the cluster id. */
 export interface ClusterIdRecord {
   /** A UUID in base64url. */
   clusterId: string;
 }
 
-/** Where a broker is reached. */
+/** A broker's endpoint. */
 export interface Endpoint {
   /** Listener name: CLIENT or INTERNAL. */
   name: string;
@@ -84,36 +84,36 @@ export interface Endpoint {
 
 /** A broker has registered; replaces an earlier registration of the same id. */
 export interface RegisterBrokerRecord {
-  /** node.id. */
+  /** The node id (node.id). */
   brokerId: number;
   /** A UUID in base64url, new at each start of the process. */
   incarnationId: string;
-  /** The metadata offset of this record: grows with each registration. */
+  /** The metadata offset of this record, so it increases with each registration. */
   brokerEpoch: number;
-  /** Where it is reached. */
+  /** The broker's endpoints. */
   endpoints: Endpoint[];
   /** broker.rack; empty if none. */
   rack: string;
-  /** Begins fenced, until it has caught up. */
+  /** A broker starts out fenced until it has caught up. */
   fenced: boolean;
   /**
-   * The feature levels that it can work with; a feature that is not named: only its absence, and
-   * metadata.version 1.
+   * The feature levels that the broker supports. An unlisted feature is supported only when disabled; for
+   * metadata.version, only level 1 is.
    */
   features: FeatureRange[];
   /**
-   * log.flush.interval.messages as it was started with: what a crash of this incarnation may cost, where
-   * neither the topic nor the metadata log says otherwise. 0 means 1: nothing.
+   * The value of log.flush.interval.messages at startup. It bounds what a crash of this incarnation may lose, unless
+   * the topic or the metadata log overrides it. 0 means 1, with which nothing is lost.
    */
   flushIntervalMessages: number;
   /**
-   * Of its log directory, made with it: a broker that registers with another one has lost its disk. Absent
-   * if it has not said.
+   * Generated when the log directory is created. A broker that registers with a different id has lost its disk. Absent
+   * if not reported.
    */
   logDirectoryId?:
     | string
     | undefined;
-  /** barnabas.machine: where its process runs. Absent if it has not said. */
+  /** barnabas.machine: the host that runs the broker. Absent if not reported. */
   machine?:
     | string
     | undefined;
@@ -121,9 +121,9 @@ export interface RegisterBrokerRecord {
   diskGeneration?: number | undefined;
 }
 
-/** What a node supports of a feature (KIP-584). */
+/** The range of levels that a node supports for a feature (KIP-584). */
 export interface FeatureRange {
-  /** Its name. */
+  /** The feature name. */
   name: string;
   /** Lowest level. */
   minLevel: number;
@@ -131,29 +131,29 @@ export interface FeatureRange {
   maxLevel: number;
 }
 
-/** A broker is gone for good. */
+/** A broker was permanently removed. */
 export interface UnregisterBrokerRecord {
-  /** node.id. */
+  /** The node id (node.id). */
   brokerId: number;
-  /** The registration it ends. */
+  /** The epoch of the registration that ends. */
   brokerEpoch: number;
 }
 
-/** A broker has begun or ceased to serve. */
+/** A broker's state has changed, for example by fencing or unfencing. */
 export interface BrokerRegistrationChangeRecord {
-  /** node.id. */
+  /** The node id (node.id). */
   brokerId: number;
-  /** The registration it changes. */
+  /** The epoch of the registration that changes. */
   brokerEpoch: number;
   /** Absent: unchanged. */
   fenced?:
     | boolean
     | undefined;
-  /** In controlled shutdown: keeps serving, gets no new leaderships. Absent: unchanged. */
+  /** In controlled shutdown, a broker keeps serving but is not elected leader. Absent: unchanged. */
   inControlledShutdown?:
     | boolean
     | undefined;
-  /** To be emptied: gets no new replicas. Survives a new registration. Absent: unchanged. */
+  /** The broker is being drained and receives no new replicas. This survives a new registration. Absent: unchanged. */
   decommissioning?:
     | boolean
     | undefined;
@@ -163,23 +163,23 @@ export interface BrokerRegistrationChangeRecord {
 
 /** A topic has been created; its partitions follow. */
 export interface TopicRecord {
-  /** Its name. */
+  /** The topic name. */
   name: string;
   /** A UUID in base64url. */
   topicId: string;
 }
 
-/** A topic is gone, with its partitions and configuration. */
+/** A topic was deleted, with its partitions and configuration. */
 export interface RemoveTopicRecord {
-  /** Which. */
+  /** The topic id. */
   topicId: string;
 }
 
 /** A partition has been created. */
 export interface PartitionRecord {
-  /** Its topic. */
+  /** The topic id. */
   topicId: string;
-  /** From 0. */
+  /** The partition index, from 0. */
   partition: number;
   /** Broker ids, the preferred leader first. */
   replicas: number[];
@@ -187,49 +187,52 @@ export interface PartitionRecord {
   isr: number[];
   /** Broker id, or -1. */
   leader: number;
-  /** From 0. */
+  /** The leader epoch, from 0. */
   leaderEpoch: number;
-  /** From 0; grows with each change. */
+  /** The partition epoch, from 0. It is incremented with each change. */
   partitionEpoch: number;
-  /** Those of the replicas that a reassignment adds (KIP-455). */
+  /** The replicas that a reassignment is adding (KIP-455). */
   addingReplicas: number[];
-  /** Those of the replicas that a reassignment removes when the added ones are in sync. */
+  /** The replicas that a reassignment removes once the added ones are in sync. */
   removingReplicas: number[];
-  /** Out of the ISR, but known to hold everything committed (KIP-966). */
+  /** Replicas outside the ISR that are known to have all committed records (KIP-966). */
   eligibleLeaderReplicas: number[];
   /**
-   * The last leader, kept while neither the ISR nor the eligible replicas have a member that can lead;
-   * else empty (KIP-966).
+   * The last leader, kept while no member of the ISR or the eligible leader replicas can lead; otherwise empty
+   * (KIP-966).
    */
   lastKnownElr: number[];
-  /** Those of the replicas that their brokers cannot use: the disk failed or the log is corrupt. */
+  /** Replicas that are offline because their disk failed or their log is corrupt. */
   offlineReplicas: number[];
   /**
-   * Those of the ISR that have lost records which no other replica is known to have. They are offline until
-   * an operator's unclean election accepts the loss, and stay here until they have confirmed it.
+   * ISR members that have lost records which no other replica is known to have. They are offline until an operator
+   * accepts the loss with an unclean election, and stay in this list until they have confirmed it.
    */
   lostReplicas: LostReplica[];
-  /** Of a partition that is or was a mirror: from metadata.version 4 on. */
+  /** Set if the partition is or was a mirror. Requires metadata.version 4. */
   mirror?: MirrorPartitionState | undefined;
 }
 
-/** What the replicas of a mirror partition have to know of it. */
+/** The mirroring state that the replicas of a partition need. */
 export interface MirrorPartitionState {
-  /** The source's leader epochs, and where they begin here. */
+  /** The source's leader epochs, with their start offsets in the mirror. */
   sourceEpochs: SourceEpoch[];
-  /** The leader epoch in which it first took records of producers after it was promoted; -1: it was not. */
+  /** The leader epoch in which the partition first accepted producer writes after promotion; -1 if it was not promoted. */
   promotedLeaderEpoch: number;
-  /** The last cut; absent if there was none. */
+  /** The last truncation; absent if there was none. */
   cut?: MirrorCut | undefined;
 }
 
-/** Records from an offset on are not in the source: a log without batches of this leader epoch or a later one is cut there. */
+/**
+ * A truncation of records that the source does not have. It applies to every log that has no batch of this leader epoch
+ * or a later one.
+ */
 export interface MirrorCut {
-  /** The first offset that goes. */
+  /** The first offset that is removed. */
   offset: number;
-  /** Where the leader's log ended. */
+  /** The leader's log end offset before the truncation. */
   endOffset: number;
-  /** The leader epoch that begins with the cut. */
+  /** The leader epoch that begins with the truncation. */
   leaderEpoch: number;
 }
 
@@ -237,13 +240,13 @@ export interface MirrorCut {
 export interface LostReplica {
   /** Broker id. */
   brokerId: number;
-  /** The first offset that is lost, or -1 if it is not known. */
+  /** The first lost offset, or -1 if unknown. */
   fromOffset: number;
-  /** The next offset that is there, or -1 if it is not known. */
+  /** The first intact offset after the loss, or -1 if unknown. */
   toOffset: number;
 }
 
-/** A list that can be absent. */
+/** Wraps a list so that it can be absent. */
 export interface LostReplicas {
   /** One for each broker. */
   replicas: LostReplica[];
@@ -254,47 +257,47 @@ export interface LostReplicas {
  * epoch by one.
  */
 export interface PartitionChangeRecord {
-  /** Its topic. */
+  /** The topic id. */
   topicId: string;
-  /** From 0. */
+  /** The partition index, from 0. */
   partition: number;
   /** Broker id, or -1. Setting it raises the leader epoch by one, also when it is the same broker. */
   leader?:
     | number
     | undefined;
-  /** The whole new in-sync set. */
+  /** The complete new ISR. */
   isr?:
     | BrokerIds
     | undefined;
-  /** The whole new replica set. */
+  /** The complete new replica set. */
   replicas?:
     | BrokerIds
     | undefined;
-  /** The whole new set of replicas being added. */
+  /** The complete new set of replicas being added. */
   addingReplicas?:
     | BrokerIds
     | undefined;
-  /** The whole new set of replicas being removed. */
+  /** The complete new set of replicas being removed. */
   removingReplicas?:
     | BrokerIds
     | undefined;
-  /** The whole new set of eligible leader replicas. */
+  /** The complete new set of eligible leader replicas. */
   eligibleLeaderReplicas?:
     | BrokerIds
     | undefined;
-  /** The whole new set of last known eligible leader replicas. */
+  /** The complete new set of last known eligible leader replicas. */
   lastKnownElr?:
     | BrokerIds
     | undefined;
-  /** The whole new set of replicas that cannot be used. */
+  /** The complete new set of offline replicas. */
   offlineReplicas?:
     | BrokerIds
     | undefined;
-  /** The whole new set of replicas that have lost records. */
+  /** The complete new set of replicas that have lost records. */
   lostReplicas?:
     | LostReplicas
     | undefined;
-  /** The whole new state as a mirror: from metadata.version 4 on. */
+  /** The complete new mirroring state. Requires metadata.version 4. */
   mirror?:
     | MirrorPartitionState
     | undefined;
@@ -302,7 +305,7 @@ export interface PartitionChangeRecord {
   leaderEpoch?: number | undefined;
 }
 
-/** A list that can be absent. */
+/** Wraps a list so that it can be absent. */
 export interface BrokerIds {
   /** Broker ids. */
   ids: number[];
@@ -310,31 +313,31 @@ export interface BrokerIds {
 
 /** A configuration entry has been set or removed. */
 export interface ConfigRecord {
-  /** Whose kind. */
+  /** The resource type. */
   resourceType: ConfigRecordResourceType;
   /** Topic name, broker id, or empty for the default of all brokers. */
   resourceName: string;
-  /** Key. */
+  /** The configuration key. */
   key: string;
-  /** Absent: back to the default. */
+  /** The value; absent to restore the default. */
   value?: string | undefined;
 }
 
-/** A block of producer ids has been handed out (KIP-730). */
+/** A block of producer ids was allocated (KIP-730). */
 export interface ProducerIdsRecord {
-  /** To whom. */
+  /** The broker that received the block. */
   brokerId: number;
-  /** In which of its registrations. */
+  /** That broker's epoch. */
   brokerEpoch: number;
   /** First id that no block contains yet. */
   nextProducerId: number;
 }
 
-/** A feature has a new version. */
+/** A feature's level has changed. */
 export interface FeatureLevelRecord {
   /** `metadata.version` or another feature's name. */
   name: string;
-  /** From 1; 0 removes it. */
+  /** The level, from 1; 0 disables the feature. */
   level: number;
 }
 

@@ -8,21 +8,21 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 
-/** What an entry is. */
+/** The type of a log entry. */
 export enum RaftEntryKind {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED = 0,
   /** COMMAND - A command for the state machine. */
   COMMAND = 1,
-  /** NOOP - The first entry of a leader; no command. */
+  /** NOOP - A leader's first entry in its term. It has no command. */
   NOOP = 2,
-  /** ADD_LEARNER - A node has become a learner; like all that follow, with the configuration that this leads to. */
+  /** ADD_LEARNER - A node became a learner. This kind and the following ones contain the resulting configuration. */
   ADD_LEARNER = 3,
   /** PROMOTE - A learner has become a voter. */
   PROMOTE = 4,
-  /** REMOVE - A voter or learner is none any more. */
+  /** REMOVE - A voter or learner was removed. */
   REMOVE = 5,
-  /** UPDATE - A voter or learner is reached elsewhere. */
+  /** UPDATE - The endpoint of a voter or learner changed. */
   UPDATE = 6,
 }
 
@@ -36,7 +36,7 @@ export interface ConnectResponse {
   part?: { $case: "hello"; hello: RaftHello } | { $case: "message"; message: RaftMessage } | undefined;
 }
 
-/** Who speaks, and to whom it believes to speak. */
+/** Identifies the sender and the receiver that it expects. */
 export interface RaftHello {
   /** The sender's cluster. */
   clusterId: string;
@@ -44,13 +44,13 @@ export interface RaftHello {
   from: number;
   /** The receiver's node.id; -1 for any node at the address. */
   to: number;
-  /** The sender's directory id: messages on this stream are from and for the disks named in the hellos. */
+  /** The sender's directory id. Messages on this stream are bound to the disks that the two hellos identify. */
   fromDirectory: string;
 }
 
-/** A message of Raft, from one end of the stream to the other. */
+/** A Raft message. */
 export interface RaftMessage {
-  /** The sender's term; in a pre-vote, the term it would like to begin. */
+  /** The sender's term; in a pre-vote, the term that it would start. */
   term: number;
   body?:
     | { $case: "preVote"; preVote: RaftVoteRequest }
@@ -69,29 +69,29 @@ export interface RaftMessage {
     | undefined;
 }
 
-/** The end of a candidate's log. */
+/** A vote or pre-vote request, with the end of the candidate's log. */
 export interface RaftVoteRequest {
   /** Index of its last entry. */
   lastIndex: number;
   /** Term of its last entry. */
   lastTerm: number;
-  /** In a request for a vote: the leader itself has asked for this election. */
+  /** In a vote request: the leader itself has requested this election. */
   force: boolean;
 }
 
-/** An answer to a candidate. */
+/** The response to a vote or pre-vote request. */
 export interface RaftVoteResponse {
-  /** Given. */
+  /** Whether the vote is granted. */
   granted: boolean;
 }
 
-/** An entry; its index follows from its place in the message. */
+/** A log entry. Its index is implied by its position in the message. */
 export interface RaftEntry {
   /** The term in which it was appended. */
   term: number;
-  /** What it is. */
+  /** The entry's type. */
   kind: RaftEntryKind;
-  /** The command; empty for a no-op; an encoded configuration in a change of the membership. */
+  /** The command; empty for a no-op, and an encoded configuration for a membership change. */
   command: Buffer;
 }
 
@@ -107,7 +107,7 @@ export interface RaftAppend {
   commitIndex: number;
 }
 
-/** An answer to an append, or to a snapshot. */
+/** The response to an append or a snapshot. */
 export interface RaftAppendResponse {
   result?:
     | { $case: "matchIndex"; matchIndex: number }
@@ -121,21 +121,21 @@ export interface RaftAppendRejection {
   prevIndex: number;
   /** The highest index at which both logs can agree. */
   hintIndex: number;
-  /** The term that the follower holds there. */
+  /** The follower's term at that index. */
   hintTerm: number;
 }
 
-/** The leader is alive. */
+/** The leader's heartbeat. */
 export interface RaftHeartbeat {
-  /** Committed, and known to be held by the follower. */
+  /** The highest index that is committed and that the follower is known to have. */
   commitIndex: number;
   /** Number of the current round of read barriers. */
   round: number;
 }
 
-/** The follower follows. */
+/** The response to a heartbeat. */
 export interface RaftHeartbeatResponse {
-  /** As in the heartbeat. */
+  /** Echoed from the heartbeat. */
   round: number;
   /**
    * The follower's log may lack entries that it has acknowledged, as after a restore from an older copy. The
@@ -144,7 +144,7 @@ export interface RaftHeartbeatResponse {
   lacksEntries?: boolean | undefined;
 }
 
-/** Names a snapshot. */
+/** Identifies a snapshot. */
 export interface RaftSnapshotMark {
   /** Index of the last entry in it. */
   index: number;
@@ -152,15 +152,15 @@ export interface RaftSnapshotMark {
   term: number;
 }
 
-/** A piece of a snapshot; a few are on their way at a time. */
+/** A chunk of a snapshot. Several can be in flight at a time. */
 export interface RaftSnapshotChunk {
-  /** Which snapshot. */
+  /** The snapshot that the chunk belongs to. */
   snapshot:
     | RaftSnapshotMark
     | undefined;
-  /** From 0. */
+  /** The chunk's sequence number, from 0. */
   sequence: number;
-  /** No more follow. */
+  /** This is the last chunk. */
   last: boolean;
   /** Records of the image. */
   records: Buffer[];
@@ -168,39 +168,39 @@ export interface RaftSnapshotChunk {
   configuration: Buffer;
 }
 
-/** Pieces have been stored. */
+/** Acknowledges snapshot chunks. */
 export interface RaftSnapshotChunkResponse {
-  /** Which snapshot. */
+  /** The snapshot that the chunks belong to. */
   snapshot:
     | RaftSnapshotMark
     | undefined;
-  /** All before this one are stored; 0 to begin again with the first. */
+  /** All chunks before this one are stored; 0 restarts the transfer. */
   nextSequence: number;
 }
 
-/** The leader hands over the lead. */
+/** Sent by the leader to transfer leadership. */
 export interface RaftTimeoutNow {
 }
 
-/** A node without a vote makes itself known, so that the leader sends it the log. */
+/** A non-voter announces itself so that the leader replicates the log to it. */
 export interface RaftAnnounce {
-  /** `host:port` where it is reached. */
+  /** The sender's endpoint, as `host:port`. */
   endpoint: string;
 }
 
-/** To a node that has announced itself. */
+/** The response to an announcement. */
 export interface RaftAnnounceResponse {
-  /** Who votes, as far as the sender knows. */
+  /** The voters known to the sender. */
   voters: RaftMember[];
 }
 
 /** A member of the quorum. */
 export interface RaftMember {
-  /** node.id. */
+  /** The node id (node.id). */
   id: number;
-  /** Names its disk. */
+  /** Identifies the member's disk. */
   directoryId: string;
-  /** `host:port` where it is reached. */
+  /** The member's endpoint, as `host:port`. */
   endpoint: string;
 }
 
@@ -1586,9 +1586,9 @@ export const RaftMember = {
 };
 
 /**
- * What the nodes of the metadata quorum say to each other. Of two voters, the one with the lower id
- * opens one stream to the other; nodes without a vote open streams to voters; both ends send on it.
- * docs/protocols/raft.md says what messages mean.
+ * Carries Raft messages between the nodes of the metadata quorum. Between two voters, the one with the lower id opens
+ * the stream; non-voters open streams to voters. Both ends send on a stream. docs/protocols/raft.md explains the
+ * messages.
  */
 export type RaftServiceDefinition = typeof RaftServiceDefinition;
 export const RaftServiceDefinition = {

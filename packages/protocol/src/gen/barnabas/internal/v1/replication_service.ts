@@ -10,15 +10,15 @@ import _m0 from "protobufjs/minimal.js";
 import { Error } from "../../v1/error.js";
 
 /**
- * From the follower: what it has said in one turn of its event loop, in order. When leaders change, a
- * thousand partitions ask in one turn; a message for each would cost more than the answers.
+ * The follower's messages from one event loop iteration, in order. After a leader change, a thousand partitions may
+ * send requests in one iteration, and a gRPC message for each would cost more than handling them.
  */
 export interface ReplicateRequest {
   /** At least one. */
   parts: FollowerPart[];
 }
 
-/** One thing that a follower says. */
+/** One message from a follower. */
 export interface FollowerPart {
   part?:
     | { $case: "hello"; hello: FollowerHello }
@@ -31,13 +31,13 @@ export interface FollowerPart {
     | undefined;
 }
 
-/** From the leader: what it has said in one turn of its event loop, in order. */
+/** The leader's messages from one event loop iteration, in order. */
 export interface ReplicateResponse {
   /** At least one. */
   parts: LeaderPart[];
 }
 
-/** One thing that a leader says. */
+/** One message from a leader. */
 export interface LeaderPart {
   part?:
     | { $case: "hello"; hello: LeaderHello }
@@ -49,47 +49,47 @@ export interface LeaderPart {
     | undefined;
 }
 
-/** Who follows, and whom it believes to follow. */
+/** Identifies the follower and the leader that it expects. */
 export interface FollowerHello {
   /** The follower's cluster. */
   clusterId: string;
   /** The follower's node.id. */
   followerId: number;
-  /** From the follower's registration. */
+  /** The follower's broker epoch. */
   followerEpoch: number;
-  /** Grows with each stream that this process opens: the latest one counts. */
+  /** Increases with each stream that this process opens. The latest session supersedes earlier ones. */
   session: number;
-  /** node.id of the broker that is meant. */
+  /** node.id of the expected leader. */
   leaderId: number;
 }
 
-/** Who leads. */
+/** Identifies the leader. */
 export interface LeaderHello {
   /** The leader's node.id. */
   leaderId: number;
-  /** From the leader's registration. */
+  /** The leader's broker epoch. */
   leaderBrokerEpoch: number;
 }
 
-/** Asks a leader to send a partition from the follower's log end on. */
+/** Asks the leader to send a partition, starting at the follower's log end offset. */
 export interface Follow {
-  /** Names the partition on this stream; never used twice. */
+  /** Identifies the partition on this stream. Handles are never reused. */
   handle: number;
-  /** The topic. */
+  /** The topic id. */
   topicId: string;
-  /** From 0. */
+  /** The partition index, from 0. */
   partition: number;
-  /** In which the follower believes the other side to lead. */
+  /** The leader epoch known to the follower. */
   leaderEpoch: number;
-  /** Of the partition as the follower knows it. */
+  /** The partition epoch known to the follower. */
   partitionEpoch: number;
   /** Leader epoch of the last batch in the follower's log; -1 if it holds none. */
   lastEpoch: number;
-  /** Where the follower's log begins. */
+  /** The follower's log start offset. */
   logStartOffset: number;
-  /** Where it ends, on disk or on its way there. */
+  /** The follower's log end offset, including writes that are still in flight. */
   logEndOffset: number;
-  /** Begin with throttled credit. */
+  /** Start with throttled credit. */
   throttled: boolean;
   /** The follower holds no record that an expired tombstone below this offset deletes. Absent in older releases. */
   tombstonesExpiredTo?:
@@ -99,65 +99,65 @@ export interface Follow {
   hasRemoteStorage?: boolean | undefined;
 }
 
-/** Stops with a partition. Nothing answers it; what is on its way may still come. */
+/** Stops replicating a partition. There is no response, and batches in flight may still arrive. */
 export interface Unfollow {
-  /** Which. */
+  /** The partition's handle. */
   handle: number;
 }
 
-/** What is on the follower's disk. */
+/** Reports the offsets that are durable on the follower. */
 export interface Acknowledge {
-  /** Of each partition that has moved. */
+  /** One entry per partition whose state has changed. */
   partitions: Acknowledgement[];
 }
 
-/** How far one partition is. */
+/** The follower's progress in one partition. */
 export interface Acknowledgement {
-  /** Which. */
+  /** The partition's handle. */
   handle: number;
-  /** Everything below is as durable as flush.messages asks. */
+  /** All records below this offset are as durable as flush.messages requires. */
   stableEndOffset: number;
-  /** Where the follower's log begins. */
+  /** The follower's log start offset. */
   logStartOffset: number;
-  /** Its disk has no room for what the leader sends: where it lacks records, it leaves the ISR at once. Absent: it has. */
+  /** The follower's disk is full. If it is missing records, it leaves the ISR immediately. Absent: false. */
   full?: boolean | undefined;
 }
 
 /**
- * Room for batches; a stream starts with none. The leader sends while credit is above 0 and may
- * overdraw it by the batches of one part.
+ * Flow control credit; a stream starts with none. The leader sends while its credit is above 0, and may overdraw it by
+ * the batches of one part.
  */
 export interface ReplicaCredit {
   /** Added to the credit of partitions that are not throttled. */
   bytes: number;
-  /** Added to the credit of those that are. */
+  /** Added to the credit of throttled partitions. */
   throttledBytes: number;
 }
 
-/** Moves a partition from one credit to the other. */
+/** Switches a partition between throttled and unthrottled credit. */
 export interface ThrottleFollow {
-  /** Which. */
+  /** The partition's handle. */
   handle: number;
-  /** True: throttled from here on. */
+  /** Whether the partition is throttled from now on. */
   throttled: boolean;
 }
 
-/** Proves that the other side is there. */
+/** A liveness check. */
 export interface ReplicaPing {
-  /** Comes back in the answer. */
+  /** Echoed in the response. */
   number: number;
 }
 
-/** Where logs part. */
+/** Reports whether and where the follower's log diverges from the leader's. */
 export interface FollowPosition {
-  /** Of which. */
+  /** The partition's handle. */
   handle: number;
   answer?:
     | { $case: "agreed"; agreed: AgreedPosition }
     | { $case: "diverging"; diverging: DivergingPosition }
     | { $case: "restart"; restart: RestartPosition }
     | undefined;
-  /** How far the leader is. */
+  /** The leader's offsets. */
   mark: LeaderMark | undefined;
 }
 
@@ -165,17 +165,17 @@ export interface FollowPosition {
 export interface AgreedPosition {
 }
 
-/** The logs part. */
+/** The logs diverge. */
 export interface DivergingPosition {
   /** The largest epoch in the leader's log that is not above the follower's last. */
   epoch: number;
-  /** Where it ends there. */
+  /** The end offset of that epoch in the leader's log. */
   endOffset: number;
 }
 
 /** The follower must empty its log. */
 export interface RestartPosition {
-  /** Begin here. */
+  /** The offset at which the empty log starts. */
   offset: number;
   /** The leader's log is compacted up to this offset. Absent: 0. */
   compactedTo?:
@@ -188,39 +188,39 @@ export interface RestartPosition {
   remotePart?: Buffer | undefined;
 }
 
-/** Data of one partition. */
+/** Record batches of one partition. */
 export interface ReplicatedBatches {
-  /** Which. */
+  /** The partition's handle. */
   handle: number;
   /** Whole record batches as the leader stores them; the first begins where the last message ended. */
   batches: Buffer;
-  /** How far the leader is. */
+  /** The leader's offsets. */
   mark: LeaderMark | undefined;
 }
 
-/** How far leaders are, when no data says it. */
+/** The leader's offsets, sent when there are no batches to carry them. */
 export interface LeaderMarks {
-  /** Of each partition that has moved. */
+  /** One entry per partition whose offsets have changed. */
   partitions: LeaderMark[];
 }
 
-/** How far the leader of one partition is. */
+/** The leader's offsets in one partition. */
 export interface LeaderMark {
-  /** Which; 0 where the message around it says so. */
+  /** The partition's handle; 0 if the enclosing message has it. */
   handle: number;
   /** First offset that is not committed. */
   highWatermark: number;
-  /** First offset that the leader still has. */
+  /** The leader's log start offset. */
   logStartOffset: number;
-  /** First offset that it does not have yet. */
+  /** The leader's log end offset. */
   logEndOffset: number;
 }
 
-/** The leader serves this partition no longer on this stream; ask again if there is reason to. */
+/** The leader no longer serves this partition on this stream. The follower may send `follow` again. */
 export interface FollowEnded {
-  /** Which. */
+  /** The partition's handle. */
   handle: number;
-  /** Why. */
+  /** The reason. */
   error: Error | undefined;
 }
 
@@ -1705,8 +1705,8 @@ export const FollowEnded = {
 };
 
 /**
- * How followers get the batches of partitions from their leaders. docs/protocols/replication.md says
- * what messages mean and why each field is there.
+ * Replicates partition logs from leaders to followers. docs/protocols/replication.md explains the messages and their
+ * fields.
  */
 export type ReplicationServiceDefinition = typeof ReplicationServiceDefinition;
 export const ReplicationServiceDefinition = {
@@ -1714,11 +1714,11 @@ export const ReplicationServiceDefinition = {
   fullName: "barnabas.internal.v1.ReplicationService",
   methods: {
     /**
-     * The stream between a follower and a leader broker, for all partitions that one follows at the
-     * other. Each side's first message is a hello. Fails with INCONSISTENT_CLUSTER_ID between brokers of
-     * different clusters, INVALID_REQUEST when the address belongs to another broker or a message makes
-     * no sense, STALE_BROKER_EPOCH when the leader knows a later registration or session of the follower,
-     * BROKER_NOT_AVAILABLE while the leader starts or stops.
+     * One stream between a follower broker and a leader broker, shared by all partitions that the former replicates from
+     * the latter. Each side's first message is a hello. Errors: INCONSISTENT_CLUSTER_ID if the brokers belong to
+     * different clusters; INVALID_REQUEST if the address belongs to another broker or a message is malformed;
+     * STALE_BROKER_EPOCH if the leader knows a later registration or session of the follower; BROKER_NOT_AVAILABLE while
+     * the leader is starting or shutting down.
      */
     replicate: {
       name: "Replicate",

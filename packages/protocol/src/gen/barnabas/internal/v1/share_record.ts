@@ -23,41 +23,41 @@ export interface ShareKey {
 
 /** Type 1: a share group. */
 export interface ShareGroupValue {
-  /** As its consumers gave them; defaults are not filled in. */
+  /** The settings from the group's consumers, without defaults. */
   settings:
     | ShareGroupSettings
     | undefined;
-  /** As the operator gave them: they count first. Absent: nothing. */
+  /** The settings from the operator, which take precedence. Absent if there are none. */
   config:
     | ShareGroupSettings
     | undefined;
-  /** The group is a copy of one in the cluster that its topics mirror, and has had no consumers here since. */
+  /** The group was copied from the source cluster of its topics, and has had no consumers in this cluster since. */
   mirrored?: boolean | undefined;
 }
 
-/** Type 2: where a group stands in a partition. */
+/** Type 2: a group's position in a partition. */
 export interface SharePartitionValue {
-  /** All records before it are done with. */
+  /** All records before this offset are finished. */
   startOffset: number;
 }
 
-/** Type 3: the state of 256 records. It replaces what was known of them. */
+/** Type 3: the state of 256 records. It replaces their previous state. */
 export interface SharePageValue {
-  /** A bit for each record that is done with, lowest first; trailing zeros are left out. */
+  /** One bit per finished record, lowest first; trailing zeros are omitted. */
   finished: Buffer;
-  /** Records that were delivered and are not done with. */
+  /** Records that were delivered but are not finished. */
   tries: ShareTry[];
 }
 
-/** A record that was delivered. */
+/** The delivery state of a record. */
 export interface ShareTry {
   /** Offset in the page. */
   index: number;
-  /** Deliveries that have ended. */
+  /** The number of completed delivery attempts. */
   deliveries: number;
-  /** When it may be delivered again, in milliseconds since 1970; 0: at once. */
+  /** When it may be redelivered, in milliseconds since 1970; 0 means immediately. */
   dueMs: number;
-  /** Set once it is given up: it is to be written to the dead letter topic, with this reason. */
+  /** Set once delivery is abandoned. The record is then written to the dead letter topic with this reason. */
   deadReason: string;
 }
 

@@ -9,21 +9,21 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { GroupTopicPartitions } from "./group_record.js";
 
-/** Where a transactional id stands. */
+/** The state of a transactional id. */
 export enum TransactionState {
   /** UNSPECIFIED - Never written. */
   UNSPECIFIED = 0,
-  /** EMPTY - Nothing has been written since the producer began. */
+  /** EMPTY - Nothing has been written since the producer was initialized. */
   EMPTY = 1,
   /** ONGOING - A transaction is open. */
   ONGOING = 2,
-  /** PREPARE_COMMIT - It is to be committed: decided, and being told to its partitions and groups. */
+  /** PREPARE_COMMIT - The commit is decided and is being propagated to the transaction's partitions and groups. */
   PREPARE_COMMIT = 3,
-  /** PREPARE_ABORT - It is to be aborted: decided, and being told. */
+  /** PREPARE_ABORT - The abort is decided and is being propagated. */
   PREPARE_ABORT = 4,
-  /** COMPLETE_COMMIT - All partitions and groups know that it is committed. */
+  /** COMPLETE_COMMIT - The commit has reached all partitions and groups. */
   COMPLETE_COMMIT = 5,
-  /** COMPLETE_ABORT - All partitions and groups know that it is aborted. */
+  /** COMPLETE_ABORT - The abort has reached all partitions and groups. */
   COMPLETE_ABORT = 6,
 }
 
@@ -35,44 +35,45 @@ export interface TransactionKey {
 
 /** Value of type 1. */
 export interface TransactionValue {
-  /** The producer that may write now, or next. */
+  /** The id of the current or next producer. */
   producerId: number;
-  /** Its epoch: one more with each transaction that ends and with each producer that begins. */
+  /** The producer epoch. It is incremented when a transaction ends and when a producer is initialized. */
   producerEpoch: number;
-  /** The epoch of the transaction that ended last, so that its producer can ask again what became of it; -1: none. */
+  /** The epoch of the last completed transaction, so that its producer can retry and learn the outcome; -1 if none. */
   endedEpoch: number;
   /** See TransactionState. */
   state: TransactionState;
   /** How long a transaction may stay open, in milliseconds. */
   timeoutMs: number;
-  /** When the open transaction began, in milliseconds since 1970; -1: none is open. */
+  /** When the open transaction began, in milliseconds since 1970; -1 if none is open. */
   startedMs: number;
   /** When this record was written, in milliseconds since 1970. */
   updatedMs: number;
-  /** What the transaction has written to. */
+  /** The partitions that the transaction has written to. */
   partitions: GroupTopicPartitions[];
   /** Groups in which it commits offsets. */
   groups: string[];
   /**
-   * The open transaction is the first half of a commit in two phases: nothing but its end ends it. Needs level 3 of
-   * transaction.version.
+   * The open transaction is prepared for a two-phase commit, and only an explicit commit or abort ends it. Requires
+   * transaction.version 3.
    */
   prepared: boolean;
   /**
-   * Where the producer may write without asking, besides `partitions`: transactions of a single batch, and from level 5 of
-   * transaction.version on any. Whatever raises its epoch next tells them too. Needs level 4.
+   * Partitions, besides `partitions`, that the producer may write to without contacting the coordinator: single-batch
+   * transactions, or any transaction from transaction.version 5. They are also notified of the next epoch bump.
+   * Requires transaction.version 4.
    */
   directPartitions: GroupTopicPartitions[];
   /**
-   * Its producer has ended the transaction, and goes on: `partitions` and `groups` that it has used become
-   * direct_partitions and direct_groups once all have been told. Needs level 5 of transaction.version.
+   * The producer ended the transaction and continues. The `partitions` and `groups` that it used become
+   * direct_partitions and direct_groups once all have been notified. Requires transaction.version 5.
    */
   keepsPartitions: boolean;
-  /** Groups in which the producer may commit offsets without asking, as direct_partitions. Needs level 5. */
+  /** Like direct_partitions, for groups to which the producer may commit offsets. Requires transaction.version 5. */
   directGroups: string[];
   /**
-   * With which epoch its producer began, for clients that keep it from one transaction to the next (Kafka's before
-   * transaction.version 2). Absent: somebody else has ended a transaction since, and the producer is to begin again.
+   * The producer's initial epoch, for clients that keep it across transactions (Kafka clients before
+   * transaction.version 2). Absent if another party has since ended a transaction, and the producer must reinitialize.
    */
   beganEpoch?:
     | number

@@ -10,73 +10,74 @@ import _m0 from "protobufjs/minimal.js";
 import { Error } from "../../v1/error.js";
 import { GroupTopicPartitions } from "./group_record.js";
 
-/** Asks before the first write. */
+/** Sent before the first write to a partition or group. */
 export interface AddToTransactionRequest {
   /** Kafka's transactional.id. */
   transactionalId: string;
-  /** The producer's. */
+  /** The producer id. */
   producerId: number;
-  /** The producer's. */
+  /** The producer epoch. */
   producerEpoch: number;
   /** Partitions that it is about to write to. */
   partitions: GroupTopicPartitions[];
   /** Groups in which it is about to commit offsets. */
   groups: string[];
   /**
-   * No transaction is opened: until its epoch is raised the producer writes whole transactions to the partitions, each a
-   * single batch. Needs level 4 of transaction.version.
+   * Opens no transaction. Until its epoch is bumped, the producer writes complete single-batch transactions to the
+   * partitions. Requires transaction.version 4.
    */
   direct: boolean;
   /**
-   * With `direct`: its transactions may have several batches, and the leader commits them. One that is open here takes
-   * the partitions in. Needs level 5 of transaction.version.
+   * With `direct`: the transactions may have several batches, and the leader commits them. If a transaction is open at
+   * the coordinator, the partitions are added to it. Requires transaction.version 5.
    */
   registers: boolean;
 }
 
-/** The coordinator's answer. */
+/** The coordinator's response. */
 export interface AddToTransactionResponse {
   /**
-   * Absent: it is open, and all of them belong to it. INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_EPOCH,
-   * CONCURRENT_TRANSACTIONS (the one before is being completed), and those of every coordinator.
+   * Absent if the transaction is open and includes all partitions and groups. Errors: INVALID_PRODUCER_ID_MAPPING,
+   * INVALID_PRODUCER_EPOCH, CONCURRENT_TRANSACTIONS (the previous transaction is still completing), and the errors
+   * common to all coordinators.
    */
   error: Error | undefined;
 }
 
-/** Tells how a transaction has ended. Saying it twice changes nothing. */
+/** Reports the outcome of a transaction. The request is idempotent. */
 export interface EndPartsRequest {
-  /** Kafka's transactional.id; empty where an operator ends a transaction that has no coordinator any more. */
+  /** Kafka's transactional.id; empty if an operator ends a transaction that no longer has a coordinator. */
   transactionalId: string;
-  /** The producer's. */
+  /** The producer id. */
   producerId: number;
-  /** The epoch after the transaction: a write with a lower one is refused from now on. */
+  /** The epoch after the transaction. Writes with a lower epoch are rejected from now on. */
   producerEpoch: number;
-  /** False: aborted. */
+  /** True if committed, false if aborted. */
   committed: boolean;
-  /** The coordinator's leader epoch, for people who read the log. */
+  /** The coordinator's leader epoch. Informational. */
   coordinatorEpoch: number;
-  /** Partitions led by the broker that is asked. */
+  /** Partitions that the receiving broker leads. */
   partitions: GroupTopicPartitions[];
-  /** Groups coordinated by the broker that is asked. */
+  /** Groups that the receiving broker coordinates. */
   groups: string[];
   /**
-   * The producer goes on with the next epoch, and need not ask again where it had something open. Needs level 5 of
-   * transaction.version.
+   * The producer continues with the next epoch, and need not register again with the partitions and groups in which it
+   * had an open transaction. Requires transaction.version 5.
    */
   keepsPartitions: boolean;
 }
 
-/** What became of it. */
+/** The result of EndParts. */
 export interface EndPartsResponse {
-  /** One for each partition that does not know yet, and why. */
+  /** One entry per partition or group that did not record the outcome. */
   failures: EndPartFailure[];
-  /** Where the producer may write with the next epoch without asking. */
+  /** Partitions that the producer may write to in the next epoch without contacting the coordinator. */
   kept: GroupTopicPartitions[];
-  /** Groups in which it may commit offsets then. */
+  /** Groups to which it may likewise commit offsets. */
   keptGroups: string[];
 }
 
-/** A partition or group that has to be told again. */
+/** A partition or group for which the request must be retried. */
 export interface EndPartFailure {
   /** The partition's topic; empty for a group. */
   topicId: string;
@@ -84,37 +85,37 @@ export interface EndPartFailure {
   partition: number;
   /** The group; empty for a partition. */
   groupId: string;
-  /** Why. */
+  /** The reason. */
   error: Error | undefined;
 }
 
-/** Transactions that are open in partitions of the broker that asks. */
+/** Transactions that are open in partitions of the calling broker. */
 export interface ExpireTransactionsRequest {
   /** One for each producer. */
   open: OpenTransaction[];
 }
 
-/** What a leader knows of one. */
+/** An open transaction, as a partition leader sees it. */
 export interface OpenTransaction {
-  /** The producer's. */
+  /** The producer id. */
   producerId: number;
-  /** The producer's. */
+  /** The producer epoch. */
   producerEpoch: number;
   /** How long it has been open, in milliseconds. */
   openMs: number;
 }
 
-/** What the asked broker coordinates of them. */
+/** The result for the transactions that the receiving broker coordinates. */
 export interface ExpireTransactionsResponse {
-  /** One for each that may stay open for a while. */
+  /** One entry per transaction that has not timed out yet. */
   left: TransactionTimeLeft[];
 }
 
-/** When to ask again. */
+/** The time until a transaction times out, after which the leader checks again. */
 export interface TransactionTimeLeft {
-  /** The producer's. */
+  /** The producer id. */
   producerId: number;
-  /** In milliseconds. */
+  /** The remaining time in milliseconds. */
   leftMs: number;
 }
 
@@ -771,15 +772,15 @@ export const TransactionTimeLeft = {
   },
 };
 
-/** What the brokers of a transaction say to each other. docs/protocols/transactions.md has the sequence. */
+/** RPCs between the brokers that take part in a transaction. docs/protocols/transactions.md describes the sequence. */
 export type TransactionParticipantServiceDefinition = typeof TransactionParticipantServiceDefinition;
 export const TransactionParticipantServiceDefinition = {
   name: "TransactionParticipantService",
   fullName: "barnabas.internal.v1.TransactionParticipantService",
   methods: {
     /**
-     * At the coordinator: verifies that the producer may write, and adds partitions and groups to its
-     * transaction, which begins with the first of them.
+     * Sent to the transaction coordinator. Verifies that the producer may write, and adds partitions and groups to its
+     * transaction. The first addition begins the transaction.
      */
     addToTransaction: {
       name: "AddToTransaction",
@@ -789,7 +790,7 @@ export const TransactionParticipantServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** At leaders of partitions and coordinators of groups: the transaction has ended. */
+    /** Sent to partition leaders and group coordinators. Reports the outcome of a transaction. */
     endParts: {
       name: "EndParts",
       requestType: EndPartsRequest,
@@ -799,8 +800,8 @@ export const TransactionParticipantServiceDefinition = {
       options: {},
     },
     /**
-     * At coordinators: how long leaders have had transactions open that join none here. Those whose time is over are
-     * aborted. Needs level 5 of transaction.version.
+     * Sent to transaction coordinators. Reports the age of transactions that are open at partition leaders but not at the
+     * coordinator, which aborts those that have timed out. Requires transaction.version 5.
      */
     expireTransactions: {
       name: "ExpireTransactions",
