@@ -224,7 +224,7 @@ test.each([
   const taken = createServer().listen(0, '127.0.0.1');
   await once(taken, 'listening');
   const { port } = taken.address() as AddressInfo;
-  await expect(listen({ isOpen }, { host, port })).rejects.toThrow(`cannot listen on ${host}:${port}`);
+  await expect(listen({ isOpen }, { host, port })).rejects.toThrow(`Cannot listen on ${host}:${port}`);
   taken.close();
   expect(warnings).toEqual(expected.map((text) => expect.stringContaining(text)));
 });

@@ -256,13 +256,12 @@ export class StoredLogManager implements LogManager {
 
   deleteLog(topicId: string, partition: number, { keepMs }: DeleteLogOptions = {}): Promise<void> {
     return this.#inTurn({ topicId, partition }, async () => {
-      const stored = await this.#find(topicId, partition);
       const log = this.#logs.get(idOf({ topicId, partition }));
+      this.#forget({ topicId, partition });
+      const [stored] = await Promise.all([this.#find(topicId, partition), log?.abandon()]);
       const target = log ?? stored;
       if (target === undefined) return;
       const location = this.#location(directoryName(target));
-      this.#forget(target);
-      await log?.abandon();
       await this.#stores.close(location);
       await this.#keyIndexOf(target).destroy();
       if (keepMs === undefined) await this.#discardJournaled(target, location);

@@ -12,7 +12,7 @@ test('no key of Kafka is taken for a slip of the pen', () => {
 });
 
 test('the key that an answer names exists', () => {
-  const named = KAFKA_BROKER_KEYS.flatMap((key) => /^it is ([a-z.]+) /.exec(answerTo(key))?.[1] ?? []);
+  const named = KAFKA_BROKER_KEYS.flatMap((key) => /^use ([a-z.]*[a-z])/.exec(answerTo(key))?.[1] ?? []);
   expect(named.length).toBeGreaterThan(5);
   expect(named.filter((key) => !KNOWN_KEYS.has(key))).toEqual([]);
 });

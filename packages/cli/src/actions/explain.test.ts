@@ -119,7 +119,7 @@ describe('anything else', () => {
     ['retention.mss', 'did you mean retention.ms'],
     ['NOT_LEADER_OR_FOLOWER', 'did you mean NOT_LEADER_OR_FOLLOWER'],
     ['broker.id', 'use node.id'],
-    ['zookeeper.connect', 'there is no ZooKeeper here'],
+    ['zookeeper.connect', 'remove it, because Barnabas does not use ZooKeeper'],
     ['qqqqqqqq', 'run "barnabas explain"'],
     ['', 'run "barnabas explain"'],
   ])('%j is not found, and the error says what is', async (name, advice) => {

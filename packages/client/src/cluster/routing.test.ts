@@ -134,7 +134,7 @@ describe('calls to leaders', () => {
     ];
     const [good, noPartition, noTopic] = await offsetsOf(entries, 2_000);
     expect(good).toMatchObject({ partition: 0 });
-    expect((noPartition as BarnabasError).message).toContain('has 2 partitions');
+    expect((noPartition as BarnabasError).message).toContain('partition count is 2');
     expect((noTopic as BarnabasError).errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
