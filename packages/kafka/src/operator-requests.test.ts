@@ -1,5 +1,5 @@
 /** Quotas, passwords, metrics and features: what Kafka's tools send, as the services that keep it are asked. */
-import { KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
+import { BarnabasError, KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
 import type { Access } from '@barnabas/metadata/acls';
 import type { Channel } from '@barnabas/rpc';
 import { SeenCluster } from './seen-cluster.js';
@@ -296,6 +296,15 @@ test('metrics are pushed under the names that they have here, until others are w
   expect(await push(subscriptionId + 1)).toBe(117);
   expect(await push(subscriptionId, 4)).toBe(76);
   expect(await push(subscriptionId, 0, data.subarray(0, 20))).toBe(v1.ErrorCode.INVALID_REQUEST);
+});
+
+test.each([
+  ['FEATURE_UPDATE_FAILED', 'INVALID_UPDATE_VERSION'],
+  ['CLUSTER_AUTHORIZATION_FAILED', 'CLUSTER_AUTHORIZATION_FAILED'],
+] as const)('a feature update that fails with %s returns %s, as in Kafka', async (thrown, returned) => {
+  answer = Promise.reject(new BarnabasError(thrown, 'Cannot update "other"'));
+  const response = await ask(KEYS.updateFeatures, { featureUpdates: [{ feature: 'other', maxVersionLevel: 1 }] });
+  expect(response).toMatchObject({ errorCode: v1.ErrorCode[returned], errorMessage: 'Cannot update "other"' });
 });
 
 test('features are told in newer forms alone, and level 0 to clients that know it', () => {

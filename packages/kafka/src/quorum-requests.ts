@@ -108,7 +108,11 @@ export const updateFeatures: Answer<typeof KEYS.updateFeatures> = async ({ chann
     await admin.updateFeatures({ updates, validateOnly, timeoutMs });
     return { ...DONE, results: featureUpdates.map(({ feature }) => ({ feature, ...DONE })) };
   } catch (error) {
-    return told(numbered(error));
+    const { code, message } = numbered(error);
+    // Kafka rejects an unsupported level or a forbidden downgrade with INVALID_UPDATE_VERSION. Its clients describe
+    // FEATURE_UPDATE_FAILED as an unexpected server error.
+    const isRejected = code === v1.ErrorCode.FEATURE_UPDATE_FAILED;
+    return told({ code: isRejected ? v1.ErrorCode.INVALID_UPDATE_VERSION : code, message });
   }
 };
 
