@@ -215,6 +215,12 @@ test('a protocol that all know is taken, and who knows none is refused', () => {
   expect(at.shard.describeGroup(GROUP).response).toMatchObject({ assignor: 'y', state: 'Assigning' });
 });
 
+test('an invalid session timeout is reported before missing protocols, as in Kafka', () => {
+  const member = new Member(coordinator(), 'a', { protocolType: '', protocols: [] });
+  expect(refused(() => member.join({ sessionTimeoutMs: 0 }))).toBe('INVALID_SESSION_TIMEOUT');
+  expect(refused(() => member.join())).toBe('INVALID_REQUEST');
+});
+
 test('a group is of one kind', () => {
   const at = coordinator();
   const ours = new TestMember(at, 'ours');

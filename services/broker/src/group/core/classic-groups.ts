@@ -355,19 +355,20 @@ export class ClassicGroups {
     checkId('group.instance.id', instanceId, { mayBeEmpty: true });
     checkId('client id', clientId, { mayBeEmpty: true });
     checkId('client host', clientHost, { mayBeEmpty: true });
-    checkId('protocol type', protocolType, { mayBeEmpty: false });
-    if (protocols.length === 0 || protocols.length > MAX_PROTOCOLS) {
-      throw new BarnabasError(
-        'INVALID_REQUEST',
-        `A member must list 1 to ${MAX_PROTOCOLS} protocols, not ${protocols.length}`,
-      );
-    }
+    // As in Kafka, the session timeout is checked before the protocols.
     const { minSessionTimeoutMs: least, maxSessionTimeoutMs: most, maxRebalanceTimeoutMs } = this.settings;
     const { sessionTimeoutMs, rebalanceTimeoutMs } = request;
     if (!(sessionTimeoutMs >= least && sessionTimeoutMs <= most)) {
       throw new BarnabasError(
         'INVALID_SESSION_TIMEOUT',
         `The session timeout must be from ${least} to ${most} ms, not ${sessionTimeoutMs}. See group.min.session.timeout.ms and group.max.session.timeout.ms.`,
+      );
+    }
+    checkId('protocol type', protocolType, { mayBeEmpty: false });
+    if (protocols.length === 0 || protocols.length > MAX_PROTOCOLS) {
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        `A member must list 1 to ${MAX_PROTOCOLS} protocols, not ${protocols.length}`,
       );
     }
     if (!(rebalanceTimeoutMs >= 0 && rebalanceTimeoutMs <= maxRebalanceTimeoutMs)) {
