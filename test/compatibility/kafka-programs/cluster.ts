@@ -21,6 +21,8 @@ const PACE = {
 };
 
 export interface ClusterOptions {
+  /** Default: 3. */
+  readonly brokerCount?: number;
   /** The id of the first broker; the others follow. Default: 1. */
   readonly firstBroker?: number;
   /** What each broker tells clients instead of its own address, for those that are led there by other means. */
@@ -75,7 +77,7 @@ export class Cluster {
     const { config = {} } = this.options;
     const controller = await this.#nodes.start({ name: 'controller', roles: ['controller'], config });
     this.#quorum = { ...config, 'controller.quorum.voters': `1@${addressOf(controller, 'controller')}` };
-    const ports = await reservePorts(this.at === 'brokers' ? BROKERS : 2);
+    const ports = await reservePorts(this.at === 'brokers' ? this.brokers.length : 2);
     this.#places = ports.map((port) => `127.0.0.1:${port}`);
     await Promise.all(this.brokers.map((id) => this.startBroker(id)));
     if (this.at === 'gateways') await Promise.all(this.#places.map((_, index) => this.#startGateway(index)));
@@ -89,18 +91,20 @@ export class Cluster {
     const [topic] = await this.client.admin().describeTopics([groups]);
     const { partitions = [] } = topic ?? {};
     const { leader = -1 } = partitions[coordinatorPartition(groupId, partitions.length)] ?? {};
-    await this.#nodes.stop(`broker-${leader}`);
-    await this.startBroker(leader);
+    await this.restartBroker(leader);
     return leader;
+  }
+
+  /** Stops the broker gracefully, which moves its leaderships to other brokers, and starts it again. */
+  async restartBroker(id: number): Promise<void> {
+    await this.#nodes.stop(`broker-${id}`);
+    await this.startBroker(id);
   }
 
   /** Clients of each in turn go on at another. */
   async restartServers(): Promise<void> {
     if (this.at === 'brokers') {
-      for (const id of this.brokers) {
-        await this.#nodes.stop(`broker-${id}`);
-        await this.startBroker(id);
-      }
+      for (const id of this.brokers) await this.restartBroker(id);
       return;
     }
     for (const index of this.#places.keys()) {
@@ -122,7 +126,7 @@ export class Cluster {
     return waitFor(`${count} replicas in sync`, async () => {
       const topics = await this.client.admin().listTopics({ internal: true });
       const partitions = topics.flatMap((topic) => topic.partitions);
-      return partitions.every(({ replicas, isr }) => replicas.length < BROKERS || isr.length === count);
+      return partitions.every(({ replicas, isr }) => replicas.length < this.brokers.length || isr.length === count);
     });
   }
 
@@ -132,8 +136,8 @@ export class Cluster {
   }
 
   get brokers(): readonly number[] {
-    const { firstBroker = 1 } = this.options;
-    return Array.from({ length: BROKERS }, (_, index) => firstBroker + index);
+    const { firstBroker = 1, brokerCount = BROKERS } = this.options;
+    return Array.from({ length: brokerCount }, (_, index) => firstBroker + index);
   }
 
   #startGateway(index: number): Promise<RunningNode> {

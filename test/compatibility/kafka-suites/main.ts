@@ -1,9 +1,9 @@
 /**
- * `npm run kafka-suites`: the test suites of Kafka's clients, written for Apache Kafka, against a cluster of three brokers
- * with ports for such clients. `-- --suite kafka-python` runs one of them, and `--only NAME` the tests of such a name.
+ * `npm run kafka-suites`: the test suites of Kafka's clients, written for Apache Kafka, against a cluster of brokers
+ * with Kafka listeners. `-- --suite kafka-python` runs one of them, and `--only NAME` the tests of such a name.
  *
  * The suites are fetched into .cache/ from their registries, or taken from checkouts that variables name. They start no
- * servers and reach none but these brokers. A test that fails must stand in the suite's list of differences, with a reason.
+ * containers and connect only to this cluster. A test that fails must stand in the suite's list of differences, with a reason.
  * Exit: 0 all others pass, 1 they do not.
  */
 import { parseArgs } from 'node:util';
@@ -11,9 +11,11 @@ import { Cluster } from '../kafka-programs/cluster.js';
 import { aiokafka } from './aiokafka.js';
 import { confluentKafka } from './confluent-kafka.js';
 import { franzGo } from './franz-go.js';
+import { kafkaGo } from './kafka-go.js';
 import { kafkajs } from './kafkajs.js';
 import { kafkaPython } from './kafka-python.js';
 import { librdkafka } from './librdkafka.js';
+import { sarama } from './sarama.js';
 import { judge } from './suite.js';
 import type { Suite } from './suite.js';
 
@@ -24,6 +26,8 @@ const SUITES: Readonly<Record<string, Suite>> = {
   kafkajs,
   librdkafka,
   'franz-go': franzGo,
+  sarama,
+  'kafka-go': kafkaGo,
 };
 
 /** Each partition is a database, and all brokers are in this process. */
@@ -37,10 +41,11 @@ const CLUSTER = {
 async function runSuite(name: string, suite: Suite, only: string | undefined): Promise<number> {
   const began = performance.now();
   const { config = {}, advertised = [], differences } = suite;
-  const cluster = new Cluster('brokers', { firstBroker: 0, advertised, config: { ...CLUSTER, ...config } });
+  const layout = { firstBroker: 0, advertised, ...(await suite.layout?.()) };
+  const cluster = new Cluster('brokers', { ...layout, config: { ...CLUSTER, ...config } });
   await cluster.start();
   const { kafka, schemas, directory } = cluster;
-  const outcomes = await suite.run({ kafka, schemas, directory, only });
+  const outcomes = await suite.run({ kafka, advertised: layout.advertised, schemas, directory, only });
   const { problems, known, mended } = judge(outcomes, differences);
   const passed = outcomes.filter(({ result }) => result === 'passed').length;
   for (const { outcome, reason } of known) console.log(`known  ${outcome.test}: ${reason}`);

@@ -1,4 +1,5 @@
 /** What a test suite of a Kafka client is here, and how its outcome is judged. */
+import type { ClusterOptions } from '../kafka-programs/cluster.js';
 
 /** One test, as its runner tells of it. */
 export interface Outcome {
@@ -22,6 +23,8 @@ export interface Difference {
 export interface RunOptions {
   /** bootstrap.servers: all brokers. */
   readonly kafka: string;
+  /** The address that each broker advertises, if the suite has set any. */
+  readonly advertised: readonly string[];
   /** The URL of a registry of schemas. */
   readonly schemas: string;
   /** Of the run: for logs. */
@@ -38,6 +41,8 @@ export interface Suite {
   readonly run: (options: RunOptions) => Promise<readonly Outcome[]>;
   /** Where its tests expect the brokers, to which it leads them itself. */
   readonly advertised?: readonly string[];
+  /** Overrides the default cluster: three brokers with IDs from 0. */
+  readonly layout?: () => Promise<Omit<ClusterOptions, 'config'>>;
   /** Of the cluster, as the suite sets up its own. */
   readonly config?: Readonly<Record<string, unknown>>;
   readonly differences: readonly Difference[];

@@ -1,0 +1,18 @@
+import { summarize } from './go-tests.js';
+import type { Outcome } from './suite.js';
+
+const outcome = (test: string, result: Outcome['result']): Outcome => ({ test, result, message: '' });
+
+test('a test with subtests is represented by them', () => {
+  const subtests = [outcome('TestA/one', 'passed'), outcome('TestA/two', 'failed'), outcome('TestAB', 'passed')];
+  expect(summarize([...subtests, outcome('TestA', 'failed')], ['TestA', 'TestAB'])).toEqual(subtests);
+});
+
+test('a failure outside the subtests is reported', () => {
+  const outcomes = [outcome('TestA/one', 'passed'), outcome('TestA', 'failed')];
+  expect(summarize(outcomes, ['TestA'])).toEqual(outcomes);
+});
+
+test('a test that never started has failed', () => {
+  expect(summarize([], ['TestA'])).toMatchObject([{ test: 'TestA', result: 'failed' }]);
+});
