@@ -30,7 +30,15 @@ function fetchJars(from: string, to: string): void {
 export function classPathOf(name: string): string {
   const to = path.join(cache, name);
   fetchJars(path.join(source, name), to);
-  return path.join(to, '*');
+  return `${path.join(to, '*')}:${to}-classes`;
+}
+
+/** Fetches the libraries of a folder below java/, and compiles its sources onto `classPathOf(name)`. Blocks. */
+export function compileProgram(name: string): void {
+  const cwd = path.join(source, name);
+  const files = fs.readdirSync(cwd).filter((file) => file.endsWith('.java'));
+  const args = ['-proc:none', '-cp', classPathOf(name), '-d', path.join(cache, `${name}-classes`), ...files];
+  execFileSync('javac', args, { cwd, stdio: 'inherit' });
 }
 
 export function installPrograms(): void {

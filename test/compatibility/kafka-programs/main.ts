@@ -10,6 +10,7 @@ import { Cluster } from './cluster.js';
 import { moveLines } from './connect.js';
 import { useConsole } from './console.js';
 import { exportMetrics } from './exporter.js';
+import { installFlink, runFlinkJob } from './flink.js';
 import { installPrograms } from './java.js';
 import { killBrokers } from './kills.js';
 import type { KillOptions } from './kills.js';
@@ -45,6 +46,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   'lost-gateway': loseGateway,
   queues: workTogether,
   'mirror-maker': copyTopics,
+  flink: runFlinkJob,
   tools: useTools,
   answers: (_, step) => compareAnswers(step),
   replicas: (_, step) => moveReplicas(step),
@@ -71,6 +73,7 @@ async function main(): Promise<number> {
     return part;
   });
   installPrograms();
+  if (parts.includes(runFlinkJob)) installFlink();
   const began = performance.now();
   const step = (text: string) => console.log(`${((performance.now() - began) / 1000).toFixed(0)} s: ${text}`);
   const cluster = new Cluster(at);
