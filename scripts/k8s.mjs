@@ -3,7 +3,7 @@
 //
 // Alert rules are tried by promtool (test/integration/monitoring).
 //
-// Helm is taken from the path, or built from its Go module; the schemas come in a Python package.
+// Helm is taken from the path or from conda-forge, or built from its Go module; the schemas come in a Python package.
 // Where neither Helm nor Go (or no Python) is there, that part is left out, and says so.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -14,6 +14,7 @@ import { parseAllDocuments } from 'yaml';
 import { readObjects, refused, variants } from '../test/integration/k8s/variants.mjs';
 
 const HELM = 'helm.sh/helm/v3/cmd/helm@v3.22.0';
+const HELM_PACKAGE = 'kubernetes-helm=3.19.0';
 const VALIDATOR = 'kubernetes-validate==1.37.0';
 const KUBERNETES = '1.31';
 /** Whose schemas the manifests must fit. */
@@ -40,6 +41,12 @@ function helm() {
   if (works('helm', 'version')) return 'helm';
   const built = path.join(cache, 'helm');
   if (fs.existsSync(built)) return built;
+  // Building Helm takes minutes.
+  const prefix = path.join(cache, 'conda');
+  if (works('micromamba', 'create', '-qy', '-p', prefix, '-c', 'conda-forge', HELM_PACKAGE)) {
+    fs.copyFileSync(path.join(prefix, 'bin', 'helm'), built);
+    return built;
+  }
   if (!works('go', 'version')) return undefined;
   const result = run('go', ['install', HELM], { GOBIN: cache });
   if (result.status !== 0) fail(`Cannot build Helm: ${result.stderr}`);
@@ -79,16 +86,22 @@ for (const value of check ? refused : []) {
     fail(`The chart accepts ${value}, which is ineffective or harmful`);
 }
 
+/** Most objects are the same in many variants, and each is validated once. */
+const seen = new Set();
+
 /** Of Kubernetes itself: kinds of operators have no schema there. */
 function keepOwn(name, text) {
   const own = text
     .split(/^---$/m)
     .filter((one) => /^apiVersion: (v1|[a-z.]+\.k8s\.io\/\w+|apps\/v1|policy\/v1|batch\/v1)$/m.test(one))
-    .filter((one) => !/^apiVersion: gateway\.networking\.k8s\.io\//m.test(one));
+    .filter((one) => !/^apiVersion: gateway\.networking\.k8s\.io\//m.test(one))
+    .filter((one) => !seen.has(one));
+  if (own.length === 0) return [];
+  for (const one of own) seen.add(one);
   const file = path.join(cache, name);
   fs.mkdirSync(cache, { recursive: true });
   fs.writeFileSync(file, own.join('---'));
-  return file;
+  return [file];
 }
 
 /** The first pod that another version of the chart changes, with the same image. */
@@ -120,7 +133,7 @@ for (const [name, { values = [], more = [], holds }] of check ? Object.entries(v
   } catch (error) {
     fail(`The chart check failed for ${name} (test/integration/k8s/variants.mjs): ${error.stack}`);
   }
-  rendered.push(keepOwn(`variant-${name}.yaml`, result.stdout));
+  rendered.push(...keepOwn(`variant-${name}.yaml`, result.stdout));
 }
 const another = check ? changedByVersion('0.999.0') : undefined;
 if (another !== undefined) fail(`Changing only the chart version restarts ${another}`);
@@ -155,7 +168,7 @@ if (check) {
     for (const example of fs.readdirSync(path.join(root, 'k8s', 'examples'))) {
       const result = template('example', '--values', `k8s/examples/${example}`);
       if (result.status !== 0) fail(`k8s/examples/${example}: ${result.stderr}`);
-      files.push(keepOwn(example, result.stdout));
+      files.push(...keepOwn(example, result.stdout));
     }
     for (const version of VERSIONS) {
       const result = run(validate, ['--strict', '-k', version, ...files]);
