@@ -283,6 +283,7 @@ module.exports = {
   options: {
     tsConfig: { fileName: 'tsconfig.cruise.json' },
     tsPreCompilationDeps: true,
+    skipAnalysisNotInRules: true,
     doNotFollow: { path: 'node_modules' },
     exclude: { path: '(\\/dist\\/|\\.d\\.ts$)' },
     enhancedResolveOptions: { exportsFields: ['exports'], conditionNames: ['import', 'require', 'node', 'default'] },
