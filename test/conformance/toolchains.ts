@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { withBuildLock } from '../support/examples.js';
+import { hashOf, withBuildLock } from '../support/examples.js';
 import type { Program } from '../support/examples.js';
 import { repository } from '../support/node-process.js';
 
@@ -22,10 +22,17 @@ export function python(): Promise<string> {
   installedPython ??= withBuildLock('python', async () => {
     const environment = path.join(cache, 'python');
     const interpreter = path.join(environment, 'bin', 'python');
+    // Another suite may be using the environment, and a reinstall briefly removes the library.
+    const inputs = ['src/barnabas', 'pyproject.toml', 'setup.py', 'requirements-dev.txt'];
+    const wanted = hashOf(inputs.map((input) => path.join(PYTHON_CLIENT, input)));
+    const stamp = path.join(environment, '.inputs');
+    if (fs.existsSync(stamp) && fs.readFileSync(stamp, 'utf8') === wanted) return interpreter;
+    fs.rmSync(stamp, { force: true });
     const pip = (...args: string[]) => run(interpreter, ['-m', 'pip', 'install', '--quiet', ...args]);
     if (!fs.existsSync(interpreter)) await run('python3', ['-m', 'venv', environment]);
     await pip('-r', path.join(PYTHON_CLIENT, 'requirements-dev.txt'));
     await pip('--no-build-isolation', '--no-deps', '--force-reinstall', PYTHON_CLIENT);
+    fs.writeFileSync(stamp, wanted);
     return interpreter;
   });
   return installedPython;

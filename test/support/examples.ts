@@ -229,12 +229,17 @@ function isHeld(lock: string): boolean {
 const DONE = '.done';
 
 function folderOf(language: Language): string {
-  const hash = createHash('sha256');
   const recipe = path.join(repository, 'test', 'support', 'examples.ts');
   const library = { python: 'python/src/barnabas', go: 'go/barnabas' }[language as string];
   const sources = library === undefined ? [] : [path.join(repository, 'clients', library)];
-  for (const root of [path.join(examples, language), proto, recipe, ...sources]) addTo(hash, root);
-  return path.join(cache, `${language}-${hash.digest('hex').slice(0, 12)}`);
+  return path.join(cache, `${language}-${hashOf([path.join(examples, language), recipe, ...sources])}`);
+}
+
+/** Identifies the inputs of a build: these files and folders, and proto/. */
+export function hashOf(inputs: readonly string[]): string {
+  const hash = createHash('sha256');
+  for (const input of [proto, ...inputs]) addTo(hash, input);
+  return hash.digest('hex').slice(0, 12);
 }
 
 function addTo(hash: ReturnType<typeof createHash>, file: string): void {
