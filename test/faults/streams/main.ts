@@ -146,13 +146,20 @@ async function settled(instances: readonly Instance[]): Promise<void> {
 
 /** Static members that come back in time have their tasks and state again, and the others hear of nothing. */
 async function restartOneByOne(instances: readonly Instance[], client: BarnabasClient): Promise<void> {
+  log('restarting all instances as static members');
   for (const instance of instances) await instance.end('SIGTERM');
   for (const instance of instances) instance.start(true);
+  log('waiting for a balanced assignment');
   const members = instances.length * Number(values.threads);
   const before = await division(client, members);
   // Their state may still be on its way to the instances.
   const restored = () => new Set(instances.flatMap((instance) => [...instance.restored.keys()])).size;
-  await comesTrue(async () => restored() === 2 * PARTITIONS && instances.every(({ state }) => state === 'RUNNING'));
+  if (!(await comesTrue(() => restored() === 2 * PARTITIONS && instances.every(({ state }) => state === 'RUNNING')))) {
+    const states = instances.map(
+      ({ name, state, restored: tasks }) => `${name} ${state} [${[...tasks.keys()].join()}]`,
+    );
+    log(`WARNING: timed out waiting for all tasks to be restored: ${states.join(', ')}`);
+  }
   for (const instance of instances) {
     const wasMs = performance.now();
     await instance.end('SIGTERM');
@@ -177,8 +184,10 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
 /** Partitions by instance, once each has its share. */
 async function division(client: BarnabasClient, members: number): Promise<string> {
   let found = '';
-  await comesTrue(async () => {
+  let groupState: string | undefined;
+  const isBalanced = await comesTrue(async () => {
     const [group] = await client.admin().describeGroups([APPLICATION]);
+    groupState = group?.state;
     const shares = (group?.members ?? []).map(({ instanceId, assignment }) => {
       const partitions = [...new Set(assignment.map(({ partition }) => partition))].sort();
       return { text: `${instanceId} ${partitions.join(' ')}`, size: partitions.length };
@@ -191,6 +200,7 @@ async function division(client: BarnabasClient, members: number): Promise<string
     const sizes = shares.map(({ size }) => size);
     return group?.state === 'Stable' && sizes.length === members && Math.max(...sizes) - Math.min(...sizes) <= 1;
   });
+  if (!isBalanced) log(`WARNING: timed out waiting for a balanced assignment; the group is ${groupState}: ${found}`);
   return found;
 }
 
