@@ -212,7 +212,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
 
   test('ends subscriptions that cannot be, one by one, and keeps the stream', async () => {
     const bad = [
-      [{ offset: -7 }, 'OFFSET_OUT_OF_RANGE', /0 or more/],
+      [{ offset: -7 }, 'OFFSET_OUT_OF_RANGE', /must not be negative/],
       [{ offset: Number.MAX_SAFE_INTEGER }, 'OFFSET_OUT_OF_RANGE', /out of range/],
       [{ maxBytes: -1 }, 'INVALID_REQUEST', /must not be negative/],
       [{ minBytes: -1 }, 'INVALID_REQUEST', /must not be negative/],

@@ -86,7 +86,7 @@ test('the usual mistakes about topics', async () => {
     [['topics', 'create', 'new', '-r', '3'], '[INVALID_REPLICATION_FACTOR]'],
     [['topics', 'delete', 'gone'], '[UNKNOWN_TOPIC_OR_PARTITION]'],
     [['topics', 'alter', 'there', '-p', '1'], '[INVALID_PARTITIONS]'],
-    [['configs', 'describe', '--broker', '9'], 'see "barnabas brokers list" [BROKER_ID_NOT_REGISTERED]'],
+    [['configs', 'describe', '--broker', '9'], 'See "barnabas brokers list". [BROKER_ID_NOT_REGISTERED]'],
   ];
   for (const [argv, message] of errors) {
     const { code, out, err } = await barnabas(argv);

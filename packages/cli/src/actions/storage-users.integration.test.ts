@@ -74,10 +74,10 @@ test('what is no user is refused before anything is written', async () => {
   });
   const refused: readonly (readonly [string, string])[] = [
     ['PLAIN=[name=ann]', "--add-scram must have the form 'SCRAM-SHA-512=[name=admin]'"],
-    ['SCRAM-SHA-512=ann', 'takes'],
+    ['SCRAM-SHA-512=ann', 'must have the form'],
     ['SCRAM-SHA-512=[password=x]', 'requires a user name'],
     ['SCRAM-SHA-512=[name=ann,salt=x]', 'not salt'],
-    ['SCRAM-SHA-512=[name=ann,name=bob]', 'not "name=bob"'],
+    ['SCRAM-SHA-512=[name=ann,name=bob]', 'contains "name=bob"'],
     ['SCRAM-SHA-512=[name=ann,iterations=1]', '4096 to 16384 times'],
     ['SCRAM-SHA-512=[name=ann]', 'No password given for ann'],
   ];

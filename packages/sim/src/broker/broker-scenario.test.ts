@@ -6,17 +6,18 @@ jest.setTimeout(300_000);
 
 testScenario(brokerScenario, {
   caughtAt: {
+    'settle-later-puts': 22,
     'settle-before-sync': 20,
     'replay-only-last-journal-file': 10,
     'acknowledge-before-journal-sync': 3,
     'acknowledge-on-append': 5,
     'acknowledge-before-sync': 2,
     'acknowledge-before-sync-of-file': 50,
-    'end-file-before-entries': 23,
+    'end-file-before-entries': 26,
     'retry-failed-syncs': 3,
     'forget-log-start': 16,
-    'keep-torn-tail': 3,
-    'lose-a-write': 36,
+    'keep-torn-tail': 21,
+    'lose-a-write': 38,
     'ignore-sequences': 2,
     'forget-producers': 5,
     'misplace-duplicates': 1,

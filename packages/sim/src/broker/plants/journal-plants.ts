@@ -1,6 +1,7 @@
 /** Injected bugs in the journal's write path. The invariants are those of packages/store/src/journal. */
 import type { JournalFiles, KeyValueStore, StoreFactory } from '@barnabas/store';
 import { unsynced } from '../../disk/faulty-stores.js';
+import { MAX_SEQUENCE, withSettledBelow } from '../../disk/journal-edits.js';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { Plant } from './plant.js';
 
@@ -66,4 +67,13 @@ export const settleBeforeSync: Plant = {
         return withOverrides(store, { write: (puts, how) => (how.sync === 'this' ? loose : store).write(puts, how) });
       },
     }),
+};
+
+/** J2. */
+export const settleLaterPuts: Plant = {
+  name: 'settle-later-puts',
+  says: 'sequences do not increase, so a settled record also cancels the batches that were journaled after it',
+  caughtBy: LOSS,
+  needs: ['kill'],
+  files: (files) => withSettledBelow(files, MAX_SEQUENCE),
 };

@@ -1,0 +1,11 @@
+import { testScenario } from '../test-kit/scenario-tests.js';
+import { cleanupScenario } from './scenario.js';
+
+jest.setTimeout(300_000);
+
+testScenario(cleanupScenario, {
+  caughtAt: {
+    'missed-tombstone': 3,
+  },
+  seeds: 1,
+});
