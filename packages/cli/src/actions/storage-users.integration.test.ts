@@ -78,7 +78,7 @@ test('what is no user is refused before anything is written', async () => {
     ['SCRAM-SHA-512=[password=x]', 'requires a user name'],
     ['SCRAM-SHA-512=[name=ann,salt=x]', 'not salt'],
     ['SCRAM-SHA-512=[name=ann,name=bob]', 'contains "name=bob"'],
-    ['SCRAM-SHA-512=[name=ann,iterations=1]', '4096 to 16384 times'],
+    ['SCRAM-SHA-512=[name=ann,iterations=1]', 'from 4096 to 16384'],
     ['SCRAM-SHA-512=[name=ann]', 'No password given for ann'],
   ];
   for (const [user, problem] of refused) {

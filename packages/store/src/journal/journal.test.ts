@@ -175,6 +175,19 @@ describe('in memory, with machines that die', () => {
     );
   });
 
+  test.each([
+    ['deleted', { type: 'del', key: keyOf(2) }, ['1=old']],
+    ['rewritten', put(2, 'new'), ['1=old', '2=new']],
+  ] as const)('a replay does not restore a journaled key that was %s (JS2)', async (_, change, expected) => {
+    const memory = new MemoryStoreFactory();
+    const one = await (await begin(memory, '/d')).stores.open(at(1));
+    await one.sync();
+    await one.write([put(1, 'old'), put(2, 'old')], SYNCED);
+    await one.write([change], { sync: true });
+    memory.crash(new SeededRandom(1), { holes: false });
+    expect(await contentOf(await (await begin(memory, '/d')).stores.open(at(1)))).toEqual(expected);
+  });
+
   test('stores that are written to at once share a sync', async () => {
     const memory = new MemoryStoreFactory();
     const files = memory.journalFiles('/d');
