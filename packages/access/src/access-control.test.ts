@@ -1,7 +1,7 @@
 /** Access rules in front of services: what each call needs, what callers see, and what a change of the rules does. */
 import { silentLogger } from '@barnabas/common';
 import { internal, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { CallOptions, MessageStream, ServiceRegistration } from '@barnabas/rpc';
 import { createMetadataService } from '@barnabas/handlers';
 import { smallCluster, TestNetwork, topic } from '@barnabas/metadata/testing';
@@ -42,11 +42,11 @@ function rule(text: string, effect: 'ALLOW' | 'DENY' | 'remove' = 'ALLOW'): void
   source.write({ $case: 'config', config: { ...rules, key, value } });
 }
 
-function serve(registration: ServiceRegistration, openWithoutRules = false) {
+function serve(registration: ServiceRegistration, allowEveryoneIfNoAclFound = false) {
   const access = new AccessControl({
     image: () => source.image,
     superUsers: new Set(),
-    openWithoutRules,
+    allowEveryoneIfNoAclFound,
     reportsOnly: false,
     logger: silentLogger,
     clock: network.time,
@@ -56,7 +56,7 @@ function serve(registration: ServiceRegistration, openWithoutRules = false) {
 }
 
 const groups = () =>
-  serve(service(v1.GroupServiceDefinition, refuseAll(v1.GroupServiceDefinition))).client(v1.GroupServiceDefinition);
+  serve(service(v1.GroupServiceDefinition, rejectAll(v1.GroupServiceDefinition))).client(v1.GroupServiceDefinition);
 const partition = { topic: '', topicId: 'id of a', partition: 0 };
 const offsets = [v1.OffsetToCommit.create({ partition })];
 const transaction = { transactionalId: 'bills', producerId: 1, producerEpoch: 0 };
@@ -152,7 +152,7 @@ test('lists show what the caller may see, and all to who may describe the cluste
   const transactions = ['bills', 'mail'].map((transactionalId) => v1.ListedTransaction.create({ transactionalId }));
   const client = serve(
     service(v1.TransactionServiceDefinition, {
-      ...refuseAll(v1.TransactionServiceDefinition),
+      ...rejectAll(v1.TransactionServiceDefinition),
       listTransactions: async () => ({ transactions, errors: [] }),
     }),
   ).client(v1.TransactionServiceDefinition);
@@ -170,7 +170,7 @@ test('an open stream is pushed nothing more once the rules forbid what it reads'
   let pushing: MessageStream<unknown, v1.FetchResponse> | undefined;
   const client = serve(
     service(v1.LogServiceDefinition, {
-      ...refuseAll(v1.LogServiceDefinition),
+      ...rejectAll(v1.LogServiceDefinition),
       fetch: (stream) => {
         pushing = stream;
         stream.handle({ onMessage: () => void stream.write(v1.FetchResponse.create()), onClose() {} });

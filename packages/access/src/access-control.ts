@@ -16,7 +16,7 @@ import { service } from '@barnabas/rpc';
 import type { CallContext, Caller, MessageStream, MethodDefinition, ServiceRegistration } from '@barnabas/rpc';
 import { isInternalTopic, Tenants, TopicsImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
-import { AccessRules, CLUSTER_NAME, OPERATIONS, RESOURCE_TYPES } from '@barnabas/metadata/acls';
+import { AclAuthorizer, CLUSTER_NAME, OPERATIONS, RESOURCE_TYPES } from '@barnabas/metadata/acls';
 import type { Access, AccessDecision, AccessSettings, ResourceType } from '@barnabas/metadata/acls';
 import { visibleAnswer } from './answers.js';
 import type { Sees } from './answers.js';
@@ -54,10 +54,10 @@ const NO_RULES: ReadonlyMap<string, string> = new Map();
 export class AccessControl {
   /** Parsed once per version of the ACLs, because every stream message needs them. */
   #parsed:
-    | { readonly entries: ReadonlyMap<string, string>; readonly tenants: Tenants; readonly rules: AccessRules }
+    | { readonly entries: ReadonlyMap<string, string>; readonly tenants: Tenants; readonly rules: AclAuthorizer }
     | undefined;
   /** Decisions cached per caller until the ACLs change, because streams repeat the same checks. */
-  #decided: { readonly rules: AccessRules; readonly byCaller: WeakMap<Caller, Map<string, boolean>> } | undefined;
+  #decided: { readonly rules: AclAuthorizer; readonly byCaller: WeakMap<Caller, Map<string, boolean>> } | undefined;
   readonly #told = new Map<string, number>();
 
   constructor(private readonly options: AccessControlOptions) {}
@@ -126,7 +126,7 @@ export class AccessControl {
     }
     if (!PUSHING_STREAMS.has(method)) return { received, sent: (message) => message };
     const granted = new Map<string, Access>();
-    let rules: AccessRules | undefined;
+    let rules: AclAuthorizer | undefined;
     return {
       received: (message) => {
         for (const access of check(message, context)) granted.set(keyOf(access), access);
@@ -242,7 +242,7 @@ export class AccessControl {
     return this.options.reportsOnly || this.#allows(caller, access);
   }
 
-  #rules(): AccessRules {
+  #rules(): AclAuthorizer {
     const image = this.options.image();
     if (image === undefined || image.clusterId === '') {
       throw new BarnabasError('BROKER_NOT_AVAILABLE', "This node has not loaded the cluster's ACLs yet. Retry.");
@@ -250,7 +250,7 @@ export class AccessControl {
     const entries = image.configs.acls.get('') ?? NO_RULES;
     const tenants = Tenants.of(image.configs);
     if (this.#parsed?.entries !== entries || this.#parsed.tenants !== tenants) {
-      this.#parsed = { entries, tenants, rules: new AccessRules(entries, tenants) };
+      this.#parsed = { entries, tenants, rules: new AclAuthorizer(entries, tenants) };
     }
     return this.#parsed.rules;
   }

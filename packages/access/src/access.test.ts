@@ -1,12 +1,12 @@
 import * as protocol from '@barnabas/protocol';
-import { AccessRules, CLUSTER_NAME, parseRule, ruleKey } from '@barnabas/metadata/acls';
+import { AclAuthorizer, CLUSTER_NAME, parseRule, ruleKey } from '@barnabas/metadata/acls';
 import type { Access, AccessRule, AccessSettings } from '@barnabas/metadata/acls';
 import { hasNeeds } from './needs.js';
 
-const closed: AccessSettings = { superUsers: new Set(['User:root']), openWithoutRules: false };
+const closed: AccessSettings = { superUsers: new Set(['User:root']), allowEveryoneIfNoAclFound: false };
 
-function rules(...list: Partial<AccessRule>[]): AccessRules {
-  return new AccessRules(
+function rules(...list: Partial<AccessRule>[]): AclAuthorizer {
+  return new AclAuthorizer(
     list.map(({ allow = true, ...given }) => {
       const rule = {
         resourceType: 'TOPIC',
@@ -23,7 +23,7 @@ function rules(...list: Partial<AccessRule>[]): AccessRules {
 }
 
 function may(
-  of: AccessRules,
+  of: AclAuthorizer,
   access: Partial<Access> = {},
   principal = 'User:ann',
   host = '10.0.0.1',
@@ -40,7 +40,7 @@ function may(
 test('what no rule allows is denied, but for super users and clusters that are open', () => {
   expect(may(rules())).toBe(false);
   expect(may(rules(), {}, 'User:root')).toBe(true);
-  const open = { ...closed, openWithoutRules: true };
+  const open = { ...closed, allowEveryoneIfNoAclFound: true };
   expect(may(rules(), {}, 'User:ann', '*', open)).toBe(true);
   expect(may(rules({ principal: 'User:bob' }), {}, 'User:ann', '*', open)).toBe(false);
 });

@@ -54,7 +54,7 @@ export class BarnabasClient {
   readonly #queues = new Set<Queue>();
   readonly #telemetry: Telemetry | undefined;
   /** Keeps the process alive between connections, because the system timers do not. */
-  readonly #hold: NodeJS.Timeout | undefined;
+  readonly #keepAlive: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
 
   constructor(given: ClientOptions) {
@@ -63,9 +63,9 @@ export class BarnabasClient {
     const { enableMetricsPush = connector === undefined, ...options } = rest;
     // A client with injected timers is embedded in a larger program that does its own logging.
     const byDefault = environment?.timers === undefined ? consoleLogger() : silentLogger;
-    const surroundings: Environment = { ...systemEnvironment(byDefault), ...environment };
+    const dependencies: Environment = { ...systemEnvironment(byDefault), ...environment };
     this.#clientId = clientId ?? '';
-    const { logger } = surroundings;
+    const { logger } = dependencies;
     this.#security = security === undefined ? undefined : clientSecurity(security, { logger });
     const secured = this.#security ?? { tls, interceptors: [] };
     this.#connector =
@@ -78,9 +78,9 @@ export class BarnabasClient {
         logger,
       });
     this.#ownsConnector = connector === undefined;
-    const waits = new Waits(surroundings);
-    this.#pool = new NodePool({ bootstrap, connector: this.#connector, environment: surroundings, options, waits });
-    const parts = { pool: this.#pool, environment: surroundings, options };
+    const waits = new Waits(dependencies);
+    this.#pool = new NodePool({ bootstrap, connector: this.#connector, environment: dependencies, options, waits });
+    const parts = { pool: this.#pool, environment: dependencies, options };
     this.#metadata = new MetadataCache({ ...parts, topics: 'asked' });
     this.router = new ClusterRouter({ ...parts, view: this.#metadata });
     this.#metadata.start();
@@ -88,7 +88,7 @@ export class BarnabasClient {
     this.#telemetry = enableMetricsPush
       ? new Telemetry({ router, producers: this.#producers, consumers: this.#consumers })
       : undefined;
-    this.#hold = environment?.timers === undefined ? setInterval(() => undefined, HOLD_MS) : undefined;
+    this.#keepAlive = environment?.timers === undefined ? setInterval(() => undefined, KEEP_ALIVE_MS) : undefined;
   }
 
   producer(options: ProducerOptions = {}): Producer {
@@ -178,7 +178,7 @@ export class BarnabasClient {
     this.#pool.close();
     if (this.#ownsConnector) this.#connector.close();
     this.#security?.close();
-    clearInterval(this.#hold);
+    clearInterval(this.#keepAlive);
   }
 
   #checkOpen(): void {
@@ -186,7 +186,7 @@ export class BarnabasClient {
   }
 }
 
-const HOLD_MS = 60_000;
+const KEEP_ALIVE_MS = 60_000;
 /** An unresponsive node is detected after three intervals. */
 const HEARTBEAT_INTERVAL_MS = 5_000;
 const MIN_HEARTBEAT_INTERVAL_MS = 1_000;

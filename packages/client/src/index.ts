@@ -93,8 +93,8 @@ export type {
 export { SchemaAdmin } from './admin/schema-admin.js';
 export type * from './admin/schema-admin.js';
 export type * from './admin/group-admin-types.js';
-export { explainLag, paceVerdict, whyBehind } from './admin/why-behind.js';
-export type { GroupPace, GroupVerdict } from './admin/why-behind.js';
+export { explainLag, paceVerdict, whyBehind } from './admin/explain-lag.js';
+export type { GroupPace, GroupVerdict } from './admin/explain-lag.js';
 export type { BrokerLogDirs, LogDir, LogDirReplica, ReplicaLogDir, StalledCleanup } from './admin/log-dirs.js';
 export { listStalledCleanups } from './admin/stalled-cleanup.js';
 export type * from './admin/mirror-admin.js';

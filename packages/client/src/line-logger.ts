@@ -5,20 +5,20 @@
 import type { Logger } from '@barnabas/common';
 
 /** Minimum interval between identical warnings: a failing operation may be retried many times per second. */
-const AGAIN_AFTER_MS = 30_000;
+const REPEAT_INTERVAL_MS = 30_000;
 
 /** Creates a logger that passes each warning or error to `write` as one line. `now` returns milliseconds. */
 export function lineLogger(write: (line: string) => void, now: () => number): Logger {
-  const saidAt = new Map<string, number>();
-  const say: Logger['warn'] = (message, { action, error }) => {
+  const lastLoggedAt = new Map<string, number>();
+  const emit: Logger['warn'] = (message, { action, error }) => {
     const at = now();
-    if (at - (saidAt.get(message) ?? Number.NEGATIVE_INFINITY) < AGAIN_AFTER_MS) return;
-    saidAt.set(message, at);
+    if (at - (lastLoggedAt.get(message) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return;
+    lastLoggedAt.set(message, at);
     const reason = error instanceof Error ? error.message : error;
     write(`${message}${typeof reason === 'string' ? ` (${reason})` : ''}: ${action}`);
   };
   const quiet = (): void => undefined;
-  const logger: Logger = { debug: quiet, info: quiet, warn: say, error: say, child: () => logger };
+  const logger: Logger = { debug: quiet, info: quiet, warn: emit, error: emit, child: () => logger };
   return logger;
 }
 

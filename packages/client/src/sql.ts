@@ -23,7 +23,7 @@ export interface SqlOptions {
 }
 
 /** The number of buffered messages above which backpressure is applied to the gateway. */
-const ENOUGH = 20;
+const MAX_BUFFERED_MESSAGES = 20;
 
 export async function* runSql(
   router: ClusterRouter,
@@ -32,63 +32,63 @@ export async function* runSql(
 ): AsyncGenerator<Record<string, unknown>, void, undefined> {
   const request = v1.ExecuteRequest.create({ sql, fromBeginning });
   /** Nodes that do not serve SQL (brokers and some gateways). Each is tried once. */
-  const refused = new Set<Channel>();
+  const rejected = new Set<Channel>();
   // Until the first message arrives, fail over to another node if one does not respond.
-  const answers = await router.callAnyNode(async (channel) => {
-    const opened = new Answers(channel, request);
+  const responses = await router.callAnyNode(async (channel) => {
+    const opened = new Responses(channel, request);
     try {
       await opened.first();
       return opened;
     } catch (error) {
       if (!isUnserved(error)) throw error;
-      const why =
+      const reason =
         'No known node serves SQL. Set sql.enable=true on a gateway, and use that gateway as the bootstrap address.';
-      if (refused.has(channel)) throw new BarnabasError('UNSUPPORTED_VERSION', why);
-      refused.add(channel);
-      throw new BarnabasError('BROKER_NOT_AVAILABLE', why);
+      if (rejected.has(channel)) throw new BarnabasError('UNSUPPORTED_VERSION', reason);
+      rejected.add(channel);
+      throw new BarnabasError('BROKER_NOT_AVAILABLE', reason);
     }
   });
   try {
-    for (let answer = await answers.next(); answer !== undefined; answer = await answers.next()) {
-      if (answer.columns.length > 0) onColumns?.(answer.columns);
-      for (const { json, deleted } of answer.rows) {
+    for (let response = await responses.next(); response !== undefined; response = await responses.next()) {
+      if (response.columns.length > 0) onColumns?.(response.columns);
+      for (const { json, deleted } of response.rows) {
         const row = parseJson(json) as Record<string, unknown>;
         if (deleted) onDeleted?.(row);
         else yield row;
       }
-      if (answer.message !== '') onMessage?.(answer.message);
+      if (response.message !== '') onMessage?.(response.message);
     }
   } finally {
-    answers.close();
+    responses.close();
   }
 }
 
 const isUnserved = (error: unknown): boolean =>
   error instanceof BarnabasError && error.errorName === 'UNSUPPORTED_VERSION';
 
-class Answers {
+class Responses {
   readonly #stream: MessageStream<v1.ExecuteResponse, never>;
   readonly #waiting: v1.ExecuteResponse[] = [];
   #isOver = false;
   #isPaused = false;
   #failure: BarnabasError | undefined;
-  #news: Deferred<void> | undefined;
+  #wakeup: Deferred<void> | undefined;
 
   constructor(channel: Channel, request: v1.ExecuteRequest) {
     this.#stream = channel.client(v1.SqlServiceDefinition).execute(request);
     this.#stream.handle({
-      onMessage: (answer) => {
-        this.#waiting.push(answer);
-        if (this.#waiting.length > ENOUGH && !this.#isPaused) {
+      onMessage: (response) => {
+        this.#waiting.push(response);
+        if (this.#waiting.length > MAX_BUFFERED_MESSAGES && !this.#isPaused) {
           this.#isPaused = true;
           this.#stream.pause();
         }
-        this.#news?.resolve();
+        this.#wakeup?.resolve();
       },
       onClose: (error) => {
         this.#isOver = true;
         this.#failure = error;
-        this.#news?.resolve();
+        this.#wakeup?.resolve();
       },
     });
   }
@@ -96,19 +96,19 @@ class Answers {
   /** Rejects if the gateway rejects the statement or is unavailable. */
   async first(): Promise<void> {
     while (this.#waiting.length === 0 && !this.#isOver) {
-      await (this.#news = deferred()).promise;
+      await (this.#wakeup = deferred()).promise;
     }
     if (this.#waiting.length === 0 && this.#failure !== undefined) throw this.#failure;
   }
 
   async next(): Promise<v1.ExecuteResponse | undefined> {
     await this.first();
-    const answer = this.#waiting.shift();
+    const response = this.#waiting.shift();
     if (this.#isPaused && this.#waiting.length === 0) {
       this.#isPaused = false;
       this.#stream.resume();
     }
-    return answer;
+    return response;
   }
 
   close(): void {

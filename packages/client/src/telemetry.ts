@@ -17,7 +17,7 @@ export interface TelemetryParts {
 }
 
 /** Delay before the first query, so that short-lived programs never send one. */
-const FIRST_MS = 10_000;
+const INITIAL_DELAY_MS = 10_000;
 /** Delay after a failed push. */
 const RETRY_MS = 60_000;
 const SOFTWARE = { clientSoftwareName: 'barnabas-typescript', clientSoftwareVersion: '0.1.0' };
@@ -29,7 +29,7 @@ export class Telemetry {
   #isClosed = false;
 
   constructor(private readonly parts: TelemetryParts) {
-    this.#pushAfter(FIRST_MS);
+    this.#pushAfter(INITIAL_DELAY_MS);
   }
 
   /** Tells the cluster to discard the last pushed metrics, without waiting for a response. */

@@ -7,7 +7,7 @@
  */
 import type { Clock } from '@barnabas/common';
 import { isSupportTopic } from '@barnabas/client/internals';
-import { isMadeByNodes } from '@barnabas/metadata';
+import { isSystemTopic } from '@barnabas/metadata';
 import type { BrokerImage, ImageChanges, MetadataImage, MetadataPublisher } from '@barnabas/metadata';
 
 export interface RecentChange {
@@ -67,7 +67,7 @@ export class RecentChanges implements MetadataPublisher {
   #topicsChanged({ changedTopics, removedTopics }: ImageChanges): void {
     const byText = new Map<string, string[]>();
     const add = (topic: string, text: string) => {
-      if (!isMadeByNodes(topic) && !isSupportTopic(topic)) byText.set(text, [...(byText.get(text) ?? []), topic]);
+      if (!isSystemTopic(topic) && !isSupportTopic(topic)) byText.set(text, [...(byText.get(text) ?? []), topic]);
     };
     for (const { name } of removedTopics.values()) add(name, 'deleted');
     for (const { topic, previous } of changedTopics) {
@@ -85,7 +85,7 @@ export class RecentChanges implements MetadataPublisher {
       if (
         before === undefined ||
         topics.named(topic)?.id !== before.id ||
-        isMadeByNodes(topic) ||
+        isSystemTopic(topic) ||
         isSupportTopic(topic)
       )
         continue;

@@ -6,7 +6,7 @@
  */
 import {
   ANONYMOUS_PRINCIPAL,
-  callingFor,
+  forwardingHeaders,
   certificateFacts,
   createConnector,
   LocalNetwork,
@@ -110,7 +110,7 @@ export class LocalServer {
       ...(identity?.isByToken && { isByToken: true }),
     };
     const { logger } = this.environment;
-    const headers = callingFor(caller);
+    const headers = forwardingHeaders(caller);
     const connector = createConnector({ local: this.#local, logger, interceptors: [{ headers: () => headers }] });
     const permits = (access: Access): boolean => this.access.permits?.(caller, access) ?? true;
     return { identity, principal, channel: connector.channel(LOCAL_ADDRESS), permits, connector };

@@ -1,6 +1,6 @@
 /** MetadataService and AdminService as a broker and a gateway serve them, over a network in the process. */
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import { forControllerCalls } from '@barnabas/metadata/admin';
 import { configuredBroker, dynamicBrokerConfig } from '@barnabas/metadata';
 import type { AdminController } from '@barnabas/metadata/follower';
@@ -191,7 +191,7 @@ describe('administration', () => {
     const down = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'down'));
     network.serve(
       'broker-2:7701',
-      service(v1.AdminServiceDefinition, { ...refuseAll(v1.AdminServiceDefinition), describeConfigs: down }),
+      service(v1.AdminServiceDefinition, { ...rejectAll(v1.AdminServiceDefinition), describeConfigs: down }),
     );
     const kinds = ConfigResourceType;
     const resources = [
@@ -231,7 +231,7 @@ describe('administration', () => {
       return describeConfigs(...args);
     };
     const impostor = service(v1.AdminServiceDefinition, {
-      ...refuseAll(v1.AdminServiceDefinition),
+      ...rejectAll(v1.AdminServiceDefinition),
       describeConfigs: counted,
     });
     network.serve('broker-3:7701', impostor);

@@ -10,7 +10,7 @@ import { BarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { MetadataSource } from '@barnabas/metadata';
-import { isWanted, wantedOf } from '@barnabas/metadata';
+import { isWanted, mergeSubscriptions } from '@barnabas/metadata';
 import { ClientValues } from './client-values.js';
 import { assertLoaded } from './views.js';
 
@@ -53,7 +53,7 @@ export function telemetry({ source, clock, metrics }: TelemetryOptions): Service
       check(request);
       assertLoaded(source.image);
       const { clientInstanceId, clientSoftwareName, clientSoftwareVersion, metrics: pushed, terminating } = request;
-      const wanted = wantedOf(source.image.configs.clientMetrics, {
+      const wanted = mergeSubscriptions(source.image.configs.clientMetrics, {
         client_instance_id: clientInstanceId,
         client_id: caller.clientId,
         client_software_name: clientSoftwareName,

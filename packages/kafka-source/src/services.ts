@@ -6,7 +6,7 @@
 import type { MetadataResponse } from '@barnabas/kafka/messages';
 import { topicConfig } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { KafkaCluster } from './cluster.js';
 import { kafkaError } from './connection.js';
@@ -38,7 +38,7 @@ export function kafkaServices(cluster: KafkaCluster, onFault: (fault: Error) => 
     service(
       v1.LogServiceDefinition,
       {
-        ...refuseAll(v1.LogServiceDefinition),
+        ...rejectAll(v1.LogServiceDefinition),
         fetch: (stream) => void new KafkaFetchStream(cluster, stream, onFault),
         listOffsets: async ({ entries }) => ({ results: await listOffsets(cluster, entries) }),
       },
@@ -47,11 +47,11 @@ export function kafkaServices(cluster: KafkaCluster, onFault: (fault: Error) => 
     groupService(cluster),
     shareService(cluster),
     service(v1.AdminServiceDefinition, {
-      ...refuseAll(v1.AdminServiceDefinition),
+      ...rejectAll(v1.AdminServiceDefinition),
       describeConfigs: async ({ resources }) => ({ results: await describeTopics(cluster, resources) }),
     }),
     service(v1.AuthorizationServiceDefinition, {
-      ...refuseAll(v1.AuthorizationServiceDefinition),
+      ...rejectAll(v1.AuthorizationServiceDefinition),
       describeAcls: async () => ({ rules: await topicRules(cluster) }),
     }),
   ];
@@ -65,7 +65,7 @@ function metadataService(cluster: KafkaCluster): ServiceRegistration {
     return { clusterId: clusterId ?? '', controllerId, brokers: known, metadataOffset: ++answers };
   };
   return service(v1.MetadataServiceDefinition, {
-    ...refuseAll(v1.MetadataServiceDefinition),
+    ...rejectAll(v1.MetadataServiceDefinition),
     getMetadata: async ({ topics, brokersOnly }) => {
       const asked = topics.length === 0 && !brokersOnly ? undefined : topics;
       const metadata = await cluster.metadata(asked);
@@ -135,7 +135,7 @@ function timestampOf(spec: v1.ListOffsetsEntry['spec']): number {
 
 function groupService(cluster: KafkaCluster): ServiceRegistration {
   return service(v1.GroupServiceDefinition, {
-    ...refuseAll(v1.GroupServiceDefinition),
+    ...rejectAll(v1.GroupServiceDefinition),
     listGroups: async () => {
       const lists = await cluster.all(LIST_GROUPS, {});
       const failure = lists.find(({ errorCode }) => errorCode !== 0);

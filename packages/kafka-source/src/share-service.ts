@@ -6,7 +6,7 @@
 import { withBatches } from '@barnabas/kafka/messages';
 import type { ShareBatch } from '@barnabas/kafka/messages';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { KafkaCluster } from './cluster.js';
 import { kafkaError } from './connection.js';
@@ -15,7 +15,7 @@ import type { KafkaShareStart } from './share-requests.js';
 
 export function shareService(cluster: KafkaCluster): ServiceRegistration {
   return service(v1.ShareServiceDefinition, {
-    ...refuseAll(v1.ShareServiceDefinition),
+    ...rejectAll(v1.ShareServiceDefinition),
     listShareGroups: async () => {
       const lists = await cluster.all(GROUP_TYPES, {});
       const failure = lists.find(({ errorCode }) => errorCode !== 0);

@@ -177,7 +177,7 @@ export class KafkaAuthentication {
     this.#identity = identity;
     const maxMs = access.maxReauthMs === undefined || access.maxReauthMs === 0 ? Infinity : access.maxReauthMs;
     this.#loginEndsAt = clock.monotonic() + maxMs;
-    const lifetimeMs = Math.min(maxMs, (identity?.endsAtMs ?? Infinity) - clock.now());
+    const lifetimeMs = Math.min(maxMs, (identity?.expiresAtMs ?? Infinity) - clock.now());
     return lifetimeMs === Infinity ? 0 : Math.max(0, Math.floor(lifetimeMs));
   }
 

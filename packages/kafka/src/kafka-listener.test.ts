@@ -39,8 +39,12 @@ async function listenEarly(access: Partial<PortAccess> = {}, at = { host: '127.0
   const login = plainLogin((value) => {
     const [user = ''] = Buffer.from(value, 'base64').toString().split(':');
     if (!users.has(user)) throw new BarnabasError('SASL_AUTHENTICATION_FAILED', 'no');
-    const endsAtMs = users.get(user);
-    return { principal: `User:${user}`, isValid: () => users.has(user), ...(endsAtMs !== undefined && { endsAtMs }) };
+    const expiresAtMs = users.get(user);
+    return {
+      principal: `User:${user}`,
+      isValid: () => users.has(user),
+      ...(expiresAtMs !== undefined && { expiresAtMs }),
+    };
   });
   listener = new KafkaListener({
     listener: at,

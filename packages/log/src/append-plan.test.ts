@@ -40,11 +40,11 @@ describe('appending as leader', () => {
     const follower = await world.open({}, { topic: 'copy', topicId: 'B'.repeat(22), partition: 0 });
     const read = { offset: 0, maxBytes: 1e6, maxOffset: 1, minOneBatch: true };
     const batch = batchOf(['precious']);
-    await log.appendAsLeader(batch, { leaderEpoch: 3, now: world.time.now(), handedOver: true }).stable;
+    await log.appendAsLeader(batch, { leaderEpoch: 3, now: world.time.now(), ownsBuffer: true }).stable;
     const { batches } = await log.read(read);
     expect(batches[0]?.buffer).toBe(batch.buffer);
     expect(readBatchHeader(batch)).toMatchObject({ partitionLeaderEpoch: 3 });
-    await follower.appendAsFollower(batch, { handedOver: true }).stable;
+    await follower.appendAsFollower(batch, { ownsBuffer: true }).stable;
     expect(await readAll(follower)).toEqual(['precious']);
   });
 
@@ -52,7 +52,7 @@ describe('appending as leader', () => {
     const log = await world.open({ maxMessageBytes: 1000 });
     const batches = Buffer.concat([batchOf(['a']), batchOf(['x'.repeat(2000)])]);
     const before = Buffer.from(batches);
-    const options = { leaderEpoch: 7, now: world.time.now(), handedOver: true };
+    const options = { leaderEpoch: 7, now: world.time.now(), ownsBuffer: true };
     expect(() => log.appendAsLeader(batches, options)).toThrow(
       expect.objectContaining({ errorName: 'MESSAGE_TOO_LARGE' }),
     );

@@ -21,7 +21,7 @@ import {
 } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
 import { BatchMemory } from './batch-memory.js';
-import { conformBatches, isStampedWaiting, stampWaiting } from './conform-batches.js';
+import { conformBatches, isStampedDelayed, stampDelayed } from './conform-batches.js';
 import { checkCondition } from './key-index/append-condition.js';
 import type { ConditionView } from './key-index/append-condition.js';
 import type { LogConfig } from './log-config.js';
@@ -57,7 +57,7 @@ export function planLeaderAppend(
   if (options.origin === 'mirror') return planMirrorAppend(state, batches, options);
   const isAppendTime = config.messageTimestampType === 'LogAppendTime';
   const marked = options.origin === 'coordinator' ? batches : markWaiting(batches);
-  const stamped = isAppendTime ? stampWaiting(marked, config, options.now) : marked;
+  const stamped = isAppendTime ? stampDelayed(marked, config, options.now) : marked;
   const conforming = config.compressionType === 'producer' ? stamped : conformBatches(stamped, config);
   const headers = readAll(conforming, config.maxMessageBytes);
   const { logEndOffset } = state;
@@ -73,7 +73,7 @@ export function planLeaderAppend(
   }
   const isCompacted = config.cleanupPolicy.includes('compact');
   if (isCompacted || config.keyIndexEnable === true) checkKeys(conforming, isCompacted);
-  if (isCompacted) checkWaiting(headers, conforming, options.now);
+  if (isCompacted) checkDelays(headers, conforming, options.now);
   const duplicates = findDuplicates(state, headers);
   const [first, last] = [duplicates[0], duplicates.at(-1)];
   if (first !== undefined && last !== undefined) {
@@ -84,7 +84,7 @@ export function planLeaderAppend(
   if (options.condition !== undefined) checkCondition(options.condition, view());
   const logAppendTime = isAppendTime ? options.now : -1;
   // Re-encoded batches are in a new buffer that only this log references, so they need no copy either.
-  const stored = options.handedOver === true || conforming !== batches ? conforming : leaderMemory.copyOf(conforming);
+  const stored = options.ownsBuffer === true || conforming !== batches ? conforming : leaderMemory.copyOf(conforming);
   const assigned = assignOffsets(headers, stored, state.logEndOffset, options.leaderEpoch, logAppendTime);
   return { kind: 'append', batches: assigned, logAppendTime };
 }
@@ -93,20 +93,20 @@ export function planLeaderAppend(
 function planMirrorAppend(
   { logEndOffset }: LogState,
   given: Buffer,
-  { leaderEpoch, handedOver = false }: LeaderAppendOptions,
+  { leaderEpoch, ownsBuffer = false }: LeaderAppendOptions,
 ): LeaderPlan {
   const batches = markWaiting(given);
   const headers = readAll(batches, undefined);
   let expected = logEndOffset;
   for (const { baseOffset, lastOffset } of headers) {
-    if (baseOffset !== expected) throw outOfPlace('mirrored', baseOffset, expected);
+    if (baseOffset !== expected) throw unexpectedOffset('mirrored', baseOffset, expected);
     expected = lastOffset + 1;
   }
-  const stored = handedOver || batches !== given ? batches : leaderMemory.copyOf(batches);
+  const stored = ownsBuffer || batches !== given ? batches : leaderMemory.copyOf(batches);
   return { kind: 'append', batches: assignOffsets(headers, stored, logEndOffset, leaderEpoch, -1), logAppendTime: -1 };
 }
 
-function outOfPlace(kind: string, baseOffset: number, logEndOffset: number): BarnabasError {
+function unexpectedOffset(kind: string, baseOffset: number, logEndOffset: number): BarnabasError {
   return new BarnabasError(
     'OFFSET_OUT_OF_RANGE',
     `Cannot append a ${kind} batch at offset ${baseOffset}: the log end offset is ${logEndOffset}. Fetch from there.`,
@@ -115,12 +115,12 @@ function outOfPlace(kind: string, baseOffset: number, logEndOffset: number): Bar
 }
 
 /** Plans the append of a leader's batches, unchanged. Checks integrity and position, but not the topic's limits. */
-export function planFollowerAppend(state: LogState, batches: Buffer, handedOver: boolean): readonly PlannedBatch[] {
+export function planFollowerAppend(state: LogState, batches: Buffer, ownsBuffer: boolean): readonly PlannedBatch[] {
   const headers = readAll(batches, undefined);
   let expected = state.logEndOffset;
   let latestEpoch = state.epochs.latest;
   for (const header of headers) {
-    if (header.baseOffset !== expected) throw outOfPlace('replicated', header.baseOffset, expected);
+    if (header.baseOffset !== expected) throw unexpectedOffset('replicated', header.baseOffset, expected);
     if (header.partitionLeaderEpoch < Math.max(0, latestEpoch)) {
       throw new BarnabasError(
         'CORRUPT_MESSAGE',
@@ -131,7 +131,7 @@ export function planFollowerAppend(state: LogState, batches: Buffer, handedOver:
     latestEpoch = header.partitionLeaderEpoch;
     expected = header.lastOffset + 1;
   }
-  return slicesOf(handedOver ? batches : followerMemory.copyOf(batches), headers);
+  return slicesOf(ownsBuffer ? batches : followerMemory.copyOf(batches), headers);
 }
 
 function readAll(batches: Buffer, maxBatchBytes: number | undefined): BatchHeader[] {
@@ -155,7 +155,7 @@ function checkLeaderBatch(
 ): void {
   if (options.origin !== 'coordinator') {
     const { inTransaction } = options;
-    const mayCommit = inTransaction?.mayCommit === true && isOf(inTransaction, header);
+    const mayCommit = inTransaction?.mayCommit === true && belongsTo(inTransaction, header);
     validateProducerBatch(header, { mayCommit });
     const isMarker = header.isControl;
     if (isMarker && (header.recordCount > 1 || outcomeOf(header, batches.subarray(at)) !== 'commit')) {
@@ -181,7 +181,7 @@ function hasEnded(state: LogState, header: BatchHeader): boolean {
   return entry !== undefined && header.producerEpoch <= entry.producerEpoch;
 }
 
-function isOf(producer: TransactionalProducer, { producerId, producerEpoch }: BatchHeader): boolean {
+function belongsTo(producer: TransactionalProducer, { producerId, producerEpoch }: BatchHeader): boolean {
   return producer.producerId === producerId && producer.producerEpoch === producerEpoch;
 }
 
@@ -196,10 +196,10 @@ function checkTransaction(
 ): void {
   const { producerId, producerEpoch, isTransactional } = header;
   const isOpen = producerId !== -1 && transactions.isOpen(producerId);
-  const isOfIt = isOpen && producers.entry(producerId)?.producerEpoch === producerEpoch;
+  const isInTransaction = isOpen && producers.entry(producerId)?.producerEpoch === producerEpoch;
   const { inTransaction } = options;
-  const isVerified = inTransaction !== undefined && isOf(inTransaction, header);
-  if (isTransactional ? isOfIt || isVerified : !isOpen) return;
+  const isVerified = inTransaction !== undefined && belongsTo(inTransaction, header);
+  if (isTransactional ? isInTransaction || isVerified : !isOpen) return;
   throw new BarnabasError(
     'INVALID_TXN_STATE',
     isTransactional
@@ -237,11 +237,11 @@ function checkKeys(batches: Buffer, isCompacted: boolean): void {
 }
 
 /** One week, plus the day for which a delayed record is retained after it is due. */
-const MAX_COMPACTED_WAIT_MS = 8 * 24 * 3_600_000;
+const MAX_COMPACTED_DELAY_MS = 8 * 24 * 3_600_000;
 
 /** Limits delays in compacted topics. Compaction stops at a delayed record, so a long delay would stall it. */
-function checkWaiting(headers: readonly BatchHeader[], batches: Buffer, now: number): void {
-  const latestMs = now + MAX_COMPACTED_WAIT_MS;
+function checkDelays(headers: readonly BatchHeader[], batches: Buffer, now: number): void {
+  const latestMs = now + MAX_COMPACTED_DELAY_MS;
   if (headers.every(({ maxTimestamp }) => maxTimestamp <= latestMs)) return;
   const slices = [...splitBatches(batches)].filter(({ header }) => !header.isControl);
   if (!slices.some(({ at }) => [...iterateRecords(batches, at)].some((record) => keptUntilMs(record) > latestMs)))
@@ -319,7 +319,7 @@ function assignOffsets(
   let at = 0;
   const final = headers.map((header) => {
     patchBatch(stored, at, { baseOffset, partitionLeaderEpoch: leaderEpoch });
-    const isStamped = logAppendTime === -1 || header.isControl || isStampedWaiting(header, logAppendTime);
+    const isStamped = logAppendTime === -1 || header.isControl || isStampedDelayed(header, logAppendTime);
     if (!isStamped) setLogAppendTime(stored, at, logAppendTime);
     const patched = patchedHeader(header, baseOffset, leaderEpoch, isStamped ? -1 : logAppendTime);
     at += header.sizeInBytes;

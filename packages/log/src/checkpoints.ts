@@ -58,7 +58,7 @@ const DIRECTORY_ID_KEY = Buffer.from('directory-id');
 const DIRECTORY_SET_KEY = Buffer.from('directory-set');
 const MARK_KEY = Buffer.from('mark');
 /** Keys that begin with `arrival/`. */
-const ARRIVALS = { gte: Buffer.from('arrival/'), lt: Buffer.from('arrival0') };
+const INCOMING_MOVES = { gte: Buffer.from('arrival/'), lt: Buffer.from('arrival0') };
 const WHOLE = 'whole';
 const OWNER_VERSION = 1;
 const VALUE_BYTES = 20;
@@ -204,9 +204,9 @@ export class Checkpoints {
   }
 
   /** The logs whose move to this directory has started, and whether each copy is complete. */
-  async readArrivals(): Promise<readonly Arrival[]> {
+  async readIncomingMoves(): Promise<readonly Arrival[]> {
     const found: Arrival[] = [];
-    for await (const entries of (await this.#store()).read({ ...ARRIVALS, chunkBytes: 4096 })) {
+    for await (const entries of (await this.#store()).read({ ...INCOMING_MOVES, chunkBytes: 4096 })) {
       for (const { key, value } of entries) {
         const [, topicId = '', partition] = key.toString().split('/');
         found.push({ topicId, partition: Number(partition), isWhole: value.toString() === WHOLE });
@@ -215,18 +215,18 @@ export class Checkpoints {
     return found;
   }
 
-  /** Synced. Marks the local copy as invalid until `arrived` is called. */
-  async beginArrival(topicId: string, partition: number): Promise<void> {
+  /** Synced. Marks the local copy as invalid until `commitIncomingMove` is called. */
+  async beginIncomingMove(topicId: string, partition: number): Promise<void> {
     const value = Buffer.from('begun');
-    await this.#write([{ type: 'put', key: arrivalKeyFor(topicId, partition), value }], { sync: true });
+    await this.#write([{ type: 'put', key: incomingMoveKeyFor(topicId, partition), value }], { sync: true });
   }
 
   /**
    * Marks the copy as complete and imports the log's checkpoints, in one synced write. The source copy is now stale.
    */
-  async arrived(topicId: string, partition: number, from: Checkpoints): Promise<void> {
+  async commitIncomingMove(topicId: string, partition: number, from: Checkpoints): Promise<void> {
     const operations: StoreOperation[] = [
-      { type: 'put', key: arrivalKeyFor(topicId, partition), value: Buffer.from(WHOLE) },
+      { type: 'put', key: incomingMoveKeyFor(topicId, partition), value: Buffer.from(WHOLE) },
     ];
     for (const key of keysOf(topicId, partition)) {
       const value = await from.#get(key);
@@ -237,8 +237,8 @@ export class Checkpoints {
   }
 
   /** Ends a move, once either the source copy or the incomplete local copy has been removed. */
-  async endArrival(topicId: string, partition: number): Promise<void> {
-    await this.#write([{ type: 'del', key: arrivalKeyFor(topicId, partition) }], { sync: true });
+  async endIncomingMove(topicId: string, partition: number): Promise<void> {
+    await this.#write([{ type: 'del', key: incomingMoveKeyFor(topicId, partition) }], { sync: true });
   }
 
   async forget(topicId: string, partition: number): Promise<void> {
@@ -250,7 +250,7 @@ export class Checkpoints {
   }
 
   /** Records a clean shutdown. Everything must be on disk, and nothing may be written afterwards. */
-  async stoppedInOrder(brokerEpoch: number, syncedLogs: readonly string[]): Promise<void> {
+  async recordCleanShutdown(brokerEpoch: number, syncedLogs: readonly string[]): Promise<void> {
     const value = Buffer.from(JSON.stringify({ brokerEpoch, syncedLogs }));
     await this.#write([{ type: 'put', key: CLEAN_SHUTDOWN_KEY, value }], { sync: true });
   }
@@ -269,7 +269,7 @@ export class Checkpoints {
   /** Serializes writes, so that none is appended after a failed one. */
   #write(operations: readonly StoreOperation[], options: { readonly sync: boolean }): Promise<void> {
     const written = this.#lastWrite.then(async () => {
-      const store = this.#isTorn ? await this.#openAgain() : await this.#store();
+      const store = this.#isTorn ? await this.#reopenStore() : await this.#store();
       try {
         await store.write(operations, options);
       } catch (error) {
@@ -282,10 +282,10 @@ export class Checkpoints {
   }
 
   async #store(): Promise<KeyValueStore> {
-    return this.#opening ?? this.current ?? this.#openAgain();
+    return this.#opening ?? this.current ?? this.#reopenStore();
   }
 
-  #openAgain(): Promise<KeyValueStore> {
+  #reopenStore(): Promise<KeyValueStore> {
     this.#opening ??= this.#reopened().finally(() => {
       this.#opening = undefined;
     });
@@ -358,7 +358,7 @@ function keysOf(topicId: string, partition: number): readonly Buffer[] {
   return [Buffer.from(keyFor(topicId, partition)), cleanerKeyFor(topicId, partition), tierKeyFor(topicId, partition)];
 }
 
-function arrivalKeyFor(topicId: string, partition: number): Buffer {
+function incomingMoveKeyFor(topicId: string, partition: number): Buffer {
   return Buffer.from(`arrival/${topicId}/${partition}`);
 }
 
@@ -398,9 +398,9 @@ async function checkOwner(
 
 function directoryFailure(directory: string, error: unknown): Error {
   if (!(error instanceof StoreError)) return error instanceof Error ? error : new Error(String(error));
-  const why =
+  const reason =
     error.kind === 'locked'
       ? `${directory} is in use by another process. Stop that process, or give each broker its own log.dir.`
       : `Cannot use log directory ${directory}: ${error.message}`;
-  return new BarnabasError('KAFKA_STORAGE_ERROR', why, { directory, kind: error.kind }, { cause: error });
+  return new BarnabasError('KAFKA_STORAGE_ERROR', reason, { directory, kind: error.kind }, { cause: error });
 }

@@ -37,20 +37,20 @@ export function conformBatches(batches: Buffer, config: LogConfig): Buffer {
 /** How far a client's clock may be ahead before its batches are decoded to look for delayed records. */
 const CLOCK_SKEW_MS = 1_000;
 
-/** Whether `stampWaiting` made the batch, which then keeps its timestamp type and largest timestamp. */
-export function isStampedWaiting({ baseTimestamp, maxTimestamp }: BatchHeader, now: number): boolean {
+/** Whether `stampDelayed` made the batch, which then keeps its timestamp type and largest timestamp. */
+export function isStampedDelayed({ baseTimestamp, maxTimestamp }: BatchHeader, now: number): boolean {
   return baseTimestamp === now && maxTimestamp > now + CLOCK_SKEW_MS;
 }
 
 /** For LogAppendTime topics, stamps each record of batches with delayed records. Otherwise returns the same buffer. */
-export function stampWaiting(batches: Buffer, config: LogConfig, now: number): Buffer {
+export function stampDelayed(batches: Buffer, config: LogConfig, now: number): Buffer {
   const slices = [...splitBatches(batches)];
-  const mayWait = ({ isControl, maxTimestamp }: BatchHeader): boolean =>
+  const mayBeDelayed = ({ isControl, maxTimestamp }: BatchHeader): boolean =>
     !isControl && maxTimestamp > now + CLOCK_SKEW_MS;
-  if (!slices.some(({ header }) => mayWait(header))) return batches;
+  if (!slices.some(({ header }) => mayBeDelayed(header))) return batches;
   return Buffer.concat(
     slices.map(({ header, bytes }) => {
-      if (!mayWait(header)) return bytes;
+      if (!mayBeDelayed(header)) return bytes;
       validateBatch(bytes, 0, { maxBatchBytes: config.maxMessageBytes });
       return reencode(header, bytes, config, { compression: header.compression, timestamp: now });
     }),

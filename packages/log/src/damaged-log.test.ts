@@ -152,7 +152,11 @@ describe('with batches in files, a log', () => {
   };
   beforeEach(async () => {
     root = await mkdtemp(join(tmpdir(), 'barnabas-damaged-'));
-    world = new World({ factory: levelStoreFactory, directory: root, limits: { minFiledBytes: 1, tailCacheBytes: 0 } });
+    world = new World({
+      factory: levelStoreFactory,
+      directory: root,
+      limits: { minValueFileBytes: 1, tailCacheBytes: 0 },
+    });
     const log = await world.open();
     for (const value of ['a-end', 'b-end', 'c-end', 'd-end']) await world.append(log, [value]).stable;
     log.noteHighWatermark(4);

@@ -15,7 +15,7 @@ export interface DeletedLogsOptions {
   readonly timers: Timers;
   readonly logger: Logger;
   /** Runs the job after the log's pending open, close or delete. */
-  readonly inTurn: (log: LogId, job: () => Promise<void>) => Promise<void>;
+  readonly runSerialized: (log: LogId, job: () => Promise<void>) => Promise<void>;
   /** Whether the directory has a log of the partition that is neither deleted nor stray. */
   readonly isStored: (log: LogId) => Promise<boolean>;
   readonly forgetCheckpoint: (log: LogId) => Promise<void>;
@@ -60,7 +60,7 @@ export class DeletedLogs {
 
   /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
   addStray(stray: StrayLog): void {
-    const { clock, logger, inTurn, isStored, forgetCheckpoint } = this.options;
+    const { clock, logger, runSerialized, isStored, forgetCheckpoint } = this.options;
     const locations = this.#strays.get(idOf(stray)) ?? new Set<string>();
     this.#strays.set(idOf(stray), locations.add(stray.location));
     const leftMs = Math.max(0, stray.until - clock.now());
@@ -68,7 +68,7 @@ export class DeletedLogs {
       if (!locations.has(stray.location)) return;
       if (leftMs > DAY_MS) return this.addStray(stray);
       locations.delete(stray.location);
-      inTurn(stray, async () => {
+      runSerialized(stray, async () => {
         await this.destroy(stray.location);
         if (!(await isStored(stray)) && locations.size === 0) await forgetCheckpoint(stray);
       }).catch((error: unknown) =>

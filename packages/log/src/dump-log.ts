@@ -62,7 +62,7 @@ export async function* dumpLog(
     let expected: number | undefined;
     for await (const entries of store.read({ chunkBytes: CHUNK_BYTES })) {
       for (const entry of entries) {
-        const dumped = judge(entry, expected);
+        const dumped = validate(entry, expected);
         expected = expectedAfter(dumped, expected);
         if (dumped.offset === -1 || dumped.offset >= fromOffset) yield dumped;
       }
@@ -87,7 +87,7 @@ function expectedAfter(dumped: DumpedEntry, expected: number | undefined): numbe
   }
 }
 
-function judge({ key, value }: Entry, expected: number | undefined): DumpedEntry {
+function validate({ key, value }: Entry, expected: number | undefined): DumpedEntry {
   const decoded = decodeKey(key);
   if (decoded === undefined) {
     const why = `unrecognized key ${key.toString('hex')}`;

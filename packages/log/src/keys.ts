@@ -51,7 +51,7 @@ export function keyAt(offset: number): Buffer {
 }
 
 /** A key that sorts after the segment end at this offset, if any, and before the batch at this offset. */
-export function keyBehindSegmentEnd(offset: number): Buffer {
+export function keyAfterSegmentEnd(offset: number): Buffer {
   const key = keyAt(offset);
   key.writeUInt8(BYTE_OF.segmentEnd + 1, 8);
   return key;

@@ -37,13 +37,16 @@ const FILES_PER_DATABASE = 9;
 /** The rest is left to connections. */
 const OPEN_FILES_SHARE = 0.6;
 
-type Of = Pick<TopicPartition, 'topicId' | 'partition'>;
+type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
 
 /** Opens the logs of a broker in `directory` and `moreDirectories`. Throws as openLogManager does. */
 export async function openLogDisks(options: LogManagerOptions): Promise<LogManager> {
   const { directory, moreDirectories = [], newDirectoryId } = options;
   const directories = [directory, ...moreDirectories];
-  const limits = shareOf(withinOpenFiles({ ...DEFAULT_LOG_LIMITS, ...options.limits }, options), directories.length);
+  const limits = shareOf(
+    capToOpenFilesLimit({ ...DEFAULT_LOG_LIMITS, ...options.limits }, options),
+    directories.length,
+  );
   const opened: StoredLogManager[] = [];
   try {
     for (const [index, each] of directories.entries()) {
@@ -55,7 +58,7 @@ export async function openLogDisks(options: LogManagerOptions): Promise<LogManag
     const disks = opened.map(({ checkpoints }) => checkpoints);
     const directoryId = await identify(disks, newDirectoryId);
     await finishMoves(opened);
-    const homes = await findHomes(opened);
+    const homes = await locateLogs(opened);
     const manager = new LogDisks(opened, homes, directoryId, cleanShutdownEpochOf(disks), options);
     if (opened.length > 1) sampleLogs(options.metrics, () => manager.stats());
     return manager;
@@ -80,22 +83,22 @@ class LogDisks implements LogManager {
 
   constructor(
     private readonly disks: readonly StoredLogManager[],
-    private readonly homes: Map<string, StoredLogManager>,
+    private readonly managersByLog: Map<string, StoredLogManager>,
     readonly directoryId: string | undefined,
     readonly cleanShutdownEpoch: number,
     private readonly options: Pick<LogManagerOptions, 'logger' | 'isCordoned'>,
   ) {
     this.directory = disks.map(({ directory }) => directory).join(',');
     this.identity = new DiskIdentity(disks.map(({ checkpoints }) => checkpoints));
-    for (const home of homes.values()) this.#count(home, 1);
+    for (const manager of managersByLog.values()) this.#count(manager, 1);
     this.#moves = new LogMoves({
       logger: options.logger,
-      homeOf: (log) => (this.#leaving.has(idOf(log)) ? undefined : this.homes.get(idOf(log))),
+      managerOf: (log) => (this.#leaving.has(idOf(log)) ? undefined : this.managersByLog.get(idOf(log))),
       handOver: async ({ log, from, to }, step) => {
         const id = idOf(log);
-        if (this.#leaving.has(id) || this.homes.get(id) !== from)
+        if (this.#leaving.has(id) || this.managersByLog.get(id) !== from)
           throw new Error('The log was deleted during the move');
-        const done = step().then(() => this.#setHome(id, to));
+        const done = step().then(() => this.#setManager(id, to));
         this.#changing.set(
           id,
           done.catch(() => undefined),
@@ -109,15 +112,15 @@ class LogDisks implements LogManager {
     const id = idOf(partition);
     const changing = this.#changing.get(id);
     if (changing !== undefined) return changing.then(() => this.openLog(partition, config, options));
-    const home = this.homes.get(id) ?? this.#chosen.get(id) ?? this.#emptiest();
-    this.#setHome(id, home);
+    const manager = this.managersByLog.get(id) ?? this.#chosen.get(id) ?? this.#leastLoaded();
+    this.#setManager(id, manager);
     this.#chosen.delete(id);
     this.#leaving.delete(id);
-    return home.openLog(partition, config, options);
+    return manager.openLog(partition, config, options);
   }
 
   log(topicId: string, partition: number): PartitionLog | undefined {
-    return this.homes.get(idOf({ topicId, partition }))?.log(topicId, partition);
+    return this.managersByLog.get(idOf({ topicId, partition }))?.log(topicId, partition);
   }
 
   logs(): readonly PartitionLog[] {
@@ -126,7 +129,7 @@ class LogDisks implements LogManager {
 
   async closeLog(topicId: string, partition: number): Promise<void> {
     await this.#changing.get(idOf({ topicId, partition }));
-    await this.homes.get(idOf({ topicId, partition }))?.closeLog(topicId, partition);
+    await this.managersByLog.get(idOf({ topicId, partition }))?.closeLog(topicId, partition);
   }
 
   async deleteLog(topicId: string, partition: number, options: DeleteLogOptions = {}): Promise<void> {
@@ -134,8 +137,8 @@ class LogDisks implements LogManager {
     if (this.#changing.has(id)) await this.#changing.get(id);
     // A stray log is restored in the directory where it is kept, so keep its assignment.
     if (options.keepMs === undefined) this.#leaving.add(id);
-    await this.homes.get(id)?.deleteLog(topicId, partition, options);
-    if (this.#leaving.delete(id)) this.#setHome(id, undefined);
+    await this.managersByLog.get(id)?.deleteLog(topicId, partition, options);
+    if (this.#leaving.delete(id)) this.#setManager(id, undefined);
   }
 
   async storedLogs(): Promise<readonly StoredLog[]> {
@@ -150,7 +153,7 @@ class LogDisks implements LogManager {
     const only = this.disks.length === 1 ? this.disks[0] : undefined;
     if (only !== undefined) return only.directory;
     const id = idOf({ topicId, partition });
-    return (this.homes.get(id) ?? this.#chosen.get(id) ?? this.#emptiest()).directory;
+    return (this.managersByLog.get(id) ?? this.#chosen.get(id) ?? this.#leastLoaded()).directory;
   }
 
   diskNow(directory: string): DiskSpace | undefined {
@@ -160,7 +163,7 @@ class LogDisks implements LogManager {
   moveLog(partition: TopicPartition, directory: string): void {
     const to = this.disks.find((disk) => disk.directory === directory);
     if (to === undefined) throw noSuchDirectory(directory, this.directory);
-    if (this.homes.has(idOf(partition))) this.#moves.begin(partition, to);
+    if (this.managersByLog.has(idOf(partition))) this.#moves.begin(partition, to);
     else this.#chosen.set(idOf(partition), to);
   }
 
@@ -186,19 +189,19 @@ class LogDisks implements LogManager {
     for (const outcome of closed) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
-  #setHome(id: string, home: StoredLogManager | undefined): void {
-    this.#count(this.homes.get(id), -1);
-    this.#count(home, 1);
-    if (home === undefined) this.homes.delete(id);
-    else this.homes.set(id, home);
+  #setManager(id: string, manager: StoredLogManager | undefined): void {
+    this.#count(this.managersByLog.get(id), -1);
+    this.#count(manager, 1);
+    if (manager === undefined) this.managersByLog.delete(id);
+    else this.managersByLog.set(id, manager);
   }
 
-  #count(home: StoredLogManager | undefined, change: number): void {
-    if (home !== undefined) this.#counts.set(home, (this.#counts.get(home) ?? 0) + change);
+  #count(manager: StoredLogManager | undefined, change: number): void {
+    if (manager !== undefined) this.#counts.set(manager, (this.#counts.get(manager) ?? 0) + change);
   }
 
   /** A log counts from its first open, so that logs created together are spread across the directories. */
-  #emptiest(): StoredLogManager {
+  #leastLoaded(): StoredLogManager {
     const open = this.disks.filter(({ directory }) => this.options.isCordoned?.(directory) !== true);
     return (open.length > 0 ? open : this.disks).reduce((best, disk) =>
       (this.#counts.get(disk) ?? 0) < (this.#counts.get(best) ?? 0) ? disk : best,
@@ -209,26 +212,26 @@ class LogDisks implements LogManager {
 /** Finishes moves that were committed before the broker stopped, by removing the stale source copies. */
 async function finishMoves(disks: readonly StoredLogManager[]): Promise<void> {
   for (const disk of disks) {
-    const arrivals = await disk.checkpoints.readArrivals();
-    if (arrivals.length === 0) continue;
+    const incomingMoves = await disk.checkpoints.readIncomingMoves();
+    if (incomingMoves.length === 0) continue;
     const stored = await disk.storedLogs();
-    for (const { topicId, partition } of arrivals) {
+    for (const { topicId, partition } of incomingMoves) {
       const log = stored.find((each) => each.topicId === topicId && each.partition === partition);
       for (const other of disks) if (other !== disk && log !== undefined) await other.removeOld(log);
-      await disk.checkpoints.endArrival(topicId, partition);
+      await disk.checkpoints.endIncomingMove(topicId, partition);
     }
   }
 }
 
 /** Finds the directory of each log, including stray logs. */
-async function findHomes(disks: readonly StoredLogManager[]): Promise<Map<string, StoredLogManager>> {
+async function locateLogs(disks: readonly StoredLogManager[]): Promise<Map<string, StoredLogManager>> {
   const homes = new Map<string, StoredLogManager>();
   for (const disk of disks) for (const stray of disk.strays()) homes.set(stray, disk);
   const stored = new Set<string>();
   for (const disk of disks) {
     for (const log of await disk.storedLogs()) {
       const id = idOf(log);
-      if (stored.has(id)) throw inTwoPlaces(log, homes.get(id)?.directory ?? '', disk.directory);
+      if (stored.has(id)) throw duplicateLogError(log, homes.get(id)?.directory ?? '', disk.directory);
       stored.add(id);
       homes.set(id, disk);
     }
@@ -259,7 +262,7 @@ function cleanShutdownEpochOf(disks: readonly Checkpoints[]): number {
 }
 
 /** Lowers the number of open databases to what the process's limit of open files allows. */
-function withinOpenFiles(limits: LogLimits, { factory = levelStoreFactory, logger }: LogManagerOptions): LogLimits {
+function capToOpenFilesLimit(limits: LogLimits, { factory = levelStoreFactory, logger }: LogManagerOptions): LogLimits {
   const openFilesLimit = factory.openFilesLimit?.() ?? Infinity;
   const maxOpenDatabases = Math.max(1, Math.floor((openFilesLimit * OPEN_FILES_SHARE) / FILES_PER_DATABASE));
   if (maxOpenDatabases >= limits.maxOpenDatabases) return limits;
@@ -282,7 +285,7 @@ function shareOf(limits: LogLimits, disks: number): LogLimits {
   };
 }
 
-function inTwoPlaces(log: TopicPartition, one: string, other: string): BarnabasError {
+function duplicateLogError(log: TopicPartition, one: string, other: string): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
     `The log of ${nameOf(log)} exists in both ${one} and ${other}. Move the older copy out of its log directory.`,
@@ -290,4 +293,4 @@ function inTwoPlaces(log: TopicPartition, one: string, other: string): BarnabasE
   );
 }
 
-const idOf = ({ topicId, partition }: Of): string => `${topicId}/${partition}`;
+const idOf = ({ topicId, partition }: LogId): string => `${topicId}/${partition}`;

@@ -32,7 +32,7 @@ export class LogHealth {
     return this.#closed;
   }
 
-  mustBeUsable(): void {
+  checkUsable(): void {
     if (this.#offline !== undefined) throw this.#offline;
     if (this.#closed) throw closedLog(this.log);
   }
@@ -43,19 +43,20 @@ export class LogHealth {
   }
 
   /** Returns the error to throw for a failure. Corruption and disk failures take the log offline. */
-  blame(error: unknown): Error {
+  handleFailure(error: unknown): Error {
     if (this.#closed) return closedLog(this.log);
-    if (error instanceof CorruptEntry) return this.#goOffline(corruptLog(this.log, error.offset, error.message, error));
-    if (error instanceof StoreError) return this.#goOffline(failedStorage(this.log, error));
+    if (error instanceof CorruptEntry)
+      return this.#takeOffline(corruptLog(this.log, error.offset, error.message, error));
+    if (error instanceof StoreError) return this.#takeOffline(failedStorage(this.log, error));
     return error instanceof Error ? error : new Error(String(error));
   }
 
   /** Takes the log offline after any failed write, because memory and disk now disagree. */
-  blameWrite(error: unknown): BarnabasError {
-    return this.#closed ? closedLog(this.log) : this.#goOffline(failedStorage(this.log, error));
+  handleWriteFailure(error: unknown): BarnabasError {
+    return this.#closed ? closedLog(this.log) : this.#takeOffline(failedStorage(this.log, error));
   }
 
-  #goOffline(error: BarnabasError): BarnabasError {
+  #takeOffline(error: BarnabasError): BarnabasError {
     if (this.#offline !== undefined) return this.#offline;
     this.#offline = error;
     this.options.logger.error('Partition log went offline', {

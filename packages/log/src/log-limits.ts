@@ -19,7 +19,7 @@ export const DEFAULT_LOG_LIMITS: LogLimits = Object.freeze({
   writeBufferBytes: 4 * MIB,
   totalWriteBufferBytes: 128 * MIB,
   maxWriteBytes: 2 * MIB,
-  minFiledBytes: 8 * 1024 + 1,
+  minValueFileBytes: 8 * 1024 + 1,
   journalBytes: 128 * MIB,
   maxJournaledBytes: 8 * 1024,
   minJournaledWrites: 5,

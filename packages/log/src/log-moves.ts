@@ -12,7 +12,7 @@ import type { StoredLogManager } from './stored-log-manager.js';
 import type { TopicPartition } from './types.js';
 
 /** The approximate amount of data that is copied while the log's users wait. */
-const LITTLE_BYTES = 16 * 1024 * 1024;
+const FINAL_COPY_BYTES = 16 * 1024 * 1024;
 /** Bounds the rounds for a log that grows faster than it is copied. */
 const MAX_ROUNDS = 10;
 
@@ -25,7 +25,7 @@ export interface LogMove {
 export interface LogMovesOptions {
   readonly logger: Logger;
   /** A log's current directory, or undefined if it was deleted. */
-  readonly homeOf: (log: TopicPartition) => StoredLogManager | undefined;
+  readonly managerOf: (log: TopicPartition) => StoredLogManager | undefined;
   /** Runs the step that changes the log's directory. The log is not opened, closed or deleted meanwhile. */
   readonly handOver: (move: LogMove, step: () => Promise<void>) => Promise<void>;
 }
@@ -43,7 +43,7 @@ export class LogMoves {
     this.#targets.set(name, to);
     this.#queue
       .push(async () => {
-        const from = this.options.homeOf(log);
+        const from = this.options.managerOf(log);
         if (this.#targets.get(name) !== to || from === undefined) return;
         this.#targets.delete(name);
         if (from !== to) await this.#move({ log, from, to });
@@ -68,24 +68,24 @@ export class LogMoves {
   async #move(move: LogMove): Promise<void> {
     const { log, from, to } = move;
     const { signal } = this.#stopping;
-    await to.beginArrival(log);
+    await to.beginIncomingMove(log);
     try {
       for (let round = 0; round < MAX_ROUNDS; round++) {
-        if ((await from.copyTo(to, log, signal)) <= LITTLE_BYTES) break;
+        if ((await from.copyTo(to, log, signal)) <= FINAL_COPY_BYTES) break;
       }
       await this.options.handOver(move, () => from.handOver(log, to, signal));
     } catch (error) {
       if (from.isUndecided(log)) throw error;
-      await to.dropArrival(log);
+      await to.dropIncomingMove(log);
       // The log was deleted in the meantime.
-      if (this.options.homeOf(log) !== from) return;
+      if (this.options.managerOf(log) !== from) return;
       throw error;
     }
     const facts = { partition: nameOf(log), from: from.directory, to: to.directory };
     this.options.logger.info('Moved a partition log to another directory', facts);
     try {
       await from.removeOld(log);
-      await to.checkpoints.endArrival(log.topicId, log.partition);
+      await to.checkpoints.endIncomingMove(log.topicId, log.partition);
     } catch (error) {
       const action = 'check the disk; removal is retried at the next startup';
       this.options.logger.warn('Failed to remove the old copy of a moved partition log', {

@@ -37,7 +37,7 @@ export interface LogReaderOptions {
 }
 
 /** The batch moved from the local disk to remote storage during the read. */
-class LeftTheDisk extends BarnabasError {
+class MovedToRemoteError extends BarnabasError {
   constructor(log: TopicPartition) {
     super(
       'KAFKA_STORAGE_ERROR',
@@ -82,7 +82,7 @@ export class LogReader {
 
   async read(request: ReadRequest): Promise<ReadResult> {
     const { health, tail, state, writtenTo } = this.options;
-    health.mustBeUsable();
+    health.checkUsable();
     const { offset } = request;
     const { logStartOffset, logEndOffset } = state();
     if (offset < logStartOffset || offset > logEndOffset) throw this.outOfRange(offset);
@@ -100,7 +100,7 @@ export class LogReader {
         const read = await this.#fromDisk(offset, (store) => readBatches(store, stored));
         return await this.#committed(request, this.#counted(read, 'disk'));
       } catch (error) {
-        if (!(error instanceof LeftTheDisk)) throw error;
+        if (!(error instanceof MovedToRemoteError)) throw error;
       }
     }
     return this.#committed(request, this.#counted(await tier.read(stored), 'remote'));
@@ -118,8 +118,8 @@ export class LogReader {
 
   /** Aborted transactions with records in the range. */
   async abortedIn(from: number, to: number): Promise<readonly AbortedTransaction[]> {
-    const { known, elsewhere } = this.options.state().transactions.abortedIn(from, to);
-    for (const endOffset of elsewhere) known.push(...(await this.#abortedOf(endOffset)));
+    const { known, onDisk } = this.options.state().transactions.abortedIn(from, to);
+    for (const endOffset of onDisk) known.push(...(await this.#abortedOf(endOffset)));
     return known;
   }
 
@@ -135,12 +135,12 @@ export class LogReader {
   }
 
   async offsetForTimestamp(timestamp: number, maxOffset: number): Promise<TimestampAndOffset | undefined> {
-    this.options.health.mustBeUsable();
+    this.options.health.checkUsable();
     return findTimestamp(this.#lookupSource(), timestamp, Math.min(maxOffset, this.options.state().logEndOffset));
   }
 
   async recordAtOrAfter(offset: number, maxOffset: number): Promise<TimestampAndOffset | undefined> {
-    this.options.health.mustBeUsable();
+    this.options.health.checkUsable();
     const { logStartOffset, logEndOffset } = this.options.state();
     const from = Math.max(offset, logStartOffset);
     try {
@@ -153,7 +153,7 @@ export class LogReader {
   }
 
   async offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined> {
-    this.options.health.mustBeUsable();
+    this.options.health.checkUsable();
     return findMaxTimestamp(this.#lookupSource());
   }
 
@@ -195,11 +195,11 @@ export class LogReader {
         await this.#rewriting;
         return this.#fromDisk(offset, work);
       }
-      const isGone = offset < this.options.state().logStartOffset || changes % 2 === 1 || changes !== this.#changes;
-      if (error instanceof CorruptEntry && isGone) throw this.outOfRange(offset);
-      const hasLeft = offset < this.options.tier().localStartOffset;
-      if (error instanceof CorruptEntry && hasLeft) throw new LeftTheDisk(this.options.log);
-      throw this.options.health.blame(error);
+      const isRemoved = offset < this.options.state().logStartOffset || changes % 2 === 1 || changes !== this.#changes;
+      if (error instanceof CorruptEntry && isRemoved) throw this.outOfRange(offset);
+      const hasMovedToRemote = offset < this.options.tier().localStartOffset;
+      if (error instanceof CorruptEntry && hasMovedToRemote) throw new MovedToRemoteError(this.options.log);
+      throw this.options.health.handleFailure(error);
     }
   }
 

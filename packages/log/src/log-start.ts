@@ -25,7 +25,7 @@ export interface LogStartParts {
   /** Closes the active segment without waiting for it to fill. */
   readonly closeSegment: () => Promise<void>;
   /** Runs a job serialized with the other structural changes to the log. */
-  readonly inTurn: <T>(job: () => Promise<T>) => Promise<T>;
+  readonly runSerialized: <T>(job: () => Promise<T>) => Promise<T>;
   /** Persists the log start offset. */
   readonly persist: () => Promise<void>;
   readonly producerIdExpirationMs: number;
@@ -33,10 +33,10 @@ export interface LogStartParts {
   readonly contentOf: (segment: SegmentSummary) => SegmentContent | undefined;
 }
 
-/** The segments from `sieveFrom` to `sieveTo` have expired, except for their delayed records. */
+/** The segments from `pruneFrom` to `pruneTo` have expired, except for their delayed records. */
 export interface StartAfterRetention extends RetentionResult {
-  readonly sieveFrom: number;
-  readonly sieveTo: number;
+  readonly pruneFrom: number;
+  readonly pruneTo: number;
 }
 
 export class LogStart {
@@ -54,7 +54,7 @@ export class LogStart {
     // Compare with the durable offset: the call that advanced the log start may still be waiting for the disk.
     if (offset <= this.durable) return;
     this.parts.state().moveLogStart(offset);
-    await this.parts.inTurn(async () => {
+    await this.parts.runSerialized(async () => {
       await this.persist();
       const { segments, logStartOffset } = this.parts.state();
       // Only whole segments free space, and on a full disk no append would ever close this one.
@@ -64,18 +64,18 @@ export class LogStart {
   }
 
   applyRetention(input: RetentionInput): Promise<StartAfterRetention> {
-    const { inTurn, state, config, contentOf, producerIdExpirationMs } = this.parts;
-    return inTurn(async () => {
+    const { runSerialized, state, config, contentOf, producerIdExpirationMs } = this.parts;
+    return runSerialized(async () => {
       const log = state();
       log.producers.expire(input.now, producerIdExpirationMs, log.transactions);
-      const { startOffset, sieveTo } = retainedFrom(log.view, config(), input, contentOf);
+      const { startOffset, pruneTo } = retainedFrom(log.view, config(), input, contentOf);
       if (input.isFollower !== true) log.moveLogStart(startOffset);
       // Compare with the durable offset: a queued deletion may have advanced the log start without persisting it.
       if (log.logStartOffset > this.durable) await this.persist();
       const deleted = await this.#deleteSegmentsBelow();
       await this.#reclaimOnce();
       const deletedBytes = deleted.reduce((sum, segment) => sum + segment.sizeInBytes, 0);
-      const sieve = { sieveFrom: startOffset, sieveTo };
+      const sieve = { pruneFrom: startOffset, pruneTo };
       return { logStartOffset: log.logStartOffset, deletedSegments: deleted.length, deletedBytes, ...sieve };
     });
   }

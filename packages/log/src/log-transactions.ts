@@ -39,7 +39,7 @@ export interface TransactionsAtEnd {
 }
 
 /** The number of closed segments whose lists stay in memory, because their segment ends may still be in flight. */
-const LISTS_KEPT = 16;
+const MAX_CACHED_LISTS = 16;
 
 export class LogTransactions {
   /** First offsets by producer, the lowest first. */
@@ -112,7 +112,7 @@ export class LogTransactions {
       this.#segments.push({ endOffset, firstOffset });
       this.#lists.set(endOffset, aborted);
       const [oldest] = this.#lists.keys();
-      if (this.#lists.size > LISTS_KEPT && oldest !== undefined) this.#lists.delete(oldest);
+      if (this.#lists.size > MAX_CACHED_LISTS && oldest !== undefined) this.#lists.delete(oldest);
     }
     const { open } = this;
     if (open.length + this.#segments.length === 0) return undefined;
@@ -120,20 +120,20 @@ export class LogTransactions {
   }
 
   /**
-   * Finds the aborted transactions that overlap the range. `known` are in memory; `elsewhere` lists the segment ends
+   * Finds the aborted transactions that overlap the range. `known` are in memory; `onDisk` lists the segment ends
    * that hold the rest.
    */
-  abortedIn(from: number, to: number): { readonly known: AbortedTransaction[]; readonly elsewhere: number[] } {
+  abortedIn(from: number, to: number): { readonly known: AbortedTransaction[]; readonly onDisk: number[] } {
     const overlaps = (one: AbortedTransaction): boolean => one.lastOffset >= from && one.firstOffset < to;
     const known = this.#aborted.filter(overlaps);
-    const elsewhere: number[] = [];
+    const onDisk: number[] = [];
     for (const { endOffset, firstOffset } of this.#segments) {
       if (endOffset <= from || firstOffset >= to) continue;
       const list = this.#lists.get(endOffset);
-      if (list === undefined) elsewhere.push(endOffset);
+      if (list === undefined) onDisk.push(endOffset);
       else known.push(...list.filter(overlaps));
     }
-    return { known, elsewhere };
+    return { known, onDisk };
   }
 }
 
@@ -145,12 +145,12 @@ export function abortedBatches(aborted: readonly AbortedTransaction[]): (header:
     if (others === undefined) byProducer.set(one.producerId, [one]);
     else others.push(one);
   }
-  for (const ones of byProducer.values()) ones.sort((a, b) => a.lastOffset - b.lastOffset);
+  for (const transactions of byProducer.values()) transactions.sort((a, b) => a.lastOffset - b.lastOffset);
   return ({ producerId, baseOffset, isTransactional, isControl }) => {
-    const ones = isTransactional && !isControl ? byProducer.get(producerId) : undefined;
-    if (ones === undefined) return false;
+    const transactions = isTransactional && !isControl ? byProducer.get(producerId) : undefined;
+    if (transactions === undefined) return false;
     // Find the first marker after the batch. One producer's transactions never overlap.
-    const next = ones[firstNotBefore(ones, ({ lastOffset }) => lastOffset <= baseOffset)];
+    const next = transactions[firstNotBefore(transactions, ({ lastOffset }) => lastOffset <= baseOffset)];
     return (next?.firstOffset ?? Infinity) <= baseOffset;
   };
 }

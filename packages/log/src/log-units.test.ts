@@ -2,7 +2,7 @@
 import { SeededRandom } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
 import * as fc from 'fast-check';
-import { decodeKey, encodeKey, keyAt, keyBehindSegmentEnd } from './keys.js';
+import { decodeKey, encodeKey, keyAt, keyAfterSegmentEnd } from './keys.js';
 import { deletedName, directoryName, parseDirectoryName } from './log-directory.js';
 import { LeaderEpochs } from './log-state.js';
 import { decodeSegmentEnd, encodeSegmentEnd } from './segment-end.js';
@@ -20,8 +20,8 @@ describe('keys', () => {
       fc.property(offset, offset, (a, b) => {
         const [batchA, batchB] = [encodeKey(a, 'batch'), encodeKey(b, 'batchAfterSync')];
         if (a !== b) expect(Buffer.compare(batchA, batchB)).toBe(a < b ? -1 : 1);
-        expect(Buffer.compare(keyAt(a), keyBehindSegmentEnd(a))).toBe(-1);
-        expect(Buffer.compare(keyBehindSegmentEnd(a), batchA)).toBe(-1);
+        expect(Buffer.compare(keyAt(a), keyAfterSegmentEnd(a))).toBe(-1);
+        expect(Buffer.compare(keyAfterSegmentEnd(a), batchA)).toBe(-1);
         expect(decodeKey(batchB)).toEqual({ offset: b, kind: 'batchAfterSync' });
       }),
     );

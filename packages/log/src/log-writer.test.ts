@@ -181,7 +181,7 @@ test('a writer that is stopped between two writes tells of both, and rests when 
       maxWriteBytes: MiB,
       maxUnstableBytes: MiB,
       policy: () => ({ flushMessages: 1, flushMs: 1 }),
-      isFiled: () => true,
+      usesValueFile: () => true,
       onWritten: () => writer.stop(error),
       onFailure: () => error,
     },

@@ -57,7 +57,7 @@ export interface LogWriterOptions {
    * Whether a write of so many bytes goes to a file of its own. Others go one at a time: their keys tell recovery that all
    * before them was synced (`batchAfterSync`), which a write beside another cannot say. Files tell it themselves.
    */
-  readonly isFiled: (bytes: number) => boolean;
+  readonly usesValueFile: (bytes: number) => boolean;
   /** The disk has everything below the offset: not necessarily synced. */
   readonly onWritten: (endOffset: number) => void;
   /** Called once; what it returns rejects everything that waits. */
@@ -68,7 +68,7 @@ export class LogWriter {
   readonly #queue: Group[] = [];
   #writing: Group | undefined;
   /** Begun beside `#writing`, and the next to be told as done. */
-  #beside: Group | undefined;
+  #overlapping: Group | undefined;
   #stableEndOffset: number;
   #recoveryPoint: number;
   #unstableBytes = 0;
@@ -108,13 +108,13 @@ export class LogWriter {
 
   /** `segmentEnd` goes in front of the batches, which begin a new segment; either may be absent. */
   enqueue(baseOffset: number, segmentEnd: Buffer | undefined, batches: readonly PlannedBatch[]): Promise<void> {
-    if (this.#failure !== undefined) return silenced(Promise.reject(this.#failure));
+    if (this.#failure !== undefined) return suppressUnhandled(Promise.reject(this.#failure));
     let group = this.#queue.at(-1);
     if (group === undefined || segmentEnd !== undefined || group.bytes >= this.options.maxWriteBytes) {
       group = newGroup(baseOffset, segmentEnd);
       this.#queue.push(group);
       // `stable` need not be awaited: an append with acks=0 drops it.
-      void silenced(group.done.promise);
+      void suppressUnhandled(group.done.promise);
     }
     for (const batch of batches) {
       assert(batch.header.baseOffset === group.endOffset, 'batches must be written in offset order', {
@@ -129,26 +129,26 @@ export class LogWriter {
       this.#unstableBytes += batch.bytes.length;
     }
     if (this.#writing === undefined) this.#start();
-    else if (this.#beside === undefined) queueMicrotask(() => this.#writeBeside());
+    else if (this.#overlapping === undefined) queueMicrotask(() => this.#writeOverlapping());
     return group.done.promise;
   }
 
   /** Resolves when everything enqueued so far is stable. */
   whenStable(): Promise<void> {
-    if (this.#failure !== undefined) return silenced(Promise.reject(this.#failure));
+    if (this.#failure !== undefined) return suppressUnhandled(Promise.reject(this.#failure));
     return this.#last?.done.promise ?? Promise.resolve();
   }
 
   whenDrained(): Promise<void> {
-    if (this.#failure !== undefined) return silenced(Promise.reject(this.#failure));
+    if (this.#failure !== undefined) return suppressUnhandled(Promise.reject(this.#failure));
     if (!this.isSaturated) return Promise.resolve();
     this.#drained ??= deferred();
-    return silenced(this.#drained.promise);
+    return suppressUnhandled(this.#drained.promise);
   }
 
   /** Syncs everything enqueued so far. */
   flush(): Promise<void> {
-    if (this.#failure !== undefined) return silenced(Promise.reject(this.#failure));
+    if (this.#failure !== undefined) return suppressUnhandled(Promise.reject(this.#failure));
     return this.#flushTo(this.#last?.endOffset ?? this.#stableEndOffset);
   }
 
@@ -174,7 +174,7 @@ export class LogWriter {
   }
 
   get #last(): Group | undefined {
-    return this.#queue.at(-1) ?? this.#beside ?? this.#writing;
+    return this.#queue.at(-1) ?? this.#overlapping ?? this.#writing;
   }
 
   /** Rejects everything that waits, now and later. */
@@ -182,7 +182,7 @@ export class LogWriter {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#cancelTimer();
-    this.#beside?.done.reject(error);
+    this.#overlapping?.done.reject(error);
     for (const group of this.#queue.splice(0)) group.done.reject(error);
     for (const flush of this.#flushes.splice(0)) flush.done.reject(error);
     this.#drained?.reject(error);
@@ -202,7 +202,7 @@ export class LogWriter {
     const flush = { endOffset, done: deferred<void>() };
     this.#flushes.push(flush);
     this.#start();
-    return silenced(flush.done.promise);
+    return suppressUnhandled(flush.done.promise);
   }
 
   #start(): void {
@@ -221,8 +221,8 @@ export class LogWriter {
       while (this.#failure === undefined) {
         // Before the next write, or steady appends would put a due flush off for ever.
         if (this.#flushes.some((flush) => flush.endOffset <= this.#stableEndOffset)) await this.#flushDue();
-        const group = this.#beside ?? this.#queue.shift();
-        this.#beside = undefined;
+        const group = this.#overlapping ?? this.#queue.shift();
+        this.#overlapping = undefined;
         if (group === undefined) {
           if (this.#flushes.length === 0) break;
           continue;
@@ -231,7 +231,7 @@ export class LogWriter {
         if (group.segmentEnd !== undefined) await this.#syncWritten();
         const sync = group.write !== undefined || this.#isSynced(group);
         group.write ??= this.#store(group, sync);
-        this.#writeBeside();
+        this.#writeOverlapping();
         await group.write;
         this.#written(group, sync);
       }
@@ -242,8 +242,8 @@ export class LogWriter {
       this.stop(failure);
     }
     // Stopped, maybe between two writes: nothing is on its way once this ends.
-    if (this.#beside !== undefined) await this.#beside.write?.catch(() => undefined);
-    this.#beside = undefined;
+    if (this.#overlapping !== undefined) await this.#overlapping.write?.catch(() => undefined);
+    this.#overlapping = undefined;
     this.#running = undefined;
   }
 
@@ -253,16 +253,16 @@ export class LogWriter {
   }
 
   /** Begins the next write, unless it is to wait for the one that is on its way. */
-  #writeBeside(): void {
+  #writeOverlapping(): void {
     const [next] = this.#queue;
     const writing = this.#writing;
-    if (next === undefined || this.#beside !== undefined || writing?.write === undefined) return;
+    if (next === undefined || this.#overlapping !== undefined || writing?.write === undefined) return;
     if (this.#failure !== undefined || this.#flushes.length > 0 || this.#unsyncedRecords > 0) return;
     const mayOverlap = (group: Group): boolean =>
-      group.segmentEnd === undefined && this.options.isFiled(group.bytes) && this.#isSynced(group);
+      group.segmentEnd === undefined && this.options.usesValueFile(group.bytes) && this.#isSynced(group);
     if (!mayOverlap(writing) || !mayOverlap(next)) return;
     this.#queue.shift();
-    this.#beside = next;
+    this.#overlapping = next;
     next.write = this.#store(next, true);
     // Its turn to be awaited comes.
     next.write.catch(() => undefined);
@@ -314,9 +314,9 @@ export class LogWriter {
 
   async #syncWritten(): Promise<void> {
     if (this.#recoveryPoint === this.#stableEndOffset) return;
-    const began = this.options.clock.monotonic();
+    const started = this.options.clock.monotonic();
     await this.options.store.use((store) => store.sync());
-    this.options.metrics.written(0, true, this.options.clock.monotonic() - began);
+    this.options.metrics.written(0, true, this.options.clock.monotonic() - started);
     this.#synced();
   }
 
@@ -355,7 +355,7 @@ function newGroup(baseOffset: number, segmentEnd: Buffer | undefined): Group {
 }
 
 /** Keeps a rejection that no caller awaits from ending the process: the log's state tells of the failure too. */
-function silenced(promise: Promise<void>): Promise<void> {
+function suppressUnhandled(promise: Promise<void>): Promise<void> {
   promise.catch(() => undefined);
   return promise;
 }

@@ -106,7 +106,7 @@ export class OpenStores {
       }
       if (open?.closed !== undefined) await open.closed;
       else if (this.#open.size < this.options.maxOpen) return this.#begin(location);
-      else await this.#makeRoom();
+      else await this.#evict();
     }
   }
 
@@ -151,7 +151,7 @@ export class OpenStores {
     this.#armIdleTimer();
   }
 
-  #makeRoom(): Promise<void> {
+  #evict(): Promise<void> {
     if (this.#areAllInUse) return this.#changed();
     for (const open of this.#open.values()) if (open.users === 0 && open.closed === undefined) return this.#close(open);
     this.#areAllInUse = true;

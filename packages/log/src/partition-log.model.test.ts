@@ -265,7 +265,7 @@ const config = fc.record({
 
 /** None; one whose files come and go; one that has all. */
 const journal = fc.record({
-  minFiledBytes: fc.constantFrom(1, 150, 1_000_000),
+  minValueFileBytes: fc.constantFrom(1, 150, 1_000_000),
   journalBytes: fc.constantFrom(0, 2_000, 1_000_000),
   maxJournaledBytes: fc.constantFrom(150, 65_536),
 });

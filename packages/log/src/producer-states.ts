@@ -14,7 +14,7 @@ import { BarnabasError, REQUEST_MEMORY_MS, isCoordinatorsMarker, isRequestProduc
 import type { BatchHeader } from '@barnabas/protocol';
 
 /** Kafka's limit of requests in flight for an idempotent producer. */
-const BATCHES_REMEMBERED = 5;
+const NUM_BATCHES_TO_RETAIN = 5;
 const SEQUENCES = 2 ** 31;
 
 export interface ProducedBatch {
@@ -66,8 +66,8 @@ export class ProducerStates {
   /** Expires inactive producers, except those with an open transaction. */
   expire(now: number, expirationMs: number, transactions?: { isOpen(producerId: number): boolean }): void {
     for (const [producerId, entry] of this.#entries) {
-      const memoryMs = isRequestProducer(producerId) ? Math.min(expirationMs, REQUEST_MEMORY_MS) : expirationMs;
-      if (now - entry.lastSeenMs < memoryMs || transactions?.isOpen(producerId) === true) continue;
+      const retentionMs = isRequestProducer(producerId) ? Math.min(expirationMs, REQUEST_MEMORY_MS) : expirationMs;
+      if (now - entry.lastSeenMs < retentionMs || transactions?.isOpen(producerId) === true) continue;
       this.#entries.delete(producerId);
     }
   }
@@ -130,7 +130,7 @@ function entryAfter(entry: ProducerEntry | undefined, header: BatchHeader, now: 
     lastOffset: header.lastOffset,
     timestamp: header.maxTimestamp,
   };
-  const batches = before.slice(1 - BATCHES_REMEMBERED);
+  const batches = before.slice(1 - NUM_BATCHES_TO_RETAIN);
   batches.push(batch);
   return { producerId, producerEpoch, lastSeenMs: now, batches };
 }

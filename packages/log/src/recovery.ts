@@ -15,7 +15,7 @@
  * For the steps and rationale, see docs/protocols/partition-log.md, section 5.
  */
 import type { Entry, KeyRange, KeyValueStore, StoreOperation } from '@barnabas/store';
-import { encodeKey, keyAt, keyBehindSegmentEnd } from './keys.js';
+import { encodeKey, keyAt, keyAfterSegmentEnd } from './keys.js';
 import { LogState } from './log-state.js';
 import { outcomeOf } from './log-transactions.js';
 import { decodeSegmentEnd } from './segment-end.js';
@@ -43,7 +43,7 @@ const CHUNK_BYTES = 1024 * 1024;
 const KEYS_CHUNK_BYTES = 16 * 1024;
 
 export async function recover(store: KeyValueStore, options: RecoveryOptions): Promise<Recovered> {
-  const tail = await surveyTail(store);
+  const tail = await scanTail(store);
   const firstOffset = await lowestOffset(store);
   const start = tail.segmentEnd?.offset ?? (tail.damaged.length > 0 ? firstOffset : 0);
   const closed = tail.segmentEnd === undefined ? [] : await loadSegments(store, tail.segmentEnd, firstOffset);
@@ -89,7 +89,7 @@ interface Tail {
 }
 
 /** One pass over the keys from the end, down to the last intact segment end. */
-async function surveyTail(store: KeyValueStore): Promise<Tail> {
+async function scanTail(store: KeyValueStore): Promise<Tail> {
   const damaged: number[] = [];
   let syncedTo = 0;
   let lastBatch = -1;
@@ -157,9 +157,9 @@ class Replay {
   #gapBefore(offset: number): Recovered['cut'] {
     const expected = this.state.logEndOffset;
     if (offset === expected) return undefined;
-    const why = `expected a batch at offset ${expected}, but found one at ${offset}`;
-    if (offset < expected || expected < this.tail.syncedTo) throw new CorruptEntry(expected, why);
-    return { offset: expected, why: `${why}: unsynced writes were lost in a machine crash` };
+    const reason = `expected a batch at offset ${expected}, but found one at ${offset}`;
+    if (offset < expected || expected < this.tail.syncedTo) throw new CorruptEntry(expected, reason);
+    return { offset: expected, why: `${reason}: unsynced writes were lost in a machine crash` };
   }
 
   #damage(offset: number, take: () => void): Recovered['cut'] {
@@ -185,7 +185,7 @@ class Replay {
   }
 }
 
-const DELETIONS_IN_ONE_WRITE = 10_000;
+const DELETIONS_PER_WRITE = 10_000;
 
 /**
  * Deletes everything from the offset on, except a segment end at the offset itself. Works backwards from the end and
@@ -196,13 +196,13 @@ export async function deleteFrom(
   offset: number,
   last: readonly StoreOperation[] = [],
 ): Promise<void> {
-  const range = { gte: keyBehindSegmentEnd(offset), reverse: true, keysOnly: true } as const;
+  const range = { gte: keyAfterSegmentEnd(offset), reverse: true, keysOnly: true } as const;
   while (true) {
     const deletions: StoreOperation[] = [];
-    for await (const entries of store.read({ ...range, limit: DELETIONS_IN_ONE_WRITE, chunkBytes: KEYS_CHUNK_BYTES })) {
+    for await (const entries of store.read({ ...range, limit: DELETIONS_PER_WRITE, chunkBytes: KEYS_CHUNK_BYTES })) {
       for (const { key } of entries) deletions.push({ type: 'del', key });
     }
-    const isLast = deletions.length < DELETIONS_IN_ONE_WRITE;
+    const isLast = deletions.length < DELETIONS_PER_WRITE;
     await store.write(isLast ? [...deletions, ...last] : deletions, { sync: true });
     if (isLast) return;
   }

@@ -17,7 +17,7 @@ export function reportRecovery(
   { state, cut, damagedSegmentEnds, recoveredBatches }: Recovered,
   checkpointed: Checkpointed,
   { logger, clock }: { readonly logger: Logger; readonly clock: Clock },
-  began: number,
+  started: number,
 ): void {
   const name = nameOf(partition);
   const { logEndOffset } = state;
@@ -52,6 +52,6 @@ export function reportRecovery(
     logStartOffset: state.logStartOffset,
     logEndOffset,
     recoveredBatches,
-    tookMs: Math.round(clock.monotonic() - began),
+    tookMs: Math.round(clock.monotonic() - started),
   });
 }

@@ -42,7 +42,7 @@ export interface Retained {
   /**
    * From the start to this offset, only delayed records must be kept. Equals the start if there are no such segments.
    */
-  readonly sieveTo: number;
+  readonly pruneTo: number;
   /** A segment that must be scanned before retention can proceed. */
   readonly unknown: SegmentSummary | undefined;
 }
@@ -56,7 +56,7 @@ export function retainedFrom(
 ): Retained {
   const { logStartOffset } = view;
   if (!config.cleanupPolicy.includes('delete')) {
-    return { startOffset: logStartOffset, sieveTo: logStartOffset, unknown: undefined };
+    return { startOffset: logStartOffset, pruneTo: logStartOffset, unknown: undefined };
   }
   let start = logStartOffset;
   let end = logStartOffset;
@@ -68,7 +68,7 @@ export function retainedFrom(
       const content = contentOf(segment);
       const hasLimit = config.retentionMs !== -1 || isSurplus(segment, config, bytes);
       if (hasLimit && segment.maxTimestamp > input.now && content === undefined) {
-        return { startOffset: start, sieveTo: end, unknown: segment };
+        return { startOffset: start, pruneTo: end, unknown: segment };
       }
       const writtenMs = lastWriteMs({ ...segment, maxTimestamp: content?.latestMs ?? segment.maxTimestamp }, input.now);
       const isOld = isExpired(writtenMs, config.retentionMs, input.now);
@@ -84,7 +84,7 @@ export function retainedFrom(
     isHeld ||= segment.endOffset > start && (contentOf(segment)?.keptUntilMs ?? -1) > input.now;
     if (!isHeld) start = end;
   }
-  return { startOffset: start, sieveTo: end, unknown: undefined };
+  return { startOffset: start, pruneTo: end, unknown: undefined };
 }
 
 /** The segment had records, and compaction or the sieve has removed all of them. */

@@ -26,7 +26,7 @@ export async function loadSegments(
   let end: SegmentEnd | undefined = last.end;
   let offset = last.offset;
   while (offset > firstOffset) {
-    const segments: readonly SegmentSummary[] = end?.segments ?? [await summarise(store, offset, firstOffset)];
+    const segments: readonly SegmentSummary[] = end?.segments ?? [await summarize(store, offset, firstOffset)];
     const [oldest] = segments;
     if (oldest === undefined) break;
     found.unshift(...segments);
@@ -66,7 +66,7 @@ async function segmentEndAt(store: KeyValueStore, offset: number): Promise<Segme
 }
 
 /** Rebuilds the summary of the segment that ends at the offset from its batches. */
-async function summarise(store: KeyValueStore, endOffset: number, firstOffset: number): Promise<SegmentSummary> {
+async function summarize(store: KeyValueStore, endOffset: number, firstOffset: number): Promise<SegmentSummary> {
   const segment = new ActiveSegment(await segmentStart(store, endOffset, firstOffset));
   for await (const { kind, offset, entry } of storedEntries(store, {
     from: segment.baseOffset,

@@ -60,8 +60,8 @@ export function firstWriteMs(segment: Pick<SegmentSummary, 'firstTimestamp' | 'f
 
 /** A batch's write time: its largest timestamp or, if that may be a delayed record's deadline, its first. */
 function writtenMs({ timestampType, baseTimestamp, maxTimestamp }: BatchHeader): number {
-  const mayWait = timestampType === 'CreateTime' && maxTimestamp - baseTimestamp > MAX_SPREAD_MS;
-  return mayWait && baseTimestamp !== -1 ? baseTimestamp : maxTimestamp;
+  const mayBeDelayed = timestampType === 'CreateTime' && maxTimestamp - baseTimestamp > MAX_SPREAD_MS;
+  return mayBeDelayed && baseTimestamp !== -1 ? baseTimestamp : maxTimestamp;
 }
 
 export class ActiveSegment {

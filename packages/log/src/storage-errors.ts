@@ -9,9 +9,9 @@ export function nameOf({ topic, partition }: Pick<TopicPartition, 'topic' | 'par
   return `${topic}-${partition}`;
 }
 
-const REPLACE_IT =
+const REPLACE_REMEDY =
   'rebuild it from an in-sync replica, restore the directory, or accept the loss ("barnabas leader-election --type unclean")';
-const WHAT_TO_DO = `This replica is offline until it is replaced: ${REPLACE_IT}.`;
+const REMEDY = `This replica is offline until it is replaced: ${REPLACE_REMEDY}.`;
 
 /** Describes the validation failure of a stored batch. */
 export function damagedBatch({ message }: BarnabasError): string {
@@ -20,14 +20,14 @@ export function damagedBatch({ message }: BarnabasError): string {
 
 /** Like `damagedBatch`, for tools that read the directory without a broker. */
 export function damagedBatchOffline(error: BarnabasError): string {
-  return `${damagedBatch(error)}; this replica must be replaced: ${REPLACE_IT}`;
+  return `${damagedBatch(error)}; this replica must be replaced: ${REPLACE_REMEDY}`;
 }
 
 /** The data on disk differs from what was written. */
-export function corruptLog(log: TopicPartition, offset: number, why: string, cause?: unknown): BarnabasError {
+export function corruptLog(log: TopicPartition, offset: number, reason: string, cause?: unknown): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is corrupt at offset ${offset}: ${why}. ${WHAT_TO_DO}`,
+    `${nameOf(log)} is corrupt at offset ${offset}: ${reason}. ${REMEDY}`,
     { topic: log.topic, partition: log.partition, topicId: log.topicId, offset, corrupt: true, lostFrom: offset },
     { cause },
   );
@@ -40,7 +40,7 @@ function damagedDatabase(log: TopicPartition, error: StoreError): BarnabasError 
   const loss = `${begins}${to === undefined ? ' onward' : ` to ${to}`} ${from === undefined ? 'may be' : 'are'} lost`;
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is damaged: ${loss} (${error.message}). ${WHAT_TO_DO}`,
+    `${nameOf(log)} is damaged: ${loss} (${error.message}). ${REMEDY}`,
     {
       topic: log.topic,
       partition: log.partition,
@@ -76,12 +76,12 @@ const REMEDIES: Readonly<Record<string, string>> = {
 export function failedStorage(log: TopicPartition, error: unknown): BarnabasError {
   if (error instanceof BarnabasError && error.errorName === 'KAFKA_STORAGE_ERROR') return error;
   if (error instanceof StoreError && error.kind === 'corrupt') return damagedDatabase(log, error);
-  const why = error instanceof Error ? error.message : String(error);
+  const reason = error instanceof Error ? error.message : String(error);
   const kind = error instanceof StoreError ? error.kind : 'unknown';
-  const whatToDo = REMEDIES[kind] ?? 'repair the disk and restart the broker';
+  const remedy = REMEDIES[kind] ?? 'repair the disk and restart the broker';
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is offline: ${why}; ${whatToDo}`,
+    `${nameOf(log)} is offline: ${reason}; ${remedy}`,
     { topic: log.topic, partition: log.partition, topicId: log.topicId, kind },
     { cause: error },
   );
@@ -97,7 +97,7 @@ export function closedLog(log: TopicPartition): BarnabasError {
 }
 
 /** A move failed at its commit point, so the target directory may own the log after the next startup. */
-export function undecidedLog(log: TopicPartition): BarnabasError {
+export function moveInDoubt(log: TopicPartition): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
     `${nameOf(log)} is offline: the destination disk failed while the log was being moved. Repair the disk and restart the broker.`,

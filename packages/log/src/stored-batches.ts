@@ -6,7 +6,7 @@ import { assert } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
 import type { Entry, KeyValueStore } from '@barnabas/store';
-import { decodeKey, keyAt, keyBehindSegmentEnd } from './keys.js';
+import { decodeKey, keyAt, keyAfterSegmentEnd } from './keys.js';
 import type { EntryKind, LogKey } from './keys.js';
 import { damagedBatch } from './storage-errors.js';
 import type { ReadRequest, ReadResult } from './types.js';
@@ -18,10 +18,10 @@ export class CorruptEntry extends Error {
   override readonly name = 'CorruptEntry';
   constructor(
     readonly offset: number,
-    why: string,
+    reason: string,
     options?: { readonly cause?: unknown },
   ) {
-    super(why, options);
+    super(reason, options);
   }
 }
 
@@ -91,7 +91,7 @@ async function batchAround(store: KeyValueStore, offset: number): Promise<Stored
 export async function readBatches(store: KeyValueStore, request: ReadRequest): Promise<ReadResult> {
   const { offset, maxBytes, maxOffset } = request;
   const chunkBytes = Math.max(1, maxBytes);
-  const { entries } = await store.readChunk({ gte: keyBehindSegmentEnd(offset), lt: keyAt(maxOffset), chunkBytes });
+  const { entries } = await store.readChunk({ gte: keyAfterSegmentEnd(offset), lt: keyAt(maxOffset), chunkBytes });
   const selection = new Selection(request);
   const [first] = entries;
   if (first === undefined || keyOf(first).offset !== offset) {

@@ -28,11 +28,11 @@ import { beginJournal, findJournalOf, openStoresOf } from './log-journal.js';
 import type { LogJournal } from './log-journal.js';
 import { DEFAULT_LOG_LIMITS } from './log-limits.js';
 import { logMetrics, sampleLogs } from './log-metrics.js';
-import { mend } from './mend.js';
+import { repairLog } from './repair-log.js';
 import type { LogMetrics } from './log-metrics.js';
 import type { OpenStores } from './open-stores.js';
 import { verifyLastSegment } from './recovery.js';
-import { corruptLog, failedStorage, nameOf, noSuchDirectory, undecidedLog } from './storage-errors.js';
+import { corruptLog, failedStorage, nameOf, noSuchDirectory, moveInDoubt } from './storage-errors.js';
 import { CorruptEntry } from './stored-batches.js';
 import { StoredPartitionLog } from './stored-partition-log.js';
 import type { LogEnvironment } from './stored-partition-log.js';
@@ -63,12 +63,14 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
   const { directory, encrypt = (stores: StoreFactory) => stores } = options;
   const factory = new ValueFileStores(options.factory ?? levelStoreFactory, {
     isAllowed: options.mayUseValueFiles ?? (() => true),
-    minWriteBytes: { ...DEFAULT_LOG_LIMITS, ...options.limits }.minFiledBytes,
+    minWriteBytes: { ...DEFAULT_LOG_LIMITS, ...options.limits }.minValueFileBytes,
   });
   const journal = await findJournalOf(directory, factory, options);
   const encrypted = encrypt(factory, directory);
-  const open: StoreFactory['open'] = (location, how) =>
-    journal === undefined ? encrypted.open(location, how) : journal.openLock(() => encrypted.open(location, how));
+  const open: StoreFactory['open'] = (location, openOptions) =>
+    journal === undefined
+      ? encrypted.open(location, openOptions)
+      : journal.openLock(() => encrypted.open(location, openOptions));
   const isIncomplete = journal?.damage !== undefined;
   const checkpoints = await Checkpoints.open({ open }, directory, { ...options, isIncomplete });
   // The journal reports failures only for logs that were used, so the manager exists by then.
@@ -76,7 +78,7 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
   const journaled = journal && (await beginJournal(journal, options, onFlushFailed));
   const stores = journaled === undefined ? encrypted : encrypt(journaled.stores, directory);
   const manager: StoredLogManager = new StoredLogManager(options, stores, checkpoints, journaled);
-  await manager.sweepArrivals();
+  await manager.sweepIncomingMoves();
   await manager.sweepDeleted();
   return manager;
 }
@@ -85,10 +87,10 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
  * A segment's space is freed as a whole. If compaction keeps part of it, that part is copied first, and the copy must
  * fit in the 5% of the disk that brokers reserve.
  */
-const SEGMENTS_OF_DISK = 40;
+const MIN_SEGMENTS_PER_DISK = 40;
 const MIN_SEGMENT_BYTES = 1024 * 1024;
 
-type Of = Pick<TopicPartition, 'topicId' | 'partition'>;
+type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
 
 /** Each recovery holds a few MiB of batches in memory. */
 const MAX_CONCURRENT_RECOVERIES = 8;
@@ -104,7 +106,7 @@ export class StoredLogManager implements LogManager {
   readonly #deleted: DeletedLogs;
   readonly #logs = new Map<string, StoredPartitionLog>();
   /** The directories of the open logs. */
-  readonly #homes = new Map<string, LogHome<StoredLogManager>>();
+  readonly #locations = new Map<string, LogHome<StoredLogManager>>();
   /** Logs that are being copied here from another directory. */
   readonly #arriving = new Set<string>();
   /** Logs that another directory may own after the next startup. Until then they are neither read nor written here. */
@@ -129,7 +131,7 @@ export class StoredLogManager implements LogManager {
     this.directory = options.directory;
     this.identity = new DiskIdentity([checkpoints]);
     const { totalBytes = Infinity } = this.diskNow(options.directory) ?? {};
-    const maxSegmentBytes = Math.max(MIN_SEGMENT_BYTES, totalBytes / SEGMENTS_OF_DISK);
+    const maxSegmentBytes = Math.max(MIN_SEGMENT_BYTES, totalBytes / MIN_SEGMENTS_PER_DISK);
     this.#limits = { ...DEFAULT_LOG_LIMITS, maxSegmentBytes, ...options.limits };
     this.#cache = new TailCache(this.#limits.tailCacheBytes);
     this.#metrics = logMetrics(options.metrics);
@@ -140,7 +142,7 @@ export class StoredLogManager implements LogManager {
       clock: options.clock,
       timers: options.timers,
       logger: options.logger,
-      inTurn: (log, job) => this.#inTurn(log, job),
+      runSerialized: (log, job) => this.#runSerialized(log, job),
       isStored: async ({ topicId, partition }) => (await this.#find(topicId, partition)) !== undefined,
       forgetCheckpoint: ({ topicId, partition }) => checkpoints.forget(topicId, partition),
     });
@@ -149,19 +151,19 @@ export class StoredLogManager implements LogManager {
   }
 
   openLog(partition: TopicPartition, config: LogConfig, options: OpenLogOptions = {}): Promise<PartitionLog> {
-    return this.#inTurn(partition, async () => {
-      this.#mustBeOpen();
+    return this.#runSerialized(partition, async () => {
+      this.#checkOpen();
       const known = this.#logs.get(idOf(partition));
       if (known !== undefined) return known;
-      if (this.isUndecided(partition)) throw undecidedLog(partition);
-      const home = new LogHome<StoredLogManager>(this);
+      if (this.isUndecided(partition)) throw moveInDoubt(partition);
+      const manager = new LogHome<StoredLogManager>(this);
       const log = await this.#recoveries
-        .run(() => this.#recover(partition, config, options, home))
+        .run(() => this.#recover(partition, config, options, manager))
         .catch((error: unknown) => {
           throw error instanceof StoreError ? failedStorage(partition, error) : error;
         });
       this.#logs.set(idOf(partition), log);
-      this.#homes.set(idOf(partition), home);
+      this.#locations.set(idOf(partition), manager);
       return log;
     });
   }
@@ -170,14 +172,14 @@ export class StoredLogManager implements LogManager {
     partition: TopicPartition,
     config: LogConfig,
     { acceptLoss = false }: OpenLogOptions,
-    home: LogHome<StoredLogManager>,
+    manager: LogHome<StoredLogManager>,
   ): Promise<StoredPartitionLog> {
     await this.#deleted.restoreStray(partition, this.#location(directoryName(partition)));
     const checkpointed = await this.checkpoints.read(partition.topicId, partition.partition);
     const localStartOffset = await this.checkpoints.readLocalStart(partition.topicId, partition.partition);
-    if (acceptLoss) await this.#mend(partition, checkpointed.highWatermark, localStartOffset);
+    if (acceptLoss) await this.#repair(partition, checkpointed.highWatermark, localStartOffset);
     const cleaner = await this.checkpoints.readCleaner(partition.topicId, partition.partition);
-    const environment = this.#environmentOf(partition, home);
+    const environment = this.#environmentOf(partition, manager);
     const checkpoint = { ...checkpointed, localStartOffset };
     try {
       // Without a checkpoint it is not known which batches were deleted on purpose.
@@ -207,10 +209,10 @@ export class StoredLogManager implements LogManager {
   }
 
   /** Builds a log's environment, which routes each operation to the log's current directory. */
-  #environmentOf(partition: TopicPartition, home: LogHome<StoredLogManager>): LogEnvironment {
+  #environmentOf(partition: TopicPartition, manager: LogHome<StoredLogManager>): LogEnvironment {
     const { topicId, partition: number } = partition;
     const name = directoryName(partition);
-    let located = { place: home.current, location: home.current.#location(name) };
+    let located = { place: manager.current, location: manager.current.#location(name) };
     return {
       clock: this.options.clock,
       timers: this.options.timers,
@@ -220,23 +222,24 @@ export class StoredLogManager implements LogManager {
       mayUseValueFiles: this.options.mayUseValueFiles ?? (() => true),
       store: {
         use: (work) =>
-          home.use((place) => {
-            if (place.isUndecided(partition)) return Promise.reject(undecidedLog(partition));
-            if (located.place !== place) located = { place, location: place.#location(name) };
-            return place.#stores.use(located.location, work);
+          manager.use((owner) => {
+            if (owner.isUndecided(partition)) return Promise.reject(moveInDoubt(partition));
+            if (located.place !== owner) located = { place: owner, location: owner.#location(name) };
+            return owner.#stores.use(located.location, work);
           }),
       },
       tail: this.#cache.newTail(),
       keyIndex: {
-        use: (work) => home.use((place) => place.#keyIndexOf(partition).use(work)),
-        destroy: () => home.use((place) => place.#keyIndexOf(partition).destroy()),
+        use: (work) => manager.use((owner) => owner.#keyIndexOf(partition).use(work)),
+        destroy: () => manager.use((owner) => owner.#keyIndexOf(partition).destroy()),
       },
-      persistLogStart: () => home.use((place) => place.#writeCheckpoints([place.#mustHave(partition)], true)),
-      persistCleaner: (checkpoint) => home.use((place) => place.checkpoints.writeCleaner(topicId, number, checkpoint)),
+      persistLogStart: () => manager.use((owner) => owner.#writeCheckpoints([owner.#requireLog(partition)], true)),
+      persistCleaner: (checkpoint) =>
+        manager.use((owner) => owner.checkpoints.writeCleaner(topicId, number, checkpoint)),
       remote: this.options.remote,
-      persistLocalStart: (offset) => home.use((place) => place.checkpoints.writeLocalStart(topicId, number, offset)),
+      persistLocalStart: (offset) => manager.use((owner) => owner.checkpoints.writeLocalStart(topicId, number, offset)),
       onOffline: (failed, error) => {
-        home.current.#hasFailed = true;
+        manager.current.#hasFailed = true;
         this.options.onOffline?.(failed, error);
       },
     };
@@ -251,11 +254,11 @@ export class StoredLogManager implements LogManager {
   }
 
   closeLog(topicId: string, partition: number): Promise<void> {
-    return this.#inTurn({ topicId, partition }, () => this.#closeLog(topicId, partition));
+    return this.#runSerialized({ topicId, partition }, () => this.#closeLog(topicId, partition));
   }
 
   deleteLog(topicId: string, partition: number, { keepMs }: DeleteLogOptions = {}): Promise<void> {
-    return this.#inTurn({ topicId, partition }, async () => {
+    return this.#runSerialized({ topicId, partition }, async () => {
       const log = this.#logs.get(idOf({ topicId, partition }));
       this.#forget({ topicId, partition });
       const [stored] = await Promise.all([this.#find(topicId, partition), log?.abandon()]);
@@ -268,12 +271,12 @@ export class StoredLogManager implements LogManager {
       if (keepMs === undefined) await this.checkpoints.forget(topicId, partition);
       if (stored === undefined) return;
       const until = this.options.clock.now() + (keepMs ?? 0);
-      const doomed = this.#location(keepMs === undefined ? deletedName(target) : strayName(target, until));
-      await this.factory.rename(stored.directory, doomed).catch((error: unknown) => {
+      const toDelete = this.#location(keepMs === undefined ? deletedName(target) : strayName(target, until));
+      await this.factory.rename(stored.directory, toDelete).catch((error: unknown) => {
         throw failedStorage(target, error);
       });
-      if (keepMs === undefined) this.#deleted.destroyAfter(doomed, log?.config.fileDeleteDelayMs ?? 0);
-      else this.#deleted.addStray({ topicId, partition, location: doomed, until });
+      if (keepMs === undefined) this.#deleted.destroyAfter(toDelete, log?.config.fileDeleteDelayMs ?? 0);
+      else this.#deleted.addStray({ topicId, partition, location: toDelete, until });
     });
   }
 
@@ -328,8 +331,8 @@ export class StoredLogManager implements LogManager {
       const sizes = await Promise.all(databases.map((each) => this.factory.sizeOf(this.#location(each))));
       const sizeInBytes = sizes.reduce((sum, size) => sum + size, 0);
       const open = this.log(topicId, partition);
-      const isArriving = this.#arriving.has(idOf(parsed));
-      logs.push({ topic: open?.topic ?? topic, topicId, partition, sizeInBytes, isArriving });
+      const isFutureLog = this.#arriving.has(idOf(parsed));
+      logs.push({ topic: open?.topic ?? topic, topicId, partition, sizeInBytes, isFutureLog });
     }
     return { directory, disk: await this.factory.diskOf(directory), logs };
   }
@@ -352,15 +355,15 @@ export class StoredLogManager implements LogManager {
 
   // --- Moving a log to another directory. See log-moves.ts for the order of the steps. ---
 
-  async beginArrival({ topicId, partition }: TopicPartition): Promise<void> {
+  async beginIncomingMove({ topicId, partition }: TopicPartition): Promise<void> {
     this.#arriving.add(idOf({ topicId, partition }));
-    await this.checkpoints.beginArrival(topicId, partition);
+    await this.checkpoints.beginIncomingMove(topicId, partition);
   }
 
   /** Cancels a move to this directory. The log stays in its source directory. */
-  async dropArrival(log: TopicPartition): Promise<void> {
+  async dropIncomingMove(log: TopicPartition): Promise<void> {
     await this.removeOld(log);
-    await this.checkpoints.endArrival(log.topicId, log.partition);
+    await this.checkpoints.endIncomingMove(log.topicId, log.partition);
     this.#arriving.delete(idOf(log));
   }
 
@@ -382,15 +385,15 @@ export class StoredLogManager implements LogManager {
     return copied;
   }
 
-  isUndecided(log: Of): boolean {
+  isUndecided(log: LogId): boolean {
     return this.#undecided.size > 0 && this.#undecided.has(idOf(log));
   }
 
   /** Copies the rest while reads and writes of the log wait. An open log stays open, in the other directory. */
   handOver(log: TopicPartition, other: StoredLogManager, signal: AbortSignal): Promise<void> {
     const id = idOf(log);
-    return this.#inTurn(log, async () => {
-      const [open, home] = [this.#logs.get(id), this.#homes.get(id)];
+    return this.#runSerialized(log, async () => {
+      const [open, manager] = [this.#logs.get(id), this.#locations.get(id)];
       let failure: { readonly error: unknown } | undefined;
       const move = async (): Promise<StoredLogManager> => {
         try {
@@ -404,7 +407,7 @@ export class StoredLogManager implements LogManager {
           return this;
         }
         try {
-          await other.checkpoints.arrived(log.topicId, log.partition, this.checkpoints);
+          await other.checkpoints.commitIncomingMove(log.topicId, log.partition, this.checkpoints);
         } catch (error) {
           // The write may have reached the disk despite the error.
           this.#undecided.add(id);
@@ -415,23 +418,23 @@ export class StoredLogManager implements LogManager {
           other.#keyIndexes.add(other.#location(keyIndexName(log)));
         }
         if (open !== undefined) other.#logs.set(id, open);
-        if (home !== undefined) other.#homes.set(id, home);
+        if (manager !== undefined) other.#locations.set(id, manager);
         this.#forget(log);
         return other;
       };
-      if (open === undefined || home === undefined) await move();
-      else await open.relocate(() => home.move(move));
+      if (open === undefined || manager === undefined) await move();
+      else await open.relocate(() => manager.move(move));
       if (failure !== undefined) throw failure.error;
     });
   }
 
   /** Removes copies that a crash left incomplete. */
-  async sweepArrivals(): Promise<void> {
-    const unfinished = (await this.checkpoints.readArrivals()).filter(({ isWhole }) => !isWhole);
+  async sweepIncomingMoves(): Promise<void> {
+    const unfinished = (await this.checkpoints.readIncomingMoves()).filter(({ isWhole }) => !isWhole);
     for (const arrival of unfinished) {
       const stored = await this.#find(arrival.topicId, arrival.partition);
-      if (stored === undefined) await this.checkpoints.endArrival(arrival.topicId, arrival.partition);
-      else await this.dropArrival(stored);
+      if (stored === undefined) await this.checkpoints.endIncomingMove(arrival.topicId, arrival.partition);
+      else await this.dropIncomingMove(stored);
     }
   }
 
@@ -471,11 +474,11 @@ export class StoredLogManager implements LogManager {
     const failed = results.find((result) => result.status === 'rejected');
     if (failed === undefined && !this.#hasFailed && cleanShutdownEpoch !== undefined) {
       const relaxed = logs.filter(({ config }) => config.flushMessages !== 1).map(idOf);
-      await this.checkpoints.stoppedInOrder(cleanShutdownEpoch, [...this.checkpoints.syncedLogs, ...relaxed]);
+      await this.checkpoints.recordCleanShutdown(cleanShutdownEpoch, [...this.checkpoints.syncedLogs, ...relaxed]);
     }
     await this.checkpoints.close();
     this.#logs.clear();
-    this.#homes.clear();
+    this.#locations.clear();
     if (failed !== undefined) throw failed.reason;
   }
 
@@ -496,13 +499,13 @@ export class StoredLogManager implements LogManager {
   }
 
   /** Fills the gaps in a log, so that the remaining records can be opened. */
-  async #mend(partition: TopicPartition, committedTo: number, localStartOffset: number): Promise<void> {
+  async #repair(partition: TopicPartition, committedTo: number, localStartOffset: number): Promise<void> {
     const location = this.#location(directoryName(partition));
     try {
       await this.#stores.close(location);
       if ((await this.#find(partition.topicId, partition.partition)) !== undefined)
         await this.factory.salvage?.(location);
-      const lost = await this.#stores.handle(location).use((store) => mend(store, committedTo, localStartOffset));
+      const lost = await this.#stores.handle(location).use((store) => repairLog(store, committedTo, localStartOffset));
       this.options.logger.warn('Brought a partition log back online without its lost records', {
         partition: nameOf(partition),
         lost: lost.map(({ from, to }) => `${from} to ${to - 1}`).join(', ') || 'unknown',
@@ -574,7 +577,7 @@ export class StoredLogManager implements LogManager {
         )
         .finally(() => {
           if (this.#closed) return;
-          void this.journaled?.stores.tidy();
+          void this.journaled?.stores.maintain();
           this.#scheduleCheckpoint();
         });
     });
@@ -592,7 +595,7 @@ export class StoredLogManager implements LogManager {
     return (await this.#nextListing).get(idOf({ topicId, partition }));
   }
 
-  async #inTurn<T>(log: Of, job: () => Promise<T>): Promise<T> {
+  async #runSerialized<T>(log: LogId, job: () => Promise<T>): Promise<T> {
     const id = idOf(log);
     const before = this.#changing.get(id) ?? Promise.resolve();
     const turn = before.then(job, job);
@@ -604,18 +607,18 @@ export class StoredLogManager implements LogManager {
     }
   }
 
-  #forget(log: Of): void {
+  #forget(log: LogId): void {
     this.#logs.delete(idOf(log));
-    this.#homes.delete(idOf(log));
+    this.#locations.delete(idOf(log));
   }
 
-  #mustHave(partition: TopicPartition): StoredPartitionLog {
+  #requireLog(partition: TopicPartition): StoredPartitionLog {
     const log = this.#logs.get(idOf(partition));
     if (log === undefined) throw new BarnabasError('KAFKA_STORAGE_ERROR', `${nameOf(partition)} is closed`);
     return log;
   }
 
-  #mustBeOpen(): void {
+  #checkOpen(): void {
     if (!this.#closed) return;
     throw new BarnabasError(
       'KAFKA_STORAGE_ERROR',
@@ -628,6 +631,6 @@ export class StoredLogManager implements LogManager {
   }
 }
 
-function idOf({ topicId, partition }: Of): string {
+function idOf({ topicId, partition }: LogId): string {
   return `${topicId}/${partition}`;
 }

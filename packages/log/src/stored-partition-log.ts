@@ -48,7 +48,7 @@ import type { LogTail } from './tail-cache.js';
 import { StoredLogTier } from './tier/log-tier.js';
 import { decodeRemotePart } from './tier/remote-part.js';
 import type { RemotePart } from './tier/remote-part.js';
-import { WaitingRecords } from './waiting-records.js';
+import { DelayedRecords } from './delayed-records.js';
 import type { SegmentSummary } from './segments.js';
 import type {
   AppendResult,
@@ -103,7 +103,7 @@ export class StoredPartitionLog implements PartitionLog {
   readonly #reader: LogReader;
   readonly #compaction: LogCompaction;
   readonly #start: LogStart;
-  readonly #waiting: WaitingRecords;
+  readonly #waiting: DelayedRecords;
   readonly tier: StoredLogTier;
   readonly #maintenance = new EventQueue();
   /** Set if the topic has key.index.enable. */
@@ -112,7 +112,7 @@ export class StoredPartitionLog implements PartitionLog {
   #keysChanging: Promise<void> = Promise.resolve();
   #state: LogState;
   #highWatermark: number;
-  #rolling: LogConfig;
+  #rollConfig: LogConfig;
   /** Whether the last append was as leader. Only a leader keeps the tail in memory. */
   #isLeading = false;
 
@@ -127,7 +127,7 @@ export class StoredPartitionLog implements PartitionLog {
     this.topic = partition.topic;
     this.topicId = partition.topicId;
     this.partition = partition.partition;
-    this.#rolling = this.#rollingOf(currentConfig);
+    this.#rollConfig = this.#rollConfigOf(currentConfig);
     this.#state = recovered.state;
     this.#state.segments.estimateAppendTimes(environment.clock.now());
     this.checkpointedHighWatermark = checkpointed.highWatermark;
@@ -141,9 +141,9 @@ export class StoredPartitionLog implements PartitionLog {
         maxWriteBytes: environment.limits.maxWriteBytes,
         maxUnstableBytes: environment.limits.maxUnstableBytes,
         policy: () => this.currentConfig,
-        isFiled: (bytes) => bytes >= environment.limits.minFiledBytes && environment.mayUseValueFiles(),
+        usesValueFile: (bytes) => bytes >= environment.limits.minValueFileBytes && environment.mayUseValueFiles(),
         onWritten: (endOffset) => environment.tail.written(endOffset, this.#isLeading),
-        onFailure: (error) => this.#health.blameWrite(error),
+        onFailure: (error) => this.#health.handleWriteFailure(error),
       },
       this.logEndOffset,
     );
@@ -174,7 +174,7 @@ export class StoredPartitionLog implements PartitionLog {
         config: () => this.currentConfig,
         read: (request) => this.#reader.read(request),
         abortedIn: (from, to) => this.#reader.abortedIn(from, to),
-        inTurn: (job) => this.#maintain(job),
+        runSerialized: (job) => this.#maintain(job),
         persist: (offset) => environment.persistLocalStart(offset),
         emptySegmentEnd: EMPTY_SEGMENT_END,
       },
@@ -187,9 +187,9 @@ export class StoredPartitionLog implements PartitionLog {
         config: () => this.currentConfig,
         localStartOffset: () => this.tier.localStartOffset,
         flush: () => this.#writer.flush(),
-        inTurn: (job) => this.#maintain(job),
+        runSerialized: (job) => this.#maintain(job),
         rewriting: (change) => this.#reader.rewriting(change),
-        forgetCached: (endOffset) => environment.tail.forgetBelow(endOffset),
+        invalidateCache: (endOffset) => environment.tail.evictBelow(endOffset),
         abortedIn: (from, to) => this.#reader.abortedIn(from, to),
         persist: (checkpoint) => environment.persistCleaner(checkpoint),
         removed: (key, offset) => this.#keys?.removed(key, offset),
@@ -203,7 +203,7 @@ export class StoredPartitionLog implements PartitionLog {
       },
       cleaner,
     );
-    this.#waiting = new WaitingRecords({
+    this.#waiting = new DelayedRecords({
       state: () => this.#state,
       config: () => this.currentConfig,
       read: (request) => this.#reader.read(request),
@@ -212,10 +212,10 @@ export class StoredPartitionLog implements PartitionLog {
       {
         store: environment.store,
         state: () => this.#state,
-        config: () => this.#rolling,
+        config: () => this.#rollConfig,
         flush: () => this.#writer.flush(),
         closeSegment: () => this.#closeSegment(),
-        inTurn: (job) => this.#maintain(job),
+        runSerialized: (job) => this.#maintain(job),
         persist: () => environment.persistLogStart(),
         producerIdExpirationMs: environment.limits.producerIdExpirationMs,
         contentOf: (segment) => this.#waiting.in(segment),
@@ -232,7 +232,7 @@ export class StoredPartitionLog implements PartitionLog {
     checkpointed: Checkpointed,
     cleaner: CleanerCheckpoint = NEVER_CLEANED,
   ): Promise<StoredPartitionLog> {
-    const began = environment.clock.monotonic();
+    const started = environment.clock.monotonic();
     try {
       const recovered = await environment.store.use(async (store) => {
         const found = await recover(store, {
@@ -242,14 +242,14 @@ export class StoredPartitionLog implements PartitionLog {
         await store.sync();
         return found;
       });
-      reportRecovery(partition, recovered, checkpointed, environment, began);
+      reportRecovery(partition, recovered, checkpointed, environment, started);
       const cleanedAsFar = truncatedTo(cleaner, recovered.state.logEndOffset);
       if (cleanedAsFar !== cleaner) await environment.persistCleaner(cleanedAsFar);
       const { logEndOffset } = recovered.state;
       // An interrupted truncation: later appends must not be taken for batches in tiered storage.
       if ((checkpointed.localStartOffset ?? 0) > logEndOffset) await environment.persistLocalStart(logEndOffset);
       const log = new StoredPartitionLog(partition, config, environment, recovered, checkpointed, cleanedAsFar);
-      if (config.keyIndexEnable === true) await log.#takeUpKeys();
+      if (config.keyIndexEnable === true) await log.#openKeyIndex();
       else await environment.keyIndex.destroy();
       return log;
     } catch (error) {
@@ -331,7 +331,7 @@ export class StoredPartitionLog implements PartitionLog {
 
   configure(config: LogConfig): void {
     this.currentConfig = config;
-    this.#rolling = this.#rollingOf(config);
+    this.#rollConfig = this.#rollConfigOf(config);
     const before = this.#keys;
     if ((config.keyIndexEnable === true) === (before !== undefined)) return;
     const keys = before === undefined ? this.#newKeys() : undefined;
@@ -345,7 +345,7 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   /** Uses smaller segments on a small disk, because space is freed only in whole segments. */
-  #rollingOf(config: LogConfig): LogConfig {
+  #rollConfigOf(config: LogConfig): LogConfig {
     const { maxSegmentBytes = Infinity } = this.environment.limits;
     const rolling = rollingConfig(config, this);
     return rolling.segmentBytes <= maxSegmentBytes ? rolling : { ...rolling, segmentBytes: maxSegmentBytes };
@@ -361,7 +361,7 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   appendAsLeader(batches: Buffer, options: LeaderAppendOptions): LeaderAppendResult {
-    this.#health.mustBeUsable();
+    this.#health.checkUsable();
     const plan = planLeaderAppend(this.#state, this.currentConfig, batches, options, this.#conditionView);
     if (plan.kind === 'append') {
       if (this.tombstonesExpiredTo > this.logEndOffset) this.#leadWithPartialCopy();
@@ -375,12 +375,12 @@ export class StoredPartitionLog implements PartitionLog {
 
   /** After an unclean election, new records take offsets that the copied log had already compacted. */
   #leadWithPartialCopy(): void {
-    this.#compaction.truncating(this.logEndOffset).catch((error: unknown) => this.#health.blame(error));
+    this.#compaction.truncating(this.logEndOffset).catch((error: unknown) => this.#health.handleFailure(error));
   }
 
-  appendAsFollower(batches: Buffer, { handedOver = false }: { readonly handedOver?: boolean } = {}): AppendResult {
-    this.#health.mustBeUsable();
-    const planned = planFollowerAppend(this.#state, batches, handedOver);
+  appendAsFollower(batches: Buffer, { ownsBuffer = false }: { readonly ownsBuffer?: boolean } = {}): AppendResult {
+    this.#health.checkUsable();
+    const planned = planFollowerAppend(this.#state, batches, ownsBuffer);
     return this.#append(planned, this.environment.clock.now(), false);
   }
 
@@ -423,8 +423,8 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   async learnKeys(keys: readonly Uint8Array[]): Promise<void> {
-    this.#health.mustBeUsable();
-    await this.#mustHaveKeys().learn(keys);
+    this.#health.checkUsable();
+    await this.#requireKeyIndex().learn(keys);
   }
 
   knowsKeys(keys: readonly Uint8Array[]): boolean {
@@ -432,15 +432,15 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   async readKey(request: KeyReadRequest): Promise<KeyReadResult> {
-    this.#health.mustBeUsable();
-    return this.#mustHaveKeys().read(request);
+    this.#health.checkUsable();
+    return this.#requireKeyIndex().read(request);
   }
 
   truncateTo(offset: number): Promise<void> {
     if (offset < this.logStartOffset) return this.truncateFullyAndStartAt(offset);
     if (offset >= this.logEndOffset) return Promise.resolve();
-    return this.#reshape(async (store) => {
-      const from = await this.#cutAt(store, offset);
+    return this.#modifyAndRecover(async (store) => {
+      const from = await this.#truncateAt(store, offset);
       await this.#compaction.truncating(from);
       await this.#keys?.hold(from);
       // If the batch starts below the log start, the log becomes empty and keeps its start offset.
@@ -454,7 +454,7 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   /** The start of the batch that contains the offset, or of its segment if that is only in remote storage. */
-  #cutAt(store: KeyValueStore, offset: number): Promise<number> {
+  #truncateAt(store: KeyValueStore, offset: number): Promise<number> {
     if (offset >= this.tier.localStartOffset) return batchStart(store, offset);
     const segment = this.#state.segments.closed.find(({ endOffset }) => endOffset > offset);
     return Promise.resolve(segment?.baseOffset ?? this.logStartOffset);
@@ -464,7 +464,7 @@ export class StoredPartitionLog implements PartitionLog {
     const offered = source?.remotePart && decodeRemotePart(source.remotePart);
     const part = offered !== undefined && (await this.#canAdopt(offered)) ? offered : undefined;
     const baseOffset = offered?.segments[0]?.baseOffset ?? offset;
-    await this.#reshape(async (store) => {
+    await this.#modifyAndRecover(async (store) => {
       if (baseOffset < this.#highWatermark) {
         // First, or a crash would leave a log that ends below its checkpointed high watermark and counts as lost.
         this.#highWatermark = baseOffset;
@@ -494,13 +494,13 @@ export class StoredPartitionLog implements PartitionLog {
     }
   }
 
-  waitingBelow(offset: number, now: number): Promise<number> {
-    this.#health.mustBeUsable();
+  delayedRecordsBelow(offset: number, now: number): Promise<number> {
+    this.#health.checkUsable();
     return this.#waiting.countBelow(Math.min(offset, this.logEndOffset), now);
   }
 
   async deleteRecordsBefore(offset: number): Promise<void> {
-    this.#health.mustBeUsable();
+    this.#health.checkUsable();
     if (offset < 0 || offset > this.logEndOffset) throw this.#reader.outOfRange(offset);
     await this.#start.raiseTo(offset);
     this.#keys?.logStartMoved();
@@ -508,27 +508,27 @@ export class StoredPartitionLog implements PartitionLog {
 
   async applyRetention(input: RetentionInput): Promise<RetentionResult> {
     await this.closeSegmentIfDue(input);
-    await this.#waiting.look(input);
-    const { sieveFrom, sieveTo, ...result } = await this.#start.applyRetention(input);
+    await this.#waiting.scan(input);
+    const { pruneFrom, pruneTo, ...result } = await this.#start.applyRetention(input);
     this.#keys?.logStartMoved();
-    await this.#sieve(sieveFrom, Math.min(sieveTo, this.lastStableOffset(input.highWatermark)), input.now);
+    await this.#prune(pruneFrom, Math.min(pruneTo, this.lastStableOffset(input.highWatermark)), input.now);
     return result;
   }
 
   async closeSegmentIfDue(input: RetentionInput): Promise<void> {
-    const isDue = (): boolean => isDueToClose(this.#state.segments.active, this.#rolling, input);
+    const isDue = (): boolean => isDueToClose(this.#state.segments.active, this.#rollConfig, input);
     if (isDue()) await this.#maintain(async () => (isDue() ? this.#closeSegment() : undefined));
   }
 
   /** Segments of a tiered log are not rewritten. */
-  async #sieve(from: number, to: number, now: number): Promise<void> {
+  async #prune(from: number, to: number, now: number): Promise<void> {
     const { segments } = this.#state;
     if (to <= from || this.tier.isUsed || this.currentConfig.remoteStorageEnable === true) return;
     const isDue = (segment: SegmentSummary): boolean =>
-      segment.endOffset > from && segment.endOffset <= to && !this.#waiting.isSieved(segment, now);
+      segment.endOffset > from && segment.endOffset <= to && !this.#waiting.isPruned(segment, now);
     const due = segments.closed.filter(isDue);
     if (due.length === 0) return;
-    if (await this.#compaction.sieve(due, now)) this.#waiting.sieved(due);
+    if (await this.#compaction.pruneSegments(due, now)) this.#waiting.markPruned(due);
   }
 
   get compactedTo(): number {
@@ -544,7 +544,7 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   compact(options: CompactOptions): Promise<CompactionResult> {
-    this.#health.mustBeUsable();
+    this.#health.checkUsable();
     return this.#compaction.run(options);
   }
 
@@ -554,7 +554,7 @@ export class StoredPartitionLog implements PartitionLog {
 
   /** A write in the background has failed: the log goes offline. */
   writeFailed(error: unknown): void {
-    this.#health.blameWrite(error);
+    this.#health.handleWriteFailure(error);
   }
 
   /** Runs `move`, which relocates the databases, while no structural change is in progress. */
@@ -591,7 +591,7 @@ export class StoredPartitionLog implements PartitionLog {
     assert(first !== undefined && last !== undefined, 'an append must contain a batch');
     this.#isLeading = asLeader;
     const { active } = this.#state.segments;
-    const segmentEnd = active.isFull(first.header, this.#rolling) ? this.#encodedSegmentEnd(now) : undefined;
+    const segmentEnd = active.isFull(first.header, this.#rollConfig) ? this.#encodedSegmentEnd(now) : undefined;
     let hasAborted = false;
     for (const batch of batches) {
       const outcome = outcomeOf(batch.header, batch.bytes);
@@ -616,10 +616,10 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   /** Modifies the database and then recovers the state from it, so that no stale state can survive. */
-  #reshape(change: (store: KeyValueStore) => Promise<void>, newStart?: number): Promise<void> {
+  #modifyAndRecover(change: (store: KeyValueStore) => Promise<void>, newStart?: number): Promise<void> {
     return this.#maintain(async () => {
       await this.#writer.whileIdle(async () => {
-        this.#health.mustBeUsable();
+        this.#health.checkUsable();
         const endBefore = this.logEndOffset;
         await this.#reader.changing(async () => {
           const recovered = await this.environment.store.use(async (store) => {
@@ -643,10 +643,10 @@ export class StoredPartitionLog implements PartitionLog {
   readonly #conditionView = (): ConditionView => ({
     logEndOffset: this.logEndOffset,
     prunedBelow: Math.max(this.logStartOffset, this.compactedTo),
-    lastOffsetOf: (key) => this.#mustHaveKeys().lastOffsetOf(key),
+    lastOffsetOf: (key) => this.#requireKeyIndex().lastOffsetOf(key),
   });
 
-  #mustHaveKeys(): LogKeys {
+  #requireKeyIndex(): LogKeys {
     if (this.#keys !== undefined) return this.#keys;
     throw new BarnabasError(
       'INVALID_REQUEST',
@@ -654,7 +654,7 @@ export class StoredPartitionLog implements PartitionLog {
     );
   }
 
-  async #takeUpKeys(): Promise<void> {
+  async #openKeyIndex(): Promise<void> {
     this.#keys = this.#newKeys();
     await this.#keys.open();
   }
@@ -679,14 +679,14 @@ export class StoredPartitionLog implements PartitionLog {
 
   /** Runs maintenance jobs one at a time. A disk failure or corruption takes the log offline. */
   async #maintain<T>(job: () => Promise<T>): Promise<T> {
-    this.#health.mustBeUsable();
+    this.#health.checkUsable();
     try {
       return await this.#maintenance.push(async () => {
-        this.#health.mustBeUsable();
+        this.#health.checkUsable();
         return job();
       });
     } catch (error) {
-      throw this.#health.blame(error);
+      throw this.#health.handleFailure(error);
     }
   }
 }

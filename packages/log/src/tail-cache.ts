@@ -83,7 +83,8 @@ export class TailCache {
         if (batch.number >= 0) this.#listOf(batch).delete(batch);
       },
       trim: () => {
-        for (let batch = this.#nextToGo(); batch !== undefined; batch = this.#nextToGo()) batch.tail.dropThrough(batch);
+        for (let batch = this.#evictionCandidate(); batch !== undefined; batch = this.#evictionCandidate())
+          batch.tail.dropThrough(batch);
       },
     });
   }
@@ -92,7 +93,7 @@ export class TailCache {
     return bytes.length > LARGE_BATCH_BYTES ? this.#large : this.#small;
   }
 
-  #nextToGo(): CachedBatch | undefined {
+  #evictionCandidate(): CachedBatch | undefined {
     const [small, large] = [this.#small.oldest, this.#large.oldest];
     if (this.#large.bytes > MAX_LARGE_BYTES) return large;
     if (this.#bytes <= this.maxBytes) return undefined;
@@ -182,7 +183,7 @@ export class LogTail {
   }
 
   /** Drops what lies below the offset and is on disk: other batches stand there now. */
-  forgetBelow(offset: number): void {
+  evictBelow(offset: number): void {
     const last = this.#batches[this.#indexOf(Math.min(offset, this.#writtenEndOffset)) - 1];
     if (last !== undefined) this.dropThrough(last);
   }

@@ -63,7 +63,7 @@ export interface LeaderAppendOptions {
    * Transfers ownership of the buffer, avoiding a copy. No other code may hold it, and batches should fill most of its
    * backing memory.
    */
-  readonly handedOver?: boolean;
+  readonly ownsBuffer?: boolean;
 }
 
 export interface AppendResult {
@@ -162,14 +162,14 @@ export interface PartitionLog extends TopicPartition {
   configure(config: LogConfig): void;
 
   /**
-   * Appends one or more concatenated producer batches at the log end. The buffer is copied unless `handedOver` is set.
+   * Appends one or more concatenated producer batches at the log end. The buffer is copied unless `ownsBuffer` is set.
    * Batches are recompressed first if the topic's compression.type differs from theirs.
    */
   appendAsLeader(batches: Buffer, options: LeaderAppendOptions): LeaderAppendResult;
   /**
-   * Appends a leader's batches unchanged. They must start at the log end. Copies the buffer unless `handedOver` is set.
+   * Appends a leader's batches unchanged. They must start at the log end. Copies the buffer unless `ownsBuffer` is set.
    */
-  appendAsFollower(batches: Buffer, options?: Pick<LeaderAppendOptions, 'handedOver'>): AppendResult;
+  appendAsFollower(batches: Buffer, options?: Pick<LeaderAppendOptions, 'ownsBuffer'>): AppendResult;
 
   /** Bytes appended and not yet stable. */
   readonly unstableBytes: number;
@@ -209,7 +209,7 @@ export interface PartitionLog extends TopicPartition {
   /** Followers only: drops everything; the log is then empty and starts at the offset. */
   truncateFullyAndStartAt(offset: number, source?: CopySource): Promise<void>;
   /** Counts the delayed records below the offset that are not yet due. If deleted, they would never be delivered. */
-  waitingBelow(offset: number, now: number): Promise<number>;
+  delayedRecordsBelow(offset: number, now: number): Promise<number>;
   /** Moves the log start offset up, durably. Never beyond the log end offset. */
   deleteRecordsBefore(offset: number): Promise<void>;
   /** Deletes old segments by time, size and log start offset, below the high watermark. */
@@ -316,7 +316,7 @@ export interface DescribedLog extends TopicPartition {
   /** The log's disk usage. */
   readonly sizeInBytes: number;
   /** Whether this is an incoming copy of a log that is still served from another directory. */
-  readonly isArriving: boolean;
+  readonly isFutureLog: boolean;
 }
 
 export interface LogDirectory {
@@ -437,7 +437,7 @@ export interface LogLimits {
   /** The maximum number of bytes coalesced into one write. */
   readonly maxWriteBytes: number;
   /** Smaller writes are stored entirely in LevelDB. The batches of larger writes go to a value file. */
-  readonly minFiledBytes: number;
+  readonly minValueFileBytes: number;
   /** The approximate size of a directory's journal (barnabas.log.journal.bytes). With 0, each log syncs separately. */
   readonly journalBytes: number;
   /** The maximum segment size. Defaults to a fortieth of the disk. */

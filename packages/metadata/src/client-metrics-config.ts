@@ -7,16 +7,16 @@ import { linearRegExp } from '@barnabas/common/regex';
 import type { ConfigsImage } from './image.js';
 
 /** The client attributes that a subscription can match on. */
-export interface ClientTraits {
+export interface ClientAttributes {
   readonly client_instance_id: string;
   readonly client_id: string;
   readonly client_software_name: string;
   readonly client_software_version: string;
   readonly client_source_address: string;
 }
-type Trait = keyof ClientTraits;
+type ClientAttribute = keyof ClientAttributes;
 
-const TRAITS: readonly Trait[] = [
+const CLIENT_ATTRIBUTES: readonly ClientAttribute[] = [
   'client_id',
   'client_instance_id',
   'client_software_name',
@@ -30,10 +30,10 @@ const KAFKA_PREFIX = 'org.apache.kafka.';
 
 const selector = custom({
   name: 'LIST',
-  allowed: `SELECTOR=PATTERN, where SELECTOR is one of ${TRAITS.join(', ')} and PATTERN is a regular expression that matches the whole value`,
+  allowed: `SELECTOR=PATTERN, where SELECTOR is one of ${CLIENT_ATTRIBUTES.join(', ')} and PATTERN is a regular expression that matches the whole value`,
   read(text) {
-    const { trait, pattern } = partsOf(text);
-    if (!TRAITS.includes(trait)) return undefined;
+    const { attribute, pattern } = partsOf(text);
+    if (!CLIENT_ATTRIBUTES.includes(attribute)) return undefined;
     ''.search(pattern);
     return text;
   },
@@ -57,14 +57,17 @@ export const clientMetricsConfig = defineConfig({
   }),
 });
 
-export interface Wanted {
+export interface MergedSubscription {
   readonly intervalMs: number;
   /** Metric name prefixes. */
   readonly metrics: readonly string[];
 }
 
 /** Merges all subscriptions that match a client: the union of their metrics, at the shortest of their intervals. */
-export function wantedOf(subscriptions: ConfigsImage['clientMetrics'], client: ClientTraits): Wanted | undefined {
+export function mergeSubscriptions(
+  subscriptions: ConfigsImage['clientMetrics'],
+  client: ClientAttributes,
+): MergedSubscription | undefined {
   const metrics = new Set<string>();
   let intervalMs = Infinity;
   for (const [, entries] of subscriptions) {
@@ -79,16 +82,16 @@ export function wantedOf(subscriptions: ConfigsImage['clientMetrics'], client: C
     : { intervalMs, metrics: metrics.has(ALL_METRICS) ? [ALL_METRICS] : [...metrics].sort() };
 }
 
-export function isWanted({ metrics }: Wanted, name: string): boolean {
+export function isWanted({ metrics }: MergedSubscription, name: string): boolean {
   return metrics.some((prefix) => prefix === ALL_METRICS || name.startsWith(prefix));
 }
 
-function matches(text: string, client: ClientTraits): boolean {
-  const { trait, pattern } = partsOf(text);
-  return linearRegExp(`^(?:${pattern})$`).test(client[trait]);
+function matches(text: string, client: ClientAttributes): boolean {
+  const { attribute, pattern } = partsOf(text);
+  return linearRegExp(`^(?:${pattern})$`).test(client[attribute]);
 }
 
-function partsOf(text: string): { readonly trait: Trait; readonly pattern: string } {
+function partsOf(text: string): { readonly attribute: ClientAttribute; readonly pattern: string } {
   const at = text.indexOf('=');
-  return { trait: text.slice(0, at).trim() as Trait, pattern: text.slice(at + 1).trim() };
+  return { attribute: text.slice(0, at).trim() as ClientAttribute, pattern: text.slice(at + 1).trim() };
 }

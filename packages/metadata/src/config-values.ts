@@ -20,11 +20,11 @@ export function describeConfigKey(kind: Kind, key: string): KeyDescription {
   const definition = definitionOf(kind);
   const description = definition.describe().find((entry) => entry.key === key);
   if (description !== undefined) return description;
-  throw new BarnabasError('INVALID_CONFIG', unknownKey(key, namesNear(kind, key)).text, { key });
+  throw new BarnabasError('INVALID_CONFIG', unknownKey(key, similarNames(kind, key)).text, { key });
 }
 
 /** The keys to suggest: the topic key if its broker synonym was used on a topic, and otherwise all keys. */
-function namesNear(kind: Exclude<Kind, 'acl'>, key: string): Iterable<string> {
+function similarNames(kind: Exclude<Kind, 'acl'>, key: string): Iterable<string> {
   const [name] = Object.entries(brokerSynonyms).find(([, synonym]) => synonym === key) ?? [];
   return kind === 'topic' && name !== undefined ? [name] : definitionOf(kind).names;
 }

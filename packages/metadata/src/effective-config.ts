@@ -37,7 +37,7 @@ const anyBroker: ConfiguredBroker = {
 };
 
 /** A remote broker, for which only the configuration in the metadata log is known. */
-export function distantBroker(id: string): ConfiguredBroker {
+export function remoteBroker(id: string): ConfiguredBroker {
   return { id, entries: anyBroker.entries };
 }
 
@@ -75,7 +75,7 @@ export function cordonedLogDirs(image: MetadataImage, broker = anyBroker): reado
 
 /** A broker's dynamic log level or, for id '', the default for all brokers. Null if it is not set. */
 export function dynamicLogLevel(image: MetadataImage, brokerId: string): LogLevelSetting {
-  const text = first(brokerValues(image, 'log.level', distantBroker(brokerId)));
+  const text = first(brokerValues(image, 'log.level', remoteBroker(brokerId)));
   return text === '' ? null : dynamicBrokerConfig.parseValue('log.level', text);
 }
 
@@ -121,8 +121,8 @@ export function describeOwnConfig(
     const defaults = isGroup
       ? brokerValues(image, `group.${key}`, broker)
       : [{ key, value: defaultValue ?? '', source: v1.ConfigSource.DEFAULT_CONFIG }];
-    const places = value === undefined ? [...defaults] : [{ key, value, source }, ...defaults];
-    return entryOf({ ...about, dynamic: true }, places);
+    const synonyms = value === undefined ? [...defaults] : [{ key, value, source }, ...defaults];
+    return entryOf({ ...about, dynamic: true }, synonyms);
   });
 }
 
@@ -131,9 +131,18 @@ function entryOf(
   { key, doc, sensitive, dynamic, type }: Omit<ConfigEntry, 'value' | 'source'>,
   found: readonly v1.ConfigSynonym[],
 ): v1.ConfigEntry {
-  const places = found.map((place) => (sensitive ? { ...place, value: '' } : place));
-  const [{ value, source } = NOT_SET] = places;
-  return { key, value, source, readOnly: !dynamic, sensitive, documentation: doc, type, synonyms: { places } };
+  const synonyms = found.map((synonym) => (sensitive ? { ...synonym, value: '' } : synonym));
+  const [{ value, source } = NOT_SET] = synonyms;
+  return {
+    key,
+    value,
+    source,
+    readOnly: !dynamic,
+    sensitive,
+    documentation: doc,
+    type,
+    synonyms: { places: synonyms },
+  };
 }
 
 function select<E extends { readonly key: string }>(entries: readonly E[], keys: readonly string[]): readonly E[] {

@@ -1,5 +1,5 @@
 import { internal } from '@barnabas/protocol';
-import { checkGroupLimits, groupPace, NO_GROUP_LIMITS } from './group-config.js';
+import { checkGroupLimits, groupTimeouts, NO_GROUP_LIMITS } from './group-config.js';
 import { smallCluster } from './testing/scripted-source.js';
 
 const usual = { sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000 };
@@ -24,8 +24,8 @@ test.each([
   for (const [key, value] of entries) {
     if (value !== undefined) source.write({ $case: 'config', config: { ...group, key, value } });
   }
-  expect(groupPace(source.image, 'g', usual)).toEqual(pace);
-  expect(groupPace(source.image, 'other', usual)).toEqual(usual);
+  expect(groupTimeouts(source.image, 'g', usual)).toEqual(pace);
+  expect(groupTimeouts(source.image, 'other', usual)).toEqual(usual);
 });
 
 const LIMITS = {
@@ -45,7 +45,7 @@ test('what was set before there were limits is held to them; the brokers’ own 
   set('quick', 'consumer.session.timeout.ms', '6000');
   set('slow', 'consumer.session.timeout.ms', '600000');
   set('slow', 'consumer.heartbeat.interval.ms', '20000');
-  const paceOf = (groupId: string) => groupPace(source.image, groupId, usual, LIMITS);
+  const paceOf = (groupId: string) => groupTimeouts(source.image, groupId, usual, LIMITS);
   expect(paceOf('quick')).toEqual({ sessionTimeoutMs: 30_000, heartbeatIntervalMs: 5_000 });
   expect(paceOf('slow')).toEqual({ sessionTimeoutMs: 60_000, heartbeatIntervalMs: 10_000 });
   expect(paceOf('other')).toEqual(usual);

@@ -70,19 +70,19 @@ const LIMITED = [
 ] as const;
 
 /** The validation rules for definitions that include these keys. */
-export const groupLimitRules = LIMITED.map(([, least, most]) => ({
-  key: least,
-  holds: (config: GroupLimits): boolean => config[least] <= config[most],
-  allowed: `at most ${most}`,
+export const groupLimitRules = LIMITED.map(([, min, max]) => ({
+  key: min,
+  holds: (config: GroupLimits): boolean => config[min] <= config[max],
+  allowed: `at most ${max}`,
 }));
 
 /** Throws INVALID_CONFIG if a new value is outside the bounds. An undefined value restores the default. */
 export function checkGroupLimits(changes: Readonly<Record<string, string | undefined>>, limits: GroupLimits): void {
-  for (const [name, least, most] of LIMITED) {
+  for (const [name, min, max] of LIMITED) {
     const value = changes[name];
     if (value === undefined) continue;
-    const [bound, word] = Number(value) < limits[least] ? [least, 'least'] : [most, 'most'];
-    if (bound === most && Number(value) <= limits[most]) continue;
+    const [bound, word] = Number(value) < limits[min] ? [min, 'least'] : [max, 'most'];
+    if (bound === max && Number(value) <= limits[max]) continue;
     throw new BarnabasError(
       'INVALID_CONFIG',
       `${name} is ${value}, but must be at ${word} ${limits[bound]} (${bound})`,
@@ -91,16 +91,16 @@ export function checkGroupLimits(changes: Readonly<Record<string, string | undef
 }
 
 /** A session timeout must span at least this many heartbeat intervals. */
-const BEATS = 2;
+const MIN_HEARTBEATS_PER_SESSION = 2;
 
 /** Throws INVALID_CONFIG for a group whose members would be removed between two heartbeats. */
 export function checkGroupConfig(entries: ReadonlyMap<string, string>): void {
   const session = Number(entries.get('consumer.session.timeout.ms') ?? Infinity);
   const interval = Number(entries.get('consumer.heartbeat.interval.ms') ?? 0);
-  if (interval * BEATS <= session) return;
+  if (interval * MIN_HEARTBEATS_PER_SESSION <= session) return;
   throw new BarnabasError(
     'INVALID_CONFIG',
-    `consumer.heartbeat.interval.ms must be at most ${session / BEATS}, which is half of consumer.session.timeout.ms`,
+    `consumer.heartbeat.interval.ms must be at most ${session / MIN_HEARTBEATS_PER_SESSION}, which is half of consumer.session.timeout.ms`,
   );
 }
 
@@ -110,19 +110,21 @@ export interface GroupPace {
   readonly heartbeatIntervalMs: number;
 }
 
-export function groupPace(
+export function groupTimeouts(
   { configs }: Pick<MetadataImage, 'configs'>,
   groupId: string,
-  usual: GroupPace,
+  defaults: GroupPace,
   limits: GroupLimits = NO_GROUP_LIMITS,
 ): GroupPace {
   const set = configs.of({ type: 'group', name: groupId });
-  if (set.size === 0) return usual;
-  const [session, interval] = LIMITED.map(([name, least, most]) => {
+  if (set.size === 0) return defaults;
+  const [session, interval] = LIMITED.map(([name, min, max]) => {
     const value = set.get(name);
-    return value === undefined ? undefined : Math.min(limits[most], Math.max(limits[least], Number(value)));
+    return value === undefined ? undefined : Math.min(limits[max], Math.max(limits[min], Number(value)));
   });
-  const sessionTimeoutMs = session ?? usual.sessionTimeoutMs;
-  const most = Math.floor(sessionTimeoutMs / (interval === undefined ? BEATS + 1 : BEATS));
-  return { sessionTimeoutMs, heartbeatIntervalMs: Math.min(interval ?? usual.heartbeatIntervalMs, most) };
+  const sessionTimeoutMs = session ?? defaults.sessionTimeoutMs;
+  const most = Math.floor(
+    sessionTimeoutMs / (interval === undefined ? MIN_HEARTBEATS_PER_SESSION + 1 : MIN_HEARTBEATS_PER_SESSION),
+  );
+  return { sessionTimeoutMs, heartbeatIntervalMs: Math.min(interval ?? defaults.heartbeatIntervalMs, most) };
 }

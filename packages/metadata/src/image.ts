@@ -195,7 +195,7 @@ export class ConfigsImage {
   ) {}
 
   of(resource: ConfigResource): ReadonlyMap<string, string> {
-    return this.all(resource.type).get(resource.name) ?? NOTHING_SET;
+    return this.all(resource.type).get(resource.name) ?? EMPTY_CONFIGS;
   }
 
   /** All configurations of a type. */
@@ -238,7 +238,7 @@ export class ConfigsImage {
   }
 }
 
-const NOTHING_SET: ReadonlyMap<string, string> = new Map();
+const EMPTY_CONFIGS: ReadonlyMap<string, string> = new Map();
 
 export interface MetadataImage {
   /** The first metadata offset that the image does not include. */

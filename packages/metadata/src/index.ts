@@ -16,5 +16,5 @@ export * from './tenants.js';
 export * from './topic-config.js';
 export * from './topic-name.js';
 export * from './uuid.js';
-export { isWanted, wantedOf } from './client-metrics-config.js';
+export { isWanted, mergeSubscriptions } from './client-metrics-config.js';
 export type { QuotaKey } from './quota-config.js';

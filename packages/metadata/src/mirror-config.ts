@@ -5,9 +5,9 @@
 import { boolean, custom, defineConfig, enumeration, integer, key, long, string } from '@barnabas/common/config';
 
 const text = string({ minLength: 1 });
-const PLACE = String.raw`(\[[0-9A-Fa-f:.]+\]|[^\s:[\],]+):\d{1,5}`;
-const places = string({
-  pattern: new RegExp(String.raw`^\s*${PLACE}(\s*,\s*${PLACE})*\s*$`),
+const HOST_PORT = String.raw`(\[[0-9A-Fa-f:.]+\]|[^\s:[\],]+):\d{1,5}`;
+const addressList = string({
+  pattern: new RegExp(String.raw`^\s*${HOST_PORT}(\s*,\s*${HOST_PORT})*\s*$`),
   allowed: 'a comma-separated list of host:port addresses',
 });
 const pattern = custom({
@@ -25,7 +25,7 @@ const prefix = string({
 });
 
 export const mirrorConfig = defineConfig({
-  'bootstrap.servers': key(places, {
+  'bootstrap.servers': key(addressList, {
     default: null,
     doc: 'Comma-separated host:port addresses of the source cluster’s gateways or brokers. Required.',
   }),

@@ -129,7 +129,7 @@ function find<K, V>(root: Node<K, V> | undefined, hash: number, key: K): Leaf<K,
 
 function insert<K, V>(node: Node<K, V>, shift: number, leaf: Leaf<K, V>): Node<K, V> {
   if (node.kind === 'leaf') {
-    return node.hash === leaf.hash ? { ...leaf, next: unchain(node, leaf.key) } : fork(node, leaf, shift);
+    return node.hash === leaf.hash ? { ...leaf, next: removeFromChain(node, leaf.key) } : fork(node, leaf, shift);
   }
   const bit = bitFor(leaf.hash, shift);
   const index = indexOf(node.bitmap, bit);
@@ -150,14 +150,14 @@ function fork<K, V>(one: Leaf<K, V>, other: Leaf<K, V>, shift: number): Branch<K
 }
 
 /** A chain without `key`. */
-function unchain<K, V>(leaf: Leaf<K, V>, key: K): Leaf<K, V> | undefined {
+function removeFromChain<K, V>(leaf: Leaf<K, V>, key: K): Leaf<K, V> | undefined {
   if (leaf.key === key) return leaf.next;
-  return { ...leaf, next: leaf.next === undefined ? undefined : unchain(leaf.next, key) };
+  return { ...leaf, next: leaf.next === undefined ? undefined : removeFromChain(leaf.next, key) };
 }
 
 /** `node` without `key`, which it holds. */
 function remove<K, V>(node: Node<K, V>, shift: number, hash: number, key: K): Node<K, V> | undefined {
-  if (node.kind === 'leaf') return unchain(node, key);
+  if (node.kind === 'leaf') return removeFromChain(node, key);
   const bit = bitFor(hash, shift);
   const index = indexOf(node.bitmap, bit);
   const child = node.children[index];

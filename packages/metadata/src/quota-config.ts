@@ -7,24 +7,24 @@ import { isIP } from 'node:net';
 import type { MetadataImage } from './image.js';
 
 /** The maximum rate, which is also the value of an unset quota. */
-const RATE_MAX = Number.MAX_SAFE_INTEGER;
+const MAX_RATE = Number.MAX_SAFE_INTEGER;
 
 /** The quotas that apply to callers regardless of their address. */
 export const callerQuotas = {
   producer_byte_rate: key(long({ min: 1 }), {
-    default: RATE_MAX,
+    default: MAX_RATE,
     doc: 'Maximum bytes per second that the caller may produce to each node.',
   }),
   consumer_byte_rate: key(long({ min: 1 }), {
-    default: RATE_MAX,
+    default: MAX_RATE,
     doc: 'Maximum bytes per second that the caller may fetch from each node.',
   }),
   request_percentage: key(double({ min: 0.01 }), {
-    default: RATE_MAX,
+    default: MAX_RATE,
     doc: 'Maximum percentage of one CPU that each node may spend on the caller’s requests.',
   }),
   controller_mutation_rate: key(double({ min: 0.01 }), {
-    default: RATE_MAX,
+    default: MAX_RATE,
     doc: 'Maximum partitions per second that the caller may create or delete through each node.',
   }),
 };
@@ -32,7 +32,7 @@ export const callerQuotas = {
 export const quotaConfig = defineConfig({
   ...callerQuotas,
   connection_creation_rate: key(long({ min: 1 }), {
-    default: RATE_MAX,
+    default: MAX_RATE,
     doc: 'Maximum new connections per second that each node accepts from the address.',
   }),
 });
@@ -119,8 +119,8 @@ function filterOf({ filters, strict }: v1.DescribeClientQuotasRequest): (entity:
   for (const { entityType, match } of filters) {
     const part = Object.hasOwn(TYPES, entityType) ? TYPES[entityType as keyof typeof TYPES] : undefined;
     if (part === undefined || wanted.has(part)) {
-      const why = part === undefined ? 'is not one of user, client-id and ip' : 'appears twice in the filter';
-      throw new BarnabasError('INVALID_REQUEST', `Entity type ${JSON.stringify(entityType)} ${why}`);
+      const reason = part === undefined ? 'is not one of user, client-id and ip' : 'appears twice in the filter';
+      throw new BarnabasError('INVALID_REQUEST', `Entity type ${JSON.stringify(entityType)} ${reason}`);
     }
     wanted.set(part, match);
   }

@@ -36,26 +36,26 @@ export function* snapshotRecords(image: MetadataImage): Generator<internal.Metad
   }
 }
 
-/** The snapshot in chunks of about `pieceBytes` each, for streams and for Raft's storage. */
+/** The snapshot in chunks of about `chunkBytes` each, for streams and for Raft's storage. */
 export function* snapshotChunks(
   image: MetadataImage,
-  pieceBytes: number,
+  chunkBytes: number,
 ): Generator<internal.MetadataSnapshotChunk, void, undefined> {
-  const piece = (records: internal.MetadataRecord[], last: boolean) => {
+  const chunk = (records: internal.MetadataRecord[], last: boolean) => {
     return { endOffset: image.offset, term: image.term, records, last };
   };
   let records: internal.MetadataRecord[] = [];
   let bytes = 0;
   for (const record of snapshotRecords(image)) {
-    if (bytes >= pieceBytes) {
-      yield piece(records, false);
+    if (bytes >= chunkBytes) {
+      yield chunk(records, false);
       records = [];
       bytes = 0;
     }
     records.push(record);
     bytes += estimatedRecordBytes(record);
   }
-  yield piece(records, true);
+  yield chunk(records, true);
 }
 
 /** Builds an image from a snapshot's chunks, which must arrive in order. */
@@ -99,8 +99,8 @@ function* brokerRecords(image: MetadataImage): Generator<internal.MetadataRecord
     const endpoints = broker.endpoints.map((endpoint) => ({ ...endpoint }));
     const features = [...broker.features].map(([name, range]) => ({ name, ...range }));
     const { flushIntervalMessages, logDirectoryId, diskGeneration, machine } = broker;
-    const says = { endpoints, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
-    const registerBroker = { brokerId, brokerEpoch, incarnationId, rack, fenced, ...says };
+    const registration = { endpoints, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
+    const registerBroker = { brokerId, brokerEpoch, incarnationId, rack, fenced, ...registration };
     yield { record: { $case: 'registerBroker', registerBroker } };
     const { inControlledShutdown, decommissioning } = broker;
     if (inControlledShutdown || decommissioning) {

@@ -1,4 +1,4 @@
-import { AccessRules, ruleKey } from './acls/authorizer.js';
+import { AclAuthorizer, ruleKey } from './acls/authorizer.js';
 import type { Access } from './acls/authorizer.js';
 import { ConfigsImage } from './image.js';
 import { Tenants } from './tenants.js';
@@ -31,10 +31,11 @@ test('users of a tenant may do everything below its prefix, and elsewhere what r
     host: '*',
     operation: 'READ',
   } as const;
-  const rules = new AccessRules([[ruleKey(given), 'ALLOW']], tenants);
+  const rules = new AclAuthorizer([[ruleKey(given), 'ALLOW']], tenants);
   const may = (user: string, operation: Access['operation'], resourceName: string, type?: Access['resourceType']) => {
     const access = { operation, resourceName, resourceType: type ?? 'TOPIC' };
-    return rules.decide(`User:${user}`, '10.0.0.1', access, { superUsers: new Set(), openWithoutRules: false }).allowed;
+    return rules.decide(`User:${user}`, '10.0.0.1', access, { superUsers: new Set(), allowEveryoneIfNoAclFound: false })
+      .allowed;
   };
   expect([may('ann', 'CREATE', 'shop.a'), may('ann', 'ALTER_CONFIGS', 'shop.a')]).toEqual([true, true]);
   expect([may('ann', 'READ', 'shop.g', 'GROUP'), may('ann', 'WRITE', 'shop.t', 'TRANSACTIONAL_ID')]).toEqual([

@@ -81,9 +81,9 @@ export class Tenants {
   static of({ tenants }: Pick<ConfigsImage, 'tenants'>): Tenants {
     const known = Tenants.#known.get(tenants);
     if (known !== undefined) return known;
-    const made = new Tenants([...tenants].map(([name, entries]) => tenantOf(name, entries)));
-    Tenants.#known.set(tenants, made);
-    return made;
+    const created = new Tenants([...tenants].map(([name, entries]) => tenantOf(name, entries)));
+    Tenants.#known.set(tenants, created);
+    return created;
   }
 
   readonly #byUser = new Map<string, Tenant>();

@@ -39,7 +39,7 @@ export const SCHEMAS_TOPIC = '_schemas';
 /** The topic that stores the definitions of SQL streams and tables (docs/sql.md). */
 export const SQL_TOPIC = '_sql';
 
-export function isMadeByNodes(name: string): boolean {
+export function isSystemTopic(name: string): boolean {
   return isInternalTopic(name) || name === SCHEMAS_TOPIC || name === SQL_TOPIC;
 }
 

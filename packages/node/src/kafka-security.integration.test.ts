@@ -140,7 +140,7 @@ test('certificates are renewed under connections, and say who a client is', asyn
     config: gatewayConfig.parse({ 'controller.quorum.bootstrap.servers': bootstrap }),
     connector,
     environment,
-    isInner: true,
+    isEmbedded: true,
   });
   await gateway.start({ host: '127.0.0.1', port: 0 });
   const listener = new KafkaListener({

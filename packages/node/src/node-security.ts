@@ -119,7 +119,7 @@ export class NodeSecurity {
     this.#access = new AccessControl({
       image: this.users.image,
       superUsers: new Set(superUsers.filter((principal) => principal !== '')),
-      openWithoutRules: config['allow.everyone.if.no.acl.found'],
+      allowEveryoneIfNoAclFound: config['allow.everyone.if.no.acl.found'],
       reportsOnly: config['barnabas.authorizer.report.only'],
       logger: logger.child({ log: 'audit' }),
       clock: systemClock,

@@ -204,7 +204,7 @@ async function startRoles(
         innerGateway: (own) => {
           const interBrokerListener = node['inter.broker.listener.name'] ?? undefined;
           const ways = { connector, controllers, interBrokerListener };
-          return createGateway({ config: own, environment, ...ways, isInner: true });
+          return createGateway({ config: own, environment, ...ways, isEmbedded: true });
         },
       });
     }

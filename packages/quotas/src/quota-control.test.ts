@@ -1,7 +1,7 @@
 /** Quotas in front of services: how calls and streams of a caller are slowed down, and what they are told. */
 import { noMetrics } from '@barnabas/common';
 import { internal, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { Handlers, MessageStream, ServiceRegistration } from '@barnabas/rpc';
 import { smallCluster, TestNetwork } from '@barnabas/metadata/testing';
 import { until } from '../../../test/support/until.js';
@@ -54,7 +54,7 @@ const request = (bytes: number, timeoutMs = 0) => {
 };
 
 function logService(handlers: Partial<Handlers<typeof v1.LogServiceDefinition>>) {
-  const all = { ...refuseAll(v1.LogServiceDefinition), ...handlers };
+  const all = { ...rejectAll(v1.LogServiceDefinition), ...handlers };
   return serve(service(v1.LogServiceDefinition, all)).client(v1.LogServiceDefinition);
 }
 
@@ -169,7 +169,7 @@ test('partitions beyond the rate are refused, topic by topic, and the others are
       };
     },
   };
-  const all = { ...refuseAll(v1.AdminServiceDefinition), ...handlers };
+  const all = { ...rejectAll(v1.AdminServiceDefinition), ...handlers };
   const client = serve(service(v1.AdminServiceDefinition, all)).client(v1.AdminServiceDefinition);
   const create = (...names: string[]) =>
     client.createTopics(

@@ -39,9 +39,9 @@ export function ticksOf(config: RaftConfig): Ticks {
 export function checkedConfig(given: Partial<RaftConfig> = {}): RaftConfig {
   const config = { ...RAFT_DEFAULTS, ...given };
   for (const [key, value] of Object.entries(config) as [keyof RaftConfig, number][]) {
-    const least = key === 'keepBehindSnapshotBytes' ? 0 : 1;
-    if (!Number.isSafeInteger(value) || value < least) {
-      throw new BarnabasError('INVALID_CONFIG', `${key} must be an integer of at least ${least}, not ${value}`);
+    const min = key === 'keepBehindSnapshotBytes' ? 0 : 1;
+    if (!Number.isSafeInteger(value) || value < min) {
+      throw new BarnabasError('INVALID_CONFIG', `${key} must be an integer of at least ${min}, not ${value}`);
     }
   }
   if (config.heartbeatIntervalMs * 5 > config.electionTimeoutMs) {

@@ -4,7 +4,7 @@
  *
  * Invariants:
  *   AD1  no handler runs before its caller is determined
- *   AD2  a stream ends within REVIEW_MS after the credentials that opened it become invalid
+ *   AD2  a stream ends within REAUTH_INTERVAL_MS after the credentials that opened it become invalid
  */
 import type { Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -19,7 +19,7 @@ export interface Identity {
   /** Whether the caller authenticated with one of the principal's delegation tokens. */
   readonly isByToken?: boolean;
   /** The expiry time in epoch milliseconds, if the credentials specify one. */
-  readonly endsAtMs?: number;
+  readonly expiresAtMs?: number;
   /** Returns false once the credentials have expired or the user has been deleted. */
   isValid(): boolean;
 }
@@ -61,7 +61,7 @@ export interface PeerFacts {
 }
 
 /** Interval at which streams are checked for invalid credentials. */
-export const REVIEW_MS = 5_000;
+export const REAUTH_INTERVAL_MS = 5_000;
 
 /** The admission of one call. `admit` must determine the caller before `callers` is read. */
 export interface CallAdmission {
@@ -75,7 +75,7 @@ export class ListenerAdmission {
   /** By connection, then by principal. */
   readonly #connections = new WeakMap<object, Connection>();
   readonly #streams = new Map<StreamEnd<unknown, unknown>, Identity>();
-  #isReviewing = false;
+  #isRechecking = false;
 
   constructor(
     private readonly listener: ListenerIdentity,
@@ -97,23 +97,24 @@ export class ListenerAdmission {
       };
     }
     let identity: Identity | undefined;
-    const settle = (proved: Identity): undefined => {
-      if (this.listener.admits?.(proved.principal) === false) throw notAdmitted(this.listener, proved.principal);
-      identity = proved;
+    const settle = (authenticated: Identity): undefined => {
+      if (this.listener.admits?.(authenticated.principal) === false)
+        throw principalNotAllowed(this.listener, authenticated.principal);
+      identity = authenticated;
     };
     return {
       admit: (authorization) => {
         const credentials = authorization();
         if (credentials === undefined && peer.certified !== undefined) return settle(peer.certified());
-        const answer = authenticator.authenticate(credentials);
-        return answer instanceof Promise ? answer.then(settle) : settle(answer);
+        const response = authenticator.authenticate(credentials);
+        return response instanceof Promise ? response.then(settle) : settle(response);
       },
       // Health checks are served without credentials.
       callers: () => peer.callersOf(identity?.principal ?? ANONYMOUS_PRINCIPAL, identity?.isByToken),
       opened: (stream) => {
         if (identity === undefined) return;
         this.#streams.set(stream, identity);
-        this.#review();
+        this.#recheckCredentials();
       },
     };
   }
@@ -127,19 +128,19 @@ export class ListenerAdmission {
   }
 
   /** Repeats as long as there are open streams. */
-  #review(): void {
-    if (this.#isReviewing || this.#streams.size === 0) return;
-    this.#isReviewing = true;
-    this.timers.after(REVIEW_MS, () => {
-      this.#isReviewing = false;
+  #recheckCredentials(): void {
+    if (this.#isRechecking || this.#streams.size === 0) return;
+    this.#isRechecking = true;
+    this.timers.after(REAUTH_INTERVAL_MS, () => {
+      this.#isRechecking = false;
       for (const [stream, identity] of this.#streams) {
         if (stream.isOver) this.#streams.delete(stream);
         else if (!identity.isValid()) {
           this.#streams.delete(stream);
-          stream.end(credentialsEnded());
+          stream.end(credentialsExpired());
         }
       }
-      this.#review();
+      this.#recheckCredentials();
     });
   }
 }
@@ -177,20 +178,20 @@ class Connection {
   ) {
     const { authenticator } = listener;
     let principal = ANONYMOUS_PRINCIPAL;
-    let refusal: BarnabasError | undefined;
+    let rejection: BarnabasError | undefined;
     if (authenticator === undefined) {
       try {
         principal = principalOfPeer(listener, peer);
       } catch (error) {
         if (!(error instanceof BarnabasError)) throw error;
-        refusal = error;
+        rejection = error;
       }
     }
     if (authenticator === undefined && listener.admits?.(principal) === false) {
-      refusal ??= notAdmitted(listener, principal);
+      rejection ??= principalNotAllowed(listener, principal);
     }
     this.principal = principal;
-    this.refusal = refusal;
+    this.refusal = rejection;
     this.certified = isCertified(listener, peer)
       ? () => ({ principal: principalOfPeer(listener, peer), isValid: () => true })
       : undefined;
@@ -213,7 +214,7 @@ class Connection {
   }
 }
 
-function notAdmitted({ name }: ListenerIdentity, principal: string): BarnabasError {
+function principalNotAllowed({ name }: ListenerIdentity, principal: string): BarnabasError {
   return new BarnabasError(
     'CLUSTER_AUTHORIZATION_FAILED',
     `Listener ${name} accepts only cluster nodes, and ${principal} is not in barnabas.node.principals`,
@@ -228,7 +229,7 @@ function untrusted(subject: string): BarnabasError {
 }
 
 /** Retriable, so that a client with newer credentials reconnects with them. */
-function credentialsEnded(): BarnabasError {
+function credentialsExpired(): BarnabasError {
   return new BarnabasError(
     'NETWORK_EXCEPTION',
     'The credentials of this stream have expired or been revoked. Reopen the stream with valid credentials.',

@@ -1,20 +1,20 @@
 /** Errors for calls that end without a handler's decision. Both transports use the same messages. */
 import { BarnabasError } from '@barnabas/protocol';
 
-export function cancelledHere(): BarnabasError {
+export function cancelledByCaller(): BarnabasError {
   return new BarnabasError('NETWORK_EXCEPTION', 'The call was cancelled by the caller', { cancelled: true });
 }
 
-export function brokenOffHere(): BarnabasError {
+export function abortedByServer(): BarnabasError {
   return new BarnabasError('NETWORK_EXCEPTION', 'The server aborted the stream', { cancelled: true });
 }
 
 /** On a server: the caller cancelled the call, or closed or lost its connection. */
-export function callerGone(): BarnabasError {
+export function callerDisconnected(): BarnabasError {
   return new BarnabasError('NETWORK_EXCEPTION', 'The caller cancelled the call or disconnected');
 }
 
-export function peerSilent(silentMs: number): BarnabasError {
+export function heartbeatTimeout(silentMs: number): BarnabasError {
   return new BarnabasError(
     'NETWORK_EXCEPTION',
     `The stream received no message or heartbeat for ${silentMs} ms. Reopen the stream.`,
@@ -31,11 +31,11 @@ export function resetByProxy(writtenBytes: number, cause: BarnabasError): Barnab
   );
 }
 
-export function deadlinePassed(): BarnabasError {
+export function deadlineExceeded(): BarnabasError {
   return new BarnabasError('REQUEST_TIMED_OUT', 'The call exceeded its deadline. It may have taken effect.');
 }
 
-export function readsTooSlowly(bufferedBytes: number, maxBufferedBytes: number): BarnabasError {
+export function sendBufferOverflow(bufferedBytes: number, maxBufferedBytes: number): BarnabasError {
   return new BarnabasError(
     'THROTTLING_QUOTA_EXCEEDED',
     'The stream was aborted because the peer reads too slowly and the send buffer is full',
@@ -54,7 +54,7 @@ export function tooLarge(bytes: number, maxBytes: number): BarnabasError {
   );
 }
 
-export function notServed(method: string): BarnabasError {
+export function unimplementedMethod(method: string): BarnabasError {
   return new BarnabasError('UNSUPPORTED_VERSION', `The server at this address does not implement ${method}`, {
     method,
   });

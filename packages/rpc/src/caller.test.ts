@@ -1,10 +1,10 @@
-import { callingFor, ConnectionCallers } from './caller.js';
+import { forwardingHeaders, ConnectionCallers } from './caller.js';
 import type { Caller } from './caller.js';
 import { peerHost } from './types.js';
 
 test('a caller that came by a delegation token is known as one behind a gateway, and only there', () => {
   const ann: Caller = { principal: 'User:ann', clientId: 'app', listener: '', address: '10.0.0.1', gateway: undefined };
-  const headersOf = (caller: Caller) => new Map(Object.entries(callingFor(caller)));
+  const headersOf = (caller: Caller) => new Map(Object.entries(forwardingHeaders(caller)));
   const gateway = new ConnectionCallers('User:gateway', 'INTERNAL', '10.0.0.2', 'everything');
   const known = [ann, { ...ann, isByToken: true }].map((caller) => gateway.of(headersOf(caller)));
   expect(known.map(({ principal, isByToken }) => [principal, isByToken])).toEqual([

@@ -2,7 +2,7 @@
  * The identity of a caller, as handlers see it in `context.caller`. Authorization, quotas, metrics and logs use this
  * value, never headers or peer addresses.
  *
- * A gateway calls brokers on behalf of its clients and identifies them in headers (`callingFor`). Only this module
+ * A gateway calls brokers on behalf of its clients and identifies them in headers (`forwardingHeaders`). Only this module
  * decides how far those headers are trusted (`Forwarding`).
  *
  * Invariant: all calls for one client on one connection share one object, so it can be used as a WeakMap key.
@@ -41,7 +41,7 @@ const NODE_HEADER = 'barnabas-node';
 export const NODE_HEADERS: Readonly<Record<string, string>> = { [NODE_HEADER]: '1' };
 
 /** Returns the headers for a call that a node makes on behalf of its caller. */
-export function callingFor({ principal, clientId, address, isByToken }: Caller): Record<string, string> {
+export function forwardingHeaders({ principal, clientId, address, isByToken }: Caller): Record<string, string> {
   return {
     [CLIENT_ID_HEADER]: clientId,
     [PRINCIPAL_HEADER]: encodeURIComponent(principal),
@@ -61,7 +61,7 @@ export function callingFor({ principal, clientId, address, isByToken }: Caller):
 export type Forwarding = 'everything' | 'clients' | 'client-id' | 'own-calls' | 'nothing';
 
 /** Maximum number of cached callers per connection. A client's connection has one, and a gateway's has many. */
-const MAX_KEPT = 1_000;
+const MAX_CACHED = 1_000;
 
 /** The callers of one connection and one principal. */
 export class ConnectionCallers {
@@ -91,7 +91,7 @@ export class ConnectionCallers {
     if (known !== undefined) return known;
     const caller =
       client === undefined ? this.#own(clientId, isNode) : this.#forwarded(clientId, client, address, isByToken);
-    if (this.#callers.size >= MAX_KEPT) this.#callers.clear();
+    if (this.#callers.size >= MAX_CACHED) this.#callers.clear();
     this.#callers.set(key, caller);
     return caller;
   }

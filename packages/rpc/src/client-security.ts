@@ -98,10 +98,10 @@ function namesOf<Name extends string>(
   key: keyof SecuritySettings,
   known: readonly Name[],
 ): readonly Name[] | undefined {
-  const asked = settings[key]?.split(',').map((one) => one.trim());
-  if (asked === undefined) return undefined;
-  const found = known.filter((name) => asked.includes(name));
-  if (found.length === asked.length) return found;
+  const requested = settings[key]?.split(',').map((one) => one.trim());
+  if (requested === undefined) return undefined;
+  const found = known.filter((name) => requested.includes(name));
+  if (found.length === requested.length) return found;
   throw illegal(`${key} may list only ${known.slice(0, -1).join(', ')} or ${known.at(-1) ?? ''}`);
 }
 

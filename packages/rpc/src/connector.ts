@@ -5,7 +5,7 @@
 import { InvariantError, silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
-import { callingFor, CLIENT_ID_HEADER } from './caller.js';
+import { forwardingHeaders, CLIENT_ID_HEADER } from './caller.js';
 import { GrpcChannelPool } from './grpc/channel-pool.js';
 import type { ClientTls } from './grpc/channel.js';
 import type { ChannelTls } from './tls/credentials.js';
@@ -134,7 +134,7 @@ class RoutingChannel implements Channel {
       }
       return this.#transport().stream(this.#call(name, method, options, undefined), request);
     } catch (error) {
-      return new StillbornStream(toBarnabasError(error));
+      return new FailedStream(toBarnabasError(error));
     }
   }
 
@@ -162,7 +162,7 @@ class RoutingChannel implements Channel {
     const headers = Object.assign(
       clientId === undefined ? {} : { [CLIENT_ID_HEADER]: clientId },
       ...interceptors.map((interceptor) => interceptor.headers(name)),
-      options?.onBehalfOf === undefined ? undefined : callingFor(options.onBehalfOf),
+      options?.onBehalfOf === undefined ? undefined : forwardingHeaders(options.onBehalfOf),
       options?.headers,
     ) as Record<string, string>;
     return {
@@ -192,7 +192,7 @@ class RoutingChannel implements Channel {
 }
 
 /** A stream whose call failed before it started. */
-class StillbornStream implements MessageStream<unknown, unknown> {
+class FailedStream implements MessageStream<unknown, unknown> {
   readonly bufferedBytes = 0;
 
   constructor(private readonly error: BarnabasError) {}

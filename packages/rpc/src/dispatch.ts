@@ -136,10 +136,10 @@ export class Route {
     if (interceptors.length === 0) return context;
     const [only] = interceptors;
     if (interceptors.length === 1 && only !== undefined) return only.admit(context);
-    return this.#admitInTurn(context);
+    return this.#admitInOrder(context);
   }
 
-  async #admitInTurn(context: CallContext): Promise<CallContext> {
+  async #admitInOrder(context: CallContext): Promise<CallContext> {
     let admitted = context;
     for (const interceptor of this.options.interceptors) admitted = await interceptor.admit(admitted);
     return admitted;

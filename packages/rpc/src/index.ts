@@ -1,6 +1,6 @@
 export { isCertified, principalOfPeer } from './admission.js';
 export type { Authenticator, Identity, ListenerIdentity, PeerFacts } from './admission.js';
-export { ANONYMOUS_PRINCIPAL, callingFor, NODE_HEADERS, REQUEST_ID_HEADER } from './caller.js';
+export { ANONYMOUS_PRINCIPAL, forwardingHeaders, NODE_HEADERS, REQUEST_ID_HEADER } from './caller.js';
 export type { Caller } from './caller.js';
 export * from './types.js';
 export * from './role.js';
@@ -27,7 +27,7 @@ export { PrincipalMapper } from './tls/principal-mapper.js';
 export { CredentialsAuthenticator } from './sasl/credentials-authenticator.js';
 export type { Mechanism } from './sasl/credentials-authenticator.js';
 export { bearerLogin, plainLogin } from './sasl/connection-login.js';
-export type { SaslAnswer, SaslExchange, SaslMechanism } from './sasl/connection-login.js';
+export type { SaslResponse, SaslExchange, SaslMechanism } from './sasl/connection-login.js';
 export { basicCredentials, PlainMechanism } from './sasl/plain.js';
 export type { ScramUsers } from './sasl/plain.js';
 export { loginOf, parseJaas, usersOf } from './sasl/jaas.js';

@@ -109,11 +109,11 @@ const CLIENT_DEFAULTS: ClientLimits = {
 };
 
 /** HTTP/2 windows and gRPC's message length are 31 and 32 bits wide. */
-const GREATEST = 2 ** 31 - 1;
+const MAX_INT32 = 2 ** 31 - 1;
 
 function checked<L extends Limits>(limits: L): L {
   for (const [name, value] of Object.entries(limits) as [string, number][]) {
-    assert(Number.isInteger(value) && value > 0 && value <= GREATEST, 'a limit must be a positive 31-bit integer', {
+    assert(Number.isInteger(value) && value > 0 && value <= MAX_INT32, 'a limit must be a positive 31-bit integer', {
       name,
       value,
     });

@@ -60,7 +60,7 @@ export function reflectionServices(services: readonly string[]): ServiceRegistra
     const served = definition(version);
     return service(served, {
       serverReflectionInfo: (stream) =>
-        answerInTurn(stream, async (bytes) => {
+        respondInOrder(stream, async (bytes) => {
           loading ??= load();
           const { index, methods } = await loading;
           const method = methods.get(served.fullName);
@@ -68,16 +68,16 @@ export function reflectionServices(services: readonly string[]): ServiceRegistra
             service: served.fullName,
           });
           const request = method.requestDeserialize(Buffer.from(bytes)) as ReflectionRequest;
-          const answer = { valid_host: request.host, original_request: request, ...respond(request, index, listed) };
-          return method.responseSerialize(answer);
+          const response = { valid_host: request.host, original_request: request, ...respond(request, index, listed) };
+          return method.responseSerialize(response);
         }),
     });
   });
 }
 
-function answerInTurn(
+function respondInOrder(
   stream: MessageStream<Uint8Array, Uint8Array>,
-  answer: (request: Uint8Array) => Promise<Uint8Array>,
+  response: (request: Uint8Array) => Promise<Uint8Array>,
 ): void {
   let turn: Promise<void> = Promise.resolve();
   const then = (step: () => Promise<void> | void) => {
@@ -86,7 +86,7 @@ function answerInTurn(
   stream.handle({
     onMessage: (request) =>
       then(async () => {
-        stream.write(await answer(request));
+        stream.write(await response(request));
       }),
     onEnd: () => then(() => stream.end()),
     onClose() {},
@@ -98,9 +98,9 @@ function respond(request: ReflectionRequest, index: DescriptorIndex, services: r
     case 'list_services':
       return { list_services_response: { service: services.map((name) => ({ name })) } };
     case 'file_by_filename':
-      return filesOrNot(index.withDependencies(request.file_by_filename ?? ''), request);
+      return fileResponse(index.withDependencies(request.file_by_filename ?? ''), request);
     case 'file_containing_symbol':
-      return filesOrNot(index.withDependencies(index.fileOf(request.file_containing_symbol ?? '')), request);
+      return fileResponse(index.withDependencies(index.fileOf(request.file_containing_symbol ?? '')), request);
     case 'all_extension_numbers_of_type': {
       const type = request.all_extension_numbers_of_type ?? '';
       if (index.fileOf(type) === undefined) return notFound(type);
@@ -114,7 +114,7 @@ function respond(request: ReflectionRequest, index: DescriptorIndex, services: r
   }
 }
 
-function filesOrNot(files: readonly Uint8Array[] | undefined, request: ReflectionRequest): object {
+function fileResponse(files: readonly Uint8Array[] | undefined, request: ReflectionRequest): object {
   if (files !== undefined) return { file_descriptor_response: { file_descriptor_proto: files } };
   return notFound(request.file_by_filename || request.file_containing_symbol || '');
 }

@@ -42,19 +42,19 @@ export function service<S extends ServiceDefinition>(
  * Returns handlers that reject every method with UNSUPPORTED_VERSION. A node that implements only part of a service,
  * such as a test node, overrides some of them.
  */
-export function refuseAll<S extends ServiceDefinition>(definition: S): Handlers<S> {
-  const refuse = (method: MethodDefinition<unknown, unknown>) => {
+export function rejectAll<S extends ServiceDefinition>(definition: S): Handlers<S> {
+  const reject = (method: MethodDefinition<unknown, unknown>) => {
     const error = new BarnabasError('UNSUPPORTED_VERSION', `This node does not serve ${method.name}`);
-    if (method.requestStream) return (stream: MessageStream<unknown, unknown>) => refuseStream(stream, error);
+    if (method.requestStream) return (stream: MessageStream<unknown, unknown>) => rejectStream(stream, error);
     if (method.responseStream)
-      return (_: unknown, stream: MessageStream<never, unknown>) => refuseStream(stream, error);
+      return (_: unknown, stream: MessageStream<never, unknown>) => rejectStream(stream, error);
     return () => Promise.reject(error);
   };
-  const handlers = Object.entries(definition.methods).map(([name, method]) => [name, refuse(method)]);
+  const handlers = Object.entries(definition.methods).map(([name, method]) => [name, reject(method)]);
   return Object.fromEntries(handlers) as Handlers<S>;
 }
 
-function refuseStream(stream: MessageStream<never, unknown>, error: BarnabasError): void {
+function rejectStream(stream: MessageStream<never, unknown>, error: BarnabasError): void {
   stream.handle({ onMessage: () => {}, onClose: () => {} });
   stream.end(error);
 }

@@ -20,7 +20,7 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   /** Only `onClose` remains to be delivered. */
   #muted = false;
   /** Set if the stream ended before it had a listener. */
-  #unheard: { readonly error: BarnabasError | undefined } | undefined;
+  #pendingClose: { readonly error: BarnabasError | undefined } | undefined;
 
   protected constructor(protected readonly classify: Classify) {}
 
@@ -38,10 +38,10 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   handle(listener: StreamListener<In>): void {
     assert(this.#listener === undefined, 'handle() must be called only once per stream');
     this.#listener = listener;
-    const unheard = this.#unheard;
-    if (unheard === undefined) this.begin();
+    const pendingClose = this.#pendingClose;
+    if (pendingClose === undefined) this.begin();
     // Never call back inside `handle`, because its caller may not be ready.
-    else queueMicrotask(() => this.#tellClose(listener, unheard.error));
+    else queueMicrotask(() => this.#notifyClose(listener, pendingClose.error));
   }
 
   /** Nothing more is delivered. */
@@ -97,11 +97,11 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   protected finish(error: BarnabasError | undefined): void {
     if (this.#over) return;
     this.#over = true;
-    if (this.#listener === undefined) this.#unheard = { error };
-    else this.#tellClose(this.#listener, error);
+    if (this.#listener === undefined) this.#pendingClose = { error };
+    else this.#notifyClose(this.#listener, error);
   }
 
-  #tellClose(listener: StreamListener<In>, error: BarnabasError | undefined): void {
+  #notifyClose(listener: StreamListener<In>, error: BarnabasError | undefined): void {
     try {
       listener.onClose(error);
     } catch (thrown) {

@@ -1,7 +1,13 @@
 /** Building blocks for other transports, such as the simulator's, whose network runs in virtual time. */
 export { ConnectionCallers } from './caller.js';
 export { callContext, Cancellation } from './call-context.js';
-export { brokenOffHere, callerGone, cancelledHere, deadlinePassed, notServed } from './call-errors.js';
+export {
+  abortedByServer,
+  callerDisconnected,
+  cancelledByCaller,
+  deadlineExceeded,
+  unimplementedMethod,
+} from './call-errors.js';
 export { routesOf } from './dispatch.js';
 export type { DispatchOptions, Route } from './dispatch.js';
 export type { OutgoingCall, Transport, TransportFinder } from './outgoing-call.js';

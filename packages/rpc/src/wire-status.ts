@@ -83,11 +83,11 @@ function httpStatusOf(details: string): number | undefined {
 /** grpc-js may read the first bytes of an error page, such as "<html", as the length of a message. */
 function isTextPage(details: string): boolean {
   const [, length = '0'] = /^Received message larger than max \((\d+) vs/.exec(details) ?? [];
-  return Number(length) >= SMALLEST_TEXT_LENGTH;
+  return Number(length) >= MIN_TEXT_LENGTH;
 }
 
 /** Four tab characters: 151 MB, far above any real message. */
-const SMALLEST_TEXT_LENGTH = 0x09090909;
+const MIN_TEXT_LENGTH = 0x09090909;
 
 function proxyError(httpStatus: number, code: Status, kind: 'unary' | 'stream'): BarnabasError {
   const error = (name: ErrorName, advice: string): BarnabasError =>

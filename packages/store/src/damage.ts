@@ -21,20 +21,20 @@ import type { LogContent } from './write-ahead-log.js';
 import { syncFile } from './write-ahead-files.js';
 
 /** The suffix of a corrupt file that is kept next to its replacement. LevelDB ignores files with this name. */
-const KEPT = '.damaged';
+const DAMAGED_SUFFIX = '.damaged';
 
 /**
  * Throws a StoreError of kind 'corrupt' that names the corrupt file. A location without a database passes. `isBehind`
  * means that any writes missing from the write-ahead files are stored elsewhere, so only flipped bits count as
  * corruption in those files.
  */
-export async function mustBeSound(location: string, { isBehind = false } = {}): Promise<void> {
-  const current = await readIfThere(join(location, 'CURRENT'));
-  if (current === undefined) return mustBeNew(location);
+export async function verifyIntegrity(location: string, { isBehind = false } = {}): Promise<void> {
+  const current = await readIfExists(join(location, 'CURRENT'));
+  if (current === undefined) return checkNoExistingData(location);
   const manifest = current.toString('latin1');
   // LevelDB itself reports any other problem with CURRENT.
   if (!/^MANIFEST-\d+\n$/.test(manifest)) return;
-  const changes = await readIfThere(join(location, manifest.trim()));
+  const changes = await readIfExists(join(location, manifest.trim()));
   if (changes === undefined) throw corrupt(location, `${manifest.trim()} is missing`);
   const content = readLog(changes);
   if (isDamaged(content)) throw damaged(location, manifest.trim(), content);
@@ -47,7 +47,7 @@ export async function mustBeSound(location: string, { isBehind = false } = {}): 
   if (oldest > 0 && names.length === 0)
     throw corrupt(location, 'the write-ahead log file with its latest writes is missing');
   for (const name of names.sort()) {
-    const file = await readIfThere(join(location, name));
+    const file = await readIfExists(join(location, name));
     if (file === undefined) continue;
     const found = readLog(file, { isBehind });
     if (isDamaged(found)) throw damaged(location, name, { ...found, records: recoverableRecords(file, found) });
@@ -72,12 +72,12 @@ export async function salvage(location: string): Promise<void> {
       await successor.close();
     }
     // A copy, so that a crash leaves one of the two versions under the original name.
-    await copyFile(path, `${path}${KEPT}`);
+    await copyFile(path, `${path}${DAMAGED_SUFFIX}`);
     await rename(`${path}.new`, path);
   }
   await syncFile(location, 'all');
   try {
-    await mustBeSound(location);
+    await verifyIntegrity(location);
     const database = new Level(location, { createIfMissing: false, compression: false });
     await database.open();
     await database.close();
@@ -97,7 +97,7 @@ async function checkTableSizes(
 ): Promise<void> {
   for (const name of names.filter(isTable)) {
     const expected = tables.get(Number.parseInt(name, 10));
-    const size = expected === undefined ? undefined : (await unlessMissing(stat(join(location, name))))?.size;
+    const size = expected === undefined ? undefined : (await ignoreMissing(stat(join(location, name))))?.size;
     if (size !== undefined && size !== expected)
       throw corrupt(location, `${name} has only ${size} of its ${expected} bytes`);
   }
@@ -113,28 +113,28 @@ function isDamaged({ faults }: LogContent): boolean {
 
 function damaged(location: string, name: string, content: LogContent): StoreError {
   const { from, to } = content.faults.find(({ kind }) => kind === 'damaged') ?? { from: 0, to: 0 };
-  const why = `bytes ${from} to ${to} of ${name} are corrupt`;
-  return corrupt(location, why, isWriteAheadFile(name) ? neighboursOf(content, from) : undefined);
+  const reason = `bytes ${from} to ${to} of ${name} are corrupt`;
+  return corrupt(location, reason, isWriteAheadFile(name) ? neighboursOf(content, from) : undefined);
 }
 
-function corrupt(location: string, why: string, neighbours?: Neighbours): StoreError {
-  const text = `the database at ${location} is damaged: ${why}`;
+function corrupt(location: string, reason: string, neighbours?: Neighbours): StoreError {
+  const text = `the database at ${location} is damaged: ${reason}`;
   return new StoreError('corrupt', text, location, neighbours === undefined ? {} : { neighbours });
 }
 
 /** The entries that were written immediately before and after the corruption. */
 function neighboursOf({ records }: LogContent, from: number): Neighbours {
   // The empty key holds the data key of an encrypted database (encryption/encrypted-store.ts).
-  const puts = (some: LogContent['records']) =>
-    some.flatMap(({ bytes }) => putsOf(bytes) ?? []).filter(({ key }) => key.length > 0);
+  const puts = (subset: LogContent['records']) =>
+    subset.flatMap(({ bytes }) => putsOf(bytes) ?? []).filter(({ key }) => key.length > 0);
   const before = puts(records.filter(({ at }) => at < from)).at(-1);
   const after = puts(records.filter(({ at }) => at > from)).at(0);
   return { ...(before === undefined ? {} : { before }), ...(after === undefined ? {} : { after }) };
 }
 
 /** Without CURRENT, LevelDB would create a new database regardless of the existing files. */
-async function mustBeNew(location: string): Promise<void> {
-  const names = (await unlessMissing(readdir(location))) ?? [];
+async function checkNoExistingData(location: string): Promise<void> {
+  const names = (await ignoreMissing(readdir(location))) ?? [];
   const table = names.find((name) => isTable(name) || isValueFile(name));
   if (table !== undefined) throw corrupt(location, `${table} exists, but CURRENT is missing`);
 }
@@ -143,11 +143,11 @@ function isWriteAheadFile(name: string): boolean {
   return /^\d+\.log$/.test(name);
 }
 
-function readIfThere(path: string): Promise<Buffer | undefined> {
-  return unlessMissing(readFile(path));
+function readIfExists(path: string): Promise<Buffer | undefined> {
+  return ignoreMissing(readFile(path));
 }
 
-async function unlessMissing<T>(call: Promise<T>): Promise<T | undefined> {
+async function ignoreMissing<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;
   } catch (error) {

@@ -21,9 +21,9 @@ export function findFlippedBit(
   expected: number,
 ): { readonly index: number; readonly bit: number } | undefined {
   let difference = (crc32c(bytes) ^ expected) >>> 0;
-  for (let behind = 0; behind < bytes.length; behind++) {
+  for (let bytesFromEnd = 0; bytesFromEnd < bytes.length; bytesFromEnd++) {
     const bit = FLIPS.get(difference);
-    if (bit !== undefined) return { index: bytes.length - 1 - behind, bit };
+    if (bit !== undefined) return { index: bytes.length - 1 - bytesFromEnd, bit };
     const byte = at(BYTE_OF, difference >>> 24);
     difference = (((difference ^ at(TABLE, byte)) << 8) | byte) >>> 0;
   }

@@ -11,7 +11,7 @@ import { codeOf } from './level-errors.js';
 import type { Entry, KeyRange, ReadOptions } from './types.js';
 
 /** The maximum number of entries per thread pool call. The binding reserves memory for this many. */
-const ENTRIES_PER_TRIP = 1024;
+const ENTRIES_PER_CALL = 1024;
 const EMPTY = Buffer.alloc(0);
 
 export interface Chunk {
@@ -21,9 +21,9 @@ export interface Chunk {
 }
 
 export async function readChunk(database: Level, options: ReadOptions, snapshot?: Snapshot): Promise<Chunk> {
-  const { limit = Infinity, chunkEntries = ENTRIES_PER_TRIP } = options;
+  const { limit = Infinity, chunkEntries = ENTRIES_PER_CALL } = options;
   if (limit === 0) return { entries: [], done: true };
-  const maxEntries = Math.max(1, Math.min(ENTRIES_PER_TRIP, chunkEntries, limit));
+  const maxEntries = Math.max(1, Math.min(ENTRIES_PER_CALL, chunkEntries, limit));
   const abort = new AbortController();
   const iterator = database.iterator<Uint8Array, Uint8Array>({
     ...bounds(options),

@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, statfs } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { Level } from './level.js';
-import { mustBeSound, salvage } from './damage.js';
+import { verifyIntegrity, salvage } from './damage.js';
 import { StoreError } from './errors.js';
 import { DiskJournalFiles } from './journal/disk-journal-files.js';
 import { codeOf, toStoreError } from './level-errors.js';
@@ -34,7 +34,7 @@ export const levelStoreFactory: StoreFactory = {
   },
 
   async openReadOnly(location: string): Promise<KeyValueStore> {
-    await mustHoldDatabase(location);
+    await requireDatabase(location);
     const scratch = await mkdtemp(join(tmpdir(), 'barnabas-read-only-'));
     const discard = () => rm(scratch, { recursive: true, force: true });
     try {
@@ -168,7 +168,7 @@ async function openDatabase(location: string, options: OpenOptions): Promise<Lev
   try {
     if (createIfMissing) await makeDirectory(location);
     // Check before constructing the database, which opens automatically and discards corrupt files.
-    await mustBeSound(location, options);
+    await verifyIntegrity(location, options);
   } catch (error) {
     throw toStoreError(error, location);
   }
@@ -193,7 +193,7 @@ async function openDatabase(location: string, options: OpenOptions): Promise<Lev
   return database;
 }
 
-async function mustHoldDatabase(location: string): Promise<void> {
+async function requireDatabase(location: string): Promise<void> {
   const directory = await stat(location).catch((error: unknown) => {
     throw toStoreError(error, location);
   });

@@ -20,7 +20,7 @@ import { newestLogFile, syncFile, syncLogFiles } from './write-ahead-files.js';
 const FILE_TIME_TICK_MS = 20;
 
 /** From this many operations, LevelDB's chained batch takes a third of the time because it copies none of them. */
-const MANY_OPERATIONS = 32;
+const LARGE_BATCH_OPERATIONS = 32;
 
 const LOWEST = Buffer.alloc(0);
 /** Higher than every key in use. LevelDB's range calls do not accept an open end. */
@@ -114,7 +114,7 @@ export class LevelStore implements KeyValueStore {
 
   compactRange(range: KeyRange): Promise<void> {
     const compaction = this.#guard(async () => {
-      await this.#makeTables();
+      await this.#flushMemtable();
       await this.database.compactRange(range.gte ?? LOWEST, range.lt ?? HIGHEST);
     });
     const ended = compaction.catch(() => undefined).then(() => void this.#compactions.delete(ended));
@@ -142,7 +142,8 @@ export class LevelStore implements KeyValueStore {
   }
 
   #batch(operations: readonly StoreOperation[], sync: boolean): Promise<void> {
-    if (operations.length < MANY_OPERATIONS) return this.database.batch(operations as LevelOperation[], { sync });
+    if (operations.length < LARGE_BATCH_OPERATIONS)
+      return this.database.batch(operations as LevelOperation[], { sync });
     const batch = this.database.batch();
     for (const operation of operations) {
       if (operation.type === 'put') batch.put(operation.key, operation.value);
@@ -151,8 +152,8 @@ export class LevelStore implements KeyValueStore {
     return batch.write({ sync });
   }
 
-  async #change(syncsItself: boolean, change: () => Promise<void>): Promise<void> {
-    if (!syncsItself) this.#unsynced = true;
+  async #change(usesDsync: boolean, change: () => Promise<void>): Promise<void> {
+    if (!usesDsync) this.#unsynced = true;
     this.#changes++;
     this.#changing++;
     try {
@@ -166,7 +167,7 @@ export class LevelStore implements KeyValueStore {
    * Flushes the memtable, because a compaction considers only tables. LevelDB normally does this at the start of a
    * compaction, but skips it if another write is in flight. A new log file shows that the flush has happened.
    */
-  async #makeTables(): Promise<void> {
+  async #flushMemtable(): Promise<void> {
     const before = await newestLogFile(this.location);
     while (true) {
       await this.database.compactRange(HIGHEST, HIGHEST);

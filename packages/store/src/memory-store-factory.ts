@@ -12,10 +12,10 @@ export class MemoryStoreFactory implements StoreFactory {
   readonly #openings = new Map<string, number>();
   readonly #journals = new Map<string, Map<string, Buffer[]>>();
   #life = 0;
-  #pictures = 0;
+  #readOnlyCopies = 0;
 
   async open(location: string, options: OpenOptions = {}): Promise<MemoryStore> {
-    this.#mustBeClosed(location);
+    this.#checkClosed(location);
     const store = new MemoryStore(location, this.#diskToOpen(location, options.createIfMissing ?? true), () =>
       this.#open.delete(location),
     );
@@ -25,13 +25,13 @@ export class MemoryStoreFactory implements StoreFactory {
   }
 
   async openReadOnly(location: string): Promise<KeyValueStore> {
-    const at = `${location}#picture-${this.#pictures++}`;
+    const at = `${location}#picture-${this.#readOnlyCopies++}`;
     this.#disks.set(at, this.#diskToOpen(location, false).copy());
     return new MemoryStore(at, this.#diskToOpen(at, false), () => this.#disks.delete(at));
   }
 
   async destroy(location: string): Promise<void> {
-    this.#mustBeClosed(location);
+    this.#checkClosed(location);
     this.#disks.delete(location);
   }
 
@@ -42,7 +42,7 @@ export class MemoryStoreFactory implements StoreFactory {
   }
 
   async rename(from: string, to: string): Promise<void> {
-    this.#mustBeClosed(from);
+    this.#checkClosed(from);
     const disk = this.#diskToOpen(from, false);
     if (this.#disks.has(to)) throw new StoreError('io', `${to} already exists`, to);
     this.#disks.set(to, disk);
@@ -67,14 +67,14 @@ export class MemoryStoreFactory implements StoreFactory {
   journalFiles(directory: string): JournalFiles {
     const files = this.#journals.get(directory) ?? new Map<string, Buffer[]>();
     this.#journals.set(directory, files);
-    const life = this.#life;
-    return new MemoryJournalFiles(files, () => this.#life === life);
+    const generation = this.#life;
+    return new MemoryJournalFiles(files, () => this.#life === generation);
   }
 
   valueFiles(location: string): ValueFiles {
-    const life = this.#life;
+    const generation = this.#life;
     const change: ChangeDisk = async (apply) => {
-      if (this.#life !== life) throw new StoreError('closed', 'the simulated machine has crashed', location);
+      if (this.#life !== generation) throw new StoreError('closed', 'the simulated machine has crashed', location);
       const store = this.#open.get(location);
       return store === undefined ? apply() : store.changeFile(apply);
     };
@@ -126,7 +126,7 @@ export class MemoryStoreFactory implements StoreFactory {
     }
   }
 
-  #mustBeClosed(location: string): void {
+  #checkClosed(location: string): void {
     if (this.#open.has(location)) {
       throw new StoreError('locked', `${location} is in use: close it first`, location);
     }
@@ -136,9 +136,9 @@ export class MemoryStoreFactory implements StoreFactory {
     const known = this.#disks.get(location);
     if (known !== undefined) return known;
     if (!createIfMissing) throw new StoreError('not-found', `no store exists at ${location}`, location);
-    const made = new MemoryDisk();
-    this.#disks.set(location, made);
-    return made;
+    const created = new MemoryDisk();
+    this.#disks.set(location, created);
+    return created;
   }
 }
 
@@ -158,22 +158,22 @@ class MemoryJournalFiles implements JournalFiles {
   }
 
   async create(name: string): Promise<JournalFile> {
-    this.#mustBeAlive();
+    this.#checkAlive();
     const parts: Buffer[] = [];
     this.files.set(name, parts);
     const append = async (bytes: Buffer): Promise<void> => {
-      this.#mustBeAlive();
+      this.#checkAlive();
       parts.push(Buffer.from(bytes));
     };
     return { append, close: async () => undefined };
   }
 
   async remove(name: string): Promise<void> {
-    this.#mustBeAlive();
+    this.#checkAlive();
     this.files.delete(name);
   }
 
-  #mustBeAlive(): void {
+  #checkAlive(): void {
     if (!this.isAlive()) throw new StoreError('closed', 'the simulated machine has crashed', '');
   }
 }

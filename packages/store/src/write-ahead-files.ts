@@ -44,14 +44,14 @@ export async function updateCopy(from: string, to: string, signal?: AbortSignal)
     // A reopened database may reuse the number of an unfinished table for a different one.
     const isKnown = isTable(name) && file?.size === copy?.size && file?.changedMs === copy?.changedMs;
     if (file === undefined || isKnown) continue;
-    const isThere = await copyFile(source, target, constants.COPYFILE_FICLONE).then(
+    const isPresent = await copyFile(source, target, constants.COPYFILE_FICLONE).then(
       () => true,
       (error: unknown) => {
         if (codeOf(error) === 'ENOENT') return false;
         throw error;
       },
     );
-    if (!isThere) continue;
+    if (!isPresent) continue;
     await utimes(target, new Date(file.changedMs), new Date(file.changedMs));
     await syncFile(target, 'all');
     copied += file.size;

@@ -90,13 +90,13 @@ export interface BrokerObserver {
 }
 
 /** Shares of the shutdown grace period: first for controlled shutdown, then for draining requests in flight. */
-const LEAVE_SHARE = 0.6;
-const DRAIN_SHARE = 0.3;
+const CONTROLLED_SHUTDOWN_FRACTION = 0.6;
+const DRAIN_FRACTION = 0.3;
 /**
  * A clean close avoids log recovery, so it may outlast a short grace period. The limit keeps a dead disk from blocking
  * shutdown forever.
  */
-const SHORTEST_CLOSE_MS = 2_000;
+const MIN_CLOSE_MS = 2_000;
 /** How long a transactional offset commit waits for the transaction coordinator. */
 const JOIN_TRANSACTION_MS = 10_000;
 
@@ -128,7 +128,7 @@ class Broker implements Role {
   readonly #schemas: SchemaRegistry;
   /** Set once the log directory is open. */
   #node: ReplicaNode | undefined;
-  #serves = false;
+  #isServing = false;
   #starting: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -179,7 +179,7 @@ class Broker implements Role {
         router: this.#routing.router,
         random,
         onFault: this.#fail,
-        coordinator: () => (this.#serves ? this.#node?.shares?.coordinator : undefined),
+        coordinator: () => (this.#isServing ? this.#node?.shares?.coordinator : undefined),
       }),
     });
     const makeTopic = () => makeSchemasTopic({ source, controller: this.#controller });
@@ -195,10 +195,10 @@ class Broker implements Role {
       driver: () => this.#node?.driver,
       mirror: (partition) => this.#node?.mirrors?.progress(partition),
     });
-    const notBegun = { sourceClusterId: '', problems: ["The link's coordinator is starting"] };
+    const notStarted = { sourceClusterId: '', problems: ["The link's coordinator is starting"] };
     const links: LocalLinks = {
       brokerId: nodeId,
-      status: (link) => this.#node?.mirrors?.status(link) ?? notBegun,
+      status: (link) => this.#node?.mirrors?.status(link) ?? notStarted,
       cannotFollow: async (link, topics) => {
         const { mirrors } = this.#node ?? {};
         if (mirrors === undefined)
@@ -209,13 +209,13 @@ class Broker implements Role {
     this.services = [
       logService(() => this.#serving(), this.#readers, clock, this.#fail),
       groupService(
-        () => (this.#serves ? this.#node?.groups : undefined),
+        () => (this.#isServing ? this.#node?.groups : undefined),
         this.#fail,
         this.#subscribe.handler,
         this.#joinTransaction,
       ),
       ...transactionServices(
-        () => (this.#serves ? this.#node?.transactions : undefined),
+        () => (this.#isServing ? this.#node?.transactions : undefined),
         this.#transact.handlers,
         this.#fail,
       ),
@@ -223,7 +223,7 @@ class Broker implements Role {
       schemaService(this.#schemas, this.#fail),
       this.#metadataService.registration,
       replicationService(
-        () => (this.#serves ? this.#node?.leaderSide : undefined),
+        () => (this.#isServing ? this.#node?.leaderSide : undefined),
         options.environment.timers,
         this.#fail,
       ),
@@ -256,7 +256,7 @@ class Broker implements Role {
   }
 
   #serving(): Serving {
-    return whileServing(this.#serves ? this.#node?.serving : undefined);
+    return whileServing(this.#isServing ? this.#node?.serving : undefined);
   }
 
   start(bound: BoundAddress): Promise<void> {
@@ -301,16 +301,16 @@ class Broker implements Role {
     await this.#lifecycle.start([...own, ...others], clusterId, node);
     await node.begin();
     this.#assertStarting();
-    this.#serves = true;
+    this.#isServing = true;
     this.#environment.logger.info('Started broker', { clusterId });
   }
 
   async #metadataLoaded(): Promise<void> {
     const { timers } = this.#environment;
     const timeoutMs = this.options.config['initial.broker.registration.timeout.ms'];
-    const late = deferred<never>();
+    const timeout = deferred<never>();
     const timer = timers.after(timeoutMs, () =>
-      late.reject(
+      timeout.reject(
         new BarnabasError(
           'BROKER_NOT_AVAILABLE',
           `No controller responded within ${timeoutMs} ms. Check that the controllers are running, and check controller.quorum.voters or controller.quorum.bootstrap.servers.`,
@@ -318,7 +318,7 @@ class Broker implements Role {
       ),
     );
     try {
-      await Promise.race([this.#follower.ready, late.promise]);
+      await Promise.race([this.#follower.ready, timeout.promise]);
     } finally {
       timer.cancel();
     }
@@ -335,7 +335,7 @@ class Broker implements Role {
       ...(objects === undefined ? {} : { objects }),
       kafkaLink,
       assignors,
-      whenSure: () => this.#lifecycle.whenSure(),
+      confirmLeadership: () => this.#lifecycle.confirmLeadership(),
       environment: this.#environment,
       configs: this.#configs,
       publisher: this.#publisher,
@@ -376,36 +376,36 @@ class Broker implements Role {
     this.#subscribe.stop(stopping());
     this.#transact.stop(stopping());
     this.#shares.stop(stopping());
-    if (this.#serves && this.options.config['controlled.shutdown.enable']) {
-      await this.#lifecycle.leave(graceMs * LEAVE_SHARE);
+    if (this.#isServing && this.options.config['controlled.shutdown.enable']) {
+      await this.#lifecycle.leave(graceMs * CONTROLLED_SHUTDOWN_FRACTION);
     }
-    await this.#drain(graceMs * DRAIN_SHARE);
-    this.#serves = false;
+    await this.#drain(graceMs * DRAIN_FRACTION);
+    this.#isServing = false;
     await this.#lifecycle.stop();
     await this.#schemas.close();
     this.#routing.close();
     this.#follower.stop();
     // A startup in progress notices the shutdown, and fails along with whatever it was waiting for.
     await this.#starting?.catch(() => {});
-    if (this.#node !== undefined) await this.#within(this.#node.close(), Math.max(SHORTEST_CLOSE_MS, graceMs));
+    if (this.#node !== undefined) await this.#withTimeout(this.#node.close(), Math.max(MIN_CLOSE_MS, graceMs));
     logger.info('Stopped broker');
   }
 
   /** Ends clients' open streams and sends pending responses, so that the server need not wait for its clients. */
   async #drain(timeoutMs: number): Promise<void> {
     const stable = this.#node?.drain();
-    const answered = this.#node?.serving.produce.stop(stopping());
+    const responded = this.#node?.serving.produce.stop(stopping());
     this.#readers.stop(stopping());
     this.#metadataService.stop();
-    await this.#within(Promise.all([stable, answered]), timeoutMs);
+    await this.#withTimeout(Promise.all([stable, responded]), timeoutMs);
     this.#node?.serving.produce.breakOff(stopping());
   }
 
   /** Resolves when the work completes or the timeout expires. */
-  async #within(work: Promise<unknown>, ms: number): Promise<void> {
-    const timeUp = deferred<void>();
-    const timer = this.#environment.timers.after(ms, () => timeUp.resolve());
-    await Promise.race([work, timeUp.promise]);
+  async #withTimeout(work: Promise<unknown>, ms: number): Promise<void> {
+    const timedOut = deferred<void>();
+    const timer = this.#environment.timers.after(ms, () => timedOut.resolve());
+    await Promise.race([work, timedOut.promise]);
     timer.cancel();
   }
 
@@ -450,7 +450,7 @@ class Broker implements Role {
 
   readonly #fail = (fault: Error): void => {
     if (this.#stopping !== undefined) return;
-    this.#serves = false;
+    this.#isServing = false;
     this.#environment.logger.error('Stopping broker because of a fatal error', {
       action: 'restart the broker; if the error recurs, report it with this log line',
       error: fault,

@@ -39,16 +39,14 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const MAX_DELIVERY_COUNT_LIMIT = 10_000;
 
-type Numbers<Least extends string, Key extends string, Most extends string> = Readonly<
-  Record<Least | Key | Most, number>
->;
+type Numbers<Min extends string, Key extends string, Max extends string> = Readonly<Record<Min | Key | Max, number>>;
 
 /** The default of all groups is within what one of them may have. */
-function between<Least extends string, Key extends string, Most extends string>(least: Least, name: Key, most: Most) {
+function between<Min extends string, Key extends string, Max extends string>(min: Min, name: Key, max: Max) {
   return {
     key: name,
-    holds: (config: Numbers<Least, Key, Most>) => config[least] <= config[name] && config[name] <= config[most],
-    allowed: `from ${least} to ${most}`,
+    holds: (config: Numbers<Min, Key, Max>) => config[min] <= config[name] && config[name] <= config[max],
+    allowed: `from ${min} to ${max}`,
   };
 }
 
@@ -502,7 +500,7 @@ export const logDirectories = (config: Pick<BrokerConfig, 'log.dir' | 'log.dirs'
   config['log.dirs'] ?? [config['log.dir']];
 
 /** The entries that stand for a key in coarser units, finest first. */
-const COARSER: Readonly<Record<string, readonly (readonly [key: keyof BrokerConfig, unitMs: number])[]>> = {
+const COARSER_UNIT_KEYS: Readonly<Record<string, readonly (readonly [key: keyof BrokerConfig, unitMs: number])[]>> = {
   'log.retention.ms': [
     ['log.retention.minutes', MINUTE_MS],
     ['log.retention.hours', HOUR_MS],
@@ -517,7 +515,7 @@ export function brokerConfigEntries(config: BrokerConfig): readonly ConfigEntry[
   const given = new Map(entries.map((entry) => [entry.key, entry]));
   return entries.map((entry) => {
     if (entry.source !== 'default') return entry;
-    for (const [key, unitMs] of COARSER[entry.key] ?? []) {
+    for (const [key, unitMs] of COARSER_UNIT_KEYS[entry.key] ?? []) {
       const coarse = given.get(key);
       if (coarse === undefined || coarse.value === null) continue;
       return { ...entry, value: String(Number(coarse.value) * unitMs), source: coarse.source };

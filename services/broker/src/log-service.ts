@@ -44,7 +44,7 @@ export function logService(
     try {
       return await run(current);
     } finally {
-      current.metrics.requestTook(clock.monotonic() - startedAt, request);
+      current.metrics.recordRequestTime(clock.monotonic() - startedAt, request);
     }
   };
   const handlers: Handlers<typeof v1.LogServiceDefinition> = {

@@ -37,7 +37,7 @@ import { groupSettingsOf } from './group/group-settings.js';
 import { OffsetsTopic } from './group/offsets-topic.js';
 import type { Serving } from './log-service.js';
 import { Mirrors } from './mirror/mirrors.js';
-import type { MirrorController } from './mirror/link-keeper.js';
+import type { MirrorController } from './mirror/link-synchronizer.js';
 import type { OpenKafkaLink } from './mirror/source-cluster.js';
 import { ReplicaWriter } from './produce/replica-writer.js';
 import { SchemaGate } from './produce/schema-gate.js';
@@ -49,24 +49,24 @@ import type { LeaderStream } from './replication/messages.js';
 import { LeaderThrottle, TokenBucket } from './replication/throttle.js';
 import type { ThrottleRules } from './replication/throttle.js';
 import { ThrottledCredit } from './replication/throttled-credit.js';
-import { DiskRoom } from './runtime/disk-room.js';
+import { DiskSpaceMonitor } from './runtime/disk-space-monitor.js';
 import { sampleLogs } from './runtime/log-sizes.js';
 import { IsrProposals } from './runtime/isr-proposals.js';
 import { LeaderLookup } from './runtime/leader-lookup.js';
-import type { WhenSure } from './runtime/lifecycle.js';
+import type { ConfirmLeadership } from './runtime/lifecycle.js';
 import { OfflineReports } from './runtime/offline-reports.js';
 import type { ReplicaPublisher } from './runtime/metadata-publisher.js';
 import type { BrokerMetrics } from './runtime/metrics.js';
 import type { TenantMeter } from './runtime/tenant-meter.js';
 import { ReplicaDriver } from './runtime/replica-driver.js';
 import type { ReplicaPartition } from './runtime/replica-driver.js';
-import { putStrayLogsAside } from './runtime/stray-logs.js';
+import { quarantineStrayLogs } from './runtime/stray-logs.js';
 import type { TopicConfigs } from './runtime/topic-configs.js';
 import { makeShares } from './share/make-shares.js';
 import type { Shares } from './share/make-shares.js';
 import { ShareMetrics } from './share/share-metrics.js';
 import { OpenTransactions } from './transaction/open-transactions.js';
-import { tellPartsOver } from './transaction/participants.js';
+import { participantNotifier } from './transaction/participants.js';
 import { TransactionCoordinator } from './transaction/transaction-coordinator.js';
 import { TransactionGate } from './transaction/transaction-gate.js';
 import { TransactionMetrics } from './transaction/transaction-metrics.js';
@@ -110,7 +110,7 @@ export interface ReplicaNodeOptions {
   readonly schemas?: Pick<SchemaRegistry, 'read'>;
   readonly allocateProducerIds: () => Promise<ProducerIdBlock>;
   readonly replication: ReplicationOptions;
-  readonly whenSure: WhenSure;
+  readonly confirmLeadership: ConfirmLeadership;
   /** Routes calls to leaders and coordinators. If absent, transactions are unavailable on this broker. */
   readonly router?: ClusterRouter;
   /** Creates internal topics. */
@@ -128,7 +128,7 @@ export class ReplicaNode {
     const { objects, environment, follower } = options;
     const { clusterId } = follower.image;
     const remote = objects && new RemoteStore({ objects, clusterId, metrics: environment.metrics });
-    const room = new DiskRoom({
+    const room = new DiskSpaceMonitor({
       nodeId: options.config['node.id'],
       minFreeBytes: options.config['barnabas.log.min.free.bytes'],
       logs: () => opened.node?.logs,
@@ -171,7 +171,7 @@ export class ReplicaNode {
   private constructor(
     private readonly options: ReplicaNodeOptions,
     readonly logs: LogManager,
-    private readonly room: DiskRoom,
+    private readonly diskSpace: DiskSpaceMonitor,
     remote: RemoteStore | undefined,
   ) {
     const { config, environment, configs, publisher, follower, metrics, onFault } = options;
@@ -181,7 +181,7 @@ export class ReplicaNode {
     this.driver = new ReplicaDriver({
       nodeId,
       logs,
-      room,
+      diskSpace,
       configs,
       replicaLagTimeMaxMs,
       strayKeepMs: config['barnabas.log.stray.delete.delay.ms'],
@@ -200,12 +200,12 @@ export class ReplicaNode {
     this.cleanup = new LogCleanup({ ...cleanup, driver: this.driver, metrics: environment.metrics });
     this.#lookup = new LeaderLookup(this.driver, () => follower.image);
     const { router } = options;
-    const ways = router && { driver: this.driver, router, image: () => follower.image, clock, timers, onFault };
-    this.gate = ways && new TransactionGate(ways);
+    const routing = router && { driver: this.driver, router, image: () => follower.image, clock, timers, onFault };
+    this.gate = routing && new TransactionGate(routing);
     this.#replicaLog = this.#makeReplicaLog();
     this.serving = this.#makeServing();
     this.groups = this.#makeGroups();
-    this.#openTransactions = ways && new OpenTransactions({ ...ways, groups: this.groups });
+    this.#openTransactions = routing && new OpenTransactions({ ...routing, groups: this.groups });
     this.transactions = router === undefined ? undefined : this.#makeTransactions(router);
     this.shares = router === undefined ? undefined : this.#makeShares(router);
     this.mirrors = this.#makeMirrors();
@@ -225,14 +225,14 @@ export class ReplicaNode {
 
   /** Replicas whose disk is full, for the controller. */
   fullReplicas(): internal.FullTopic[] {
-    return this.room.fullReplicas(this.driver.partitions());
+    return this.diskSpace.fullReplicas(this.driver.partitions());
   }
 
   /** Starts replication and background work. Call once the broker has caught up with the metadata log. */
   async begin(): Promise<void> {
     const { config, environment, follower } = this.options;
     const keepMs = config['barnabas.log.stray.delete.delay.ms'];
-    await putStrayLogsAside(this.logs, follower.image, config['node.id'], keepMs, environment.logger);
+    await quarantineStrayLogs(this.logs, follower.image, config['node.id'], keepMs, environment.logger);
     this.driver.startReplication(this.#followerSide);
     this.cleanup.start();
     this.groups.begin();
@@ -257,7 +257,7 @@ export class ReplicaNode {
   async drain(): Promise<void> {
     // Stop the coordinators first, because their decisions could no longer be appended.
     this.#stopCoordinators();
-    this.driver.refuseProduce();
+    this.driver.rejectProduce();
     await Promise.all(this.logs.logs().map((log) => log.whenStable().catch(() => undefined)));
   }
 
@@ -372,7 +372,7 @@ export class ReplicaNode {
   }
 
   #makeReplicaLog(): ReplicaLog {
-    const { config, environment, follower, metrics, whenSure, onFault } = this.options;
+    const { config, environment, follower, metrics, confirmLeadership, onFault } = this.options;
     const { driver } = this;
     const { clock, timers } = environment;
     const rackOf = (id: number): string | undefined =>
@@ -383,7 +383,7 @@ export class ReplicaNode {
       lookup: this.#lookup,
       driver,
       selector,
-      whenSure,
+      confirmLeadership,
       clock,
       timers,
       metrics,
@@ -430,7 +430,7 @@ export class ReplicaNode {
       openLog: this.#opener(CONSUMER_OFFSETS_TOPIC),
       image: () => follower.image,
       metrics: new GroupMetrics(metrics),
-      whenSure: this.options.whenSure,
+      confirmLeadership: this.options.confirmLeadership,
       clock,
       timers,
       logger,
@@ -440,7 +440,7 @@ export class ReplicaNode {
   }
 
   #makeTransactions(router: ClusterRouter): Transactions {
-    const { config, environment, follower, controller, onFault, whenSure } = this.options;
+    const { config, environment, follower, controller, onFault, confirmLeadership } = this.options;
     const { clock, timers, logger, metrics } = environment;
     const timeoutMs = config['request.timeout.ms'];
     const image = (): MetadataImage => follower.image;
@@ -454,21 +454,21 @@ export class ReplicaNode {
       commitTimeoutMs: config['offsets.commit.timeout.ms'],
       topic: transactionTopic(config, { source: follower, controller, timeoutMs, logger }),
       openLog: this.#opener(TRANSACTION_STATE_TOPIC),
-      tellParts: tellPartsOver({ router, image, timeoutMs: TELL_PARTS_MS }),
+      notifyParticipants: participantNotifier({ router, image, timeoutMs: NOTIFY_PARTICIPANTS_MS }),
       nextProducerId: () => this.serving.producerIds.next(),
       metrics: new TransactionMetrics(metrics),
       image,
       clock,
       timers,
       logger,
-      whenSure,
+      confirmLeadership,
       onFault,
     });
     return { coordinator, groups: this.groups, driver: this.driver, gate: this.gate, lookup: this.#lookup, clock };
   }
 
   #makeShares(router: ClusterRouter): Shares {
-    const { config, configs, environment, follower, controller, onFault, whenSure } = this.options;
+    const { config, configs, environment, follower, controller, onFault, confirmLeadership } = this.options;
     const { clock, timers, logger, metrics } = environment;
     const topic = { source: follower, controller, timeoutMs: config['request.timeout.ms'], logger };
     return makeShares(config, topic, {
@@ -476,7 +476,7 @@ export class ReplicaNode {
       clock,
       timers,
       logger,
-      whenSure,
+      confirmLeadership,
       onFault,
       openLog: this.#opener(SHARE_GROUP_STATE_TOPIC),
       image: () => follower.image,
@@ -539,16 +539,16 @@ export class ReplicaNode {
       partitions: count(() => true),
       leaders: count((partition) => partition.isLeader),
       offlineReplicas: count((partition) => partition.isLogFailed),
-      offlinePartitions: count((partition) => partition.isLeader && driver.writeRefusal(partition) !== undefined),
+      offlinePartitions: count((partition) => partition.isLeader && driver.writeError(partition) !== undefined),
       underMinIsr: count(({ isLeader, isUnderMinIsr }) => isLeader && isUnderMinIsr),
       atMinIsr: count(({ isLeader, isr, requiredIsr }) => isLeader && isr.length === requiredIsr),
       underReplicated: count(({ isLeader, isr, replicas }) => isLeader && isr.length < replicas.length),
       maxLag: () => {
-        let most = 0;
+        let max = 0;
         for (const { following, logEndOffset } of driver.partitions()) {
-          if (following !== undefined) most = Math.max(most, following.leaderLogEndOffset - logEndOffset);
+          if (following !== undefined) max = Math.max(max, following.leaderLogEndOffset - logEndOffset);
         }
-        return most;
+        return max;
       },
       producerIds: () => {
         let producers = 0;
@@ -567,7 +567,7 @@ export class ReplicaNode {
 }
 
 /** Timeout for one round of notifying a transaction's participants of its outcome. */
-const TELL_PARTS_MS = 15_000;
+const NOTIFY_PARTICIPANTS_MS = 15_000;
 
 function stopping(): BarnabasError {
   return new BarnabasError(

@@ -4,7 +4,7 @@ import { BarnabasError, internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { LeaderSide } from './replication/leader-side.js';
-import { gatheredFollowerStream } from './replication/messages.js';
+import { coalescingFollowerStream } from './replication/messages.js';
 
 /** `leaderSide` returns undefined until the broker is registered and unfenced, and again once it stops (race 19). */
 export function replicationService(
@@ -20,7 +20,7 @@ export function replicationService(
         if (current === undefined) {
           throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is starting or shutting down. Retry later.');
         }
-        current.replicate(gatheredFollowerStream(stream, timers));
+        current.replicate(coalescingFollowerStream(stream, timers));
       },
     },
     onFault,

@@ -10,7 +10,7 @@ interface Encoded {
 }
 
 /** Adds state names, and the decoded subscriptions and assignments of consumers that use Kafka's classic protocol. */
-function groupForPeople(record: Encoded): object {
+function formatGroupRecord(record: Encoded): object {
   const decoded = decodeGroupRecord(record);
   if (decoded.type === 'currentAssignment' && decoded.value !== undefined) {
     const { value } = decoded;
@@ -27,7 +27,7 @@ function groupForPeople(record: Encoded): object {
 }
 
 /** Adds the state's name. */
-function transactionForPeople(record: Encoded): object {
+function formatTransactionRecord(record: Encoded): object {
   const { transactionalId, value } = decodeTransactionRecord(record);
   return value === undefined
     ? { transactionalId }
@@ -35,9 +35,9 @@ function transactionForPeople(record: Encoded): object {
 }
 
 const DECODERS: Readonly<Record<string, (record: Encoded) => object>> = {
-  [CONSUMER_OFFSETS_TOPIC]: groupForPeople,
+  [CONSUMER_OFFSETS_TOPIC]: formatGroupRecord,
   [SHARE_GROUP_STATE_TOPIC]: decodeShareRecord,
-  [TRANSACTION_STATE_TOPIC]: transactionForPeople,
+  [TRANSACTION_STATE_TOPIC]: formatTransactionRecord,
 };
 
 /** Returns undefined for other topics. The decoder may throw CORRUPT_MESSAGE. */

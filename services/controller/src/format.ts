@@ -63,11 +63,11 @@ export async function formatController(options: FormatControllerOptions): Promis
  */
 export async function acceptControllerLoss(store: StoreFactory, directory: string): Promise<AcceptedLoss> {
   // Check on a read-only copy first, so that a rejected request leaves the log untouched.
-  const picture = await store.openReadOnly(directory);
+  const readOnlyCopy = await store.openReadOnly(directory);
   try {
-    await acceptLoss(picture);
+    await acceptLoss(readOnlyCopy);
   } finally {
-    await picture.close();
+    await readOnlyCopy.close();
   }
   await store.salvage?.(directory);
   const opened = await store.open(directory, { createIfMissing: false });

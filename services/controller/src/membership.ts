@@ -27,9 +27,9 @@ export function membershipOf(config: ControllerConfig, { identity, bound, random
   const servers = config['controller.quorum.bootstrap.servers']?.map(formatAddress);
   const endpoint = endpointOf(config, voters, bound);
   const self = { id: config['node.id'], endpoint };
-  const founders = voters ?? (servers === undefined ? [self] : []);
-  const isFounder = founders.some(({ id }) => id === self.id);
-  const clusterId = config['cluster.id'] ?? identity?.clusterId ?? (isFounder ? randomUuid(random) : undefined);
+  const initialVoters = voters ?? (servers === undefined ? [self] : []);
+  const isInitialVoter = initialVoters.some(({ id }) => id === self.id);
+  const clusterId = config['cluster.id'] ?? identity?.clusterId ?? (isInitialVoter ? randomUuid(random) : undefined);
   if (clusterId === undefined) {
     throw new BarnabasError(
       'INVALID_CONFIG',
@@ -39,8 +39,8 @@ export function membershipOf(config: ControllerConfig, { identity, bound, random
   return {
     clusterId,
     endpoint,
-    initialVoters: isFounder ? named(founders, random) : [],
-    bootstrapServers: servers ?? founders.map((voter) => voter.endpoint),
+    initialVoters: isInitialVoter ? named(initialVoters, random) : [],
+    bootstrapServers: servers ?? initialVoters.map((voter) => voter.endpoint),
   };
 }
 
@@ -67,8 +67,8 @@ function endpointOf(config: ControllerConfig, voters: readonly Voter[] | undefin
  * Gives a sole initial voter a random directory id, since no other voter needs to know it. If the disk is lost and
  * reformatted, the controller is then a different voter and cannot be mistaken for one that still has its Raft state.
  */
-function named(founders: readonly Voter[], random: Random): readonly Voter[] {
-  return founders.length === 1
-    ? founders.map((voter) => ({ ...voter, directoryId: randomDirectoryId(random) }))
-    : founders;
+function named(initialVoters: readonly Voter[], random: Random): readonly Voter[] {
+  return initialVoters.length === 1
+    ? initialVoters.map((voter) => ({ ...voter, directoryId: randomDirectoryId(random) }))
+    : initialVoters;
 }

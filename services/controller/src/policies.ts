@@ -36,14 +36,14 @@ export class OwnPolicies implements Policies {
   #validate(key: Key, request: TopicRequest | ConfigChange): void {
     const validate = this.#validators.get(key);
     if (validate === undefined) return;
-    let answer: unknown;
+    let response: unknown;
     try {
-      answer = validate(request);
+      response = validate(request);
     } catch (reason) {
       throw new BarnabasError('POLICY_VIOLATION', reason instanceof Error ? reason.message : String(reason));
     }
-    if (!(answer instanceof Promise)) return;
-    answer.catch(() => undefined);
+    if (!(response instanceof Promise)) return;
+    response.catch(() => undefined);
     throw new BarnabasError(
       'POLICY_VIOLATION',
       `The validate function of ${key} must not be async, because its result is not awaited`,

@@ -71,7 +71,7 @@ export interface GatewayOptions {
   /** If absent, HTTP is served without TLS. */
   readonly httpTls?: HttpTls | undefined;
   /** If true, the gateway opens no port and is reachable only through `services`. */
-  readonly isInner?: boolean;
+  readonly isEmbedded?: boolean;
   /** Security settings for edge ports. Default: the same as for HTTP. */
   readonly accessAt?: (listener: NamedAddress) => Partial<PortAccess>;
   /** An alias of `callers`. */
@@ -230,7 +230,7 @@ class GatewayRole implements Gateway {
       follow: (publisher) => this.#follower.addPublisher(publisher),
       makeTopic: (name) => makeSharedTopic(name, { source: this.#follower, controller }),
       onFault: (error) =>
-        logger.error('Gateway component failed; produce and fetch are unaffected', { action: REPORT, error }),
+        logger.error('Gateway component failed; produce and fetch are unaffected', { action: REPORT_ACTION, error }),
     };
     this.#edges = (options.edges ?? []).map((make) => make(parts));
     const groups = { ...groupRequests({ router }), subscribe: this.#subscribe.handler };
@@ -283,7 +283,7 @@ class GatewayRole implements Gateway {
     this.#follower.failed.catch((error: unknown) => this.#fail(error));
     this.#follower.start();
     // Serve HTTP while metadata loads, so that health probes reach the gateway from the start.
-    const http = this.#options.isInner === true ? undefined : await this.#serveHttp();
+    const http = this.#options.isEmbedded === true ? undefined : await this.#serveHttp();
     if (this.#stopping !== undefined) {
       await http?.close();
       throw stopping();
@@ -358,7 +358,7 @@ class GatewayRole implements Gateway {
       try {
         await end(edge);
       } catch (error) {
-        logger.warn('Failed to stop a gateway component cleanly', { action: REPORT, error });
+        logger.warn('Failed to stop a gateway component cleanly', { action: REPORT_ACTION, error });
       }
     });
     await Promise.all(ending);
@@ -382,22 +382,23 @@ class GatewayRole implements Gateway {
   #fail(error: unknown): void {
     const fault = error instanceof Error ? error : new InvariantError(String(error));
     this.#environment.logger.error('Stopping gateway because of a fatal error', {
-      action: `restart the gateway; ${REPORT}`,
+      action: `restart the gateway; ${REPORT_ACTION}`,
       error: fault,
     });
     this.#failure.reject(fault);
   }
 }
 
-const REPORT = 'if the error recurs, report it with this log line';
+const REPORT_ACTION = 'if the error recurs, report it with this log line';
 /** Maximum in-flight requests per leader, across all clients. */
 const MAX_IN_FLIGHT = 32;
 /** Maximum size of a request that combines batches from several clients. */
 const MAX_FORWARD_BYTES = 1024 * 1024;
 
 function closed(): BarnabasError {
-  const why = 'The gateway stopped before the acknowledgement arrived. The records may or may not have been appended.';
-  return new BarnabasError('REQUEST_TIMED_OUT', why);
+  const reason =
+    'The gateway stopped before the acknowledgement arrived. The records may or may not have been appended.';
+  return new BarnabasError('REQUEST_TIMED_OUT', reason);
 }
 
 function stopping(): BarnabasError {

@@ -61,14 +61,14 @@ export class GatewayMetrics {
   }
 
   /** See ProduceMetrics of log-service. */
-  entryAnswered(topic: string, error: ErrorName | undefined, bytes: number): void {
+  recordEntryResponse(topic: string, error: ErrorName | undefined, bytes: number): void {
     if (error === undefined) {
       this.#produced.add(1, { topic });
       this.#producedBytes.add(bytes, { topic });
     } else this.#produceFailures.add(1, { error });
   }
 
-  requestTook(ms: number): void {
+  recordRequestTime(ms: number): void {
     this.#requestSeconds.observe(ms / 1000, { request: 'Produce' });
   }
 

@@ -10,7 +10,7 @@
  * sends the server's name there.
  */
 import { BarnabasError } from '@barnabas/protocol';
-import type { SaslAnswer, SaslExchange, SaslMechanism } from '@barnabas/rpc';
+import type { SaslResponse, SaslExchange, SaslMechanism } from '@barnabas/rpc';
 import type { AcceptedTicket, KerberosAcceptor } from './acceptor.js';
 import type { KerberosNames } from './kerberos-names.js';
 
@@ -22,11 +22,11 @@ export function gssapiLogin(acceptor: KerberosAcceptor, names: KerberosNames): S
   const begin = (): SaslExchange => {
     let ticket: AcceptedTicket | undefined;
     let hasOffered = false;
-    const offer = ({ wrapping }: AcceptedTicket): SaslAnswer => {
+    const offer = ({ wrapping }: AcceptedTicket): SaslResponse => {
       hasOffered = true;
       return { message: wrapping.wrap(LAYERS), isDone: false };
     };
-    const answer = async (message: Buffer): Promise<SaslAnswer> => {
+    const answer = async (message: Buffer): Promise<SaslResponse> => {
       if (ticket === undefined) {
         ticket = acceptor.accept(message);
         return ticket.reply === undefined ? offer(ticket) : { message: ticket.reply, isDone: false };

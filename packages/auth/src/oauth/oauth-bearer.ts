@@ -80,10 +80,10 @@ export class OauthBearerMechanism {
     const audiences = typeof aud === 'string' ? [aud, ...texts(aud)] : texts(aud);
     const hasAudience = expectedAudience.length === 0 || expectedAudience.some((one) => audiences.includes(one));
     const hasScopes = requiredScopes.every((scope) => texts(claims[scopeClaim]).includes(scope));
-    const endsAtMs = Number(exp) * 1000;
-    const isValid = () => this.#now() < endsAtMs + clockSkewSeconds * 1000;
+    const expiresAtMs = Number(exp) * 1000;
+    const isValid = () => this.#now() < expiresAtMs + clockSkewSeconds * 1000;
     if (!hasAudience || !hasScopes || !isValid() || typeof name !== 'string' || name === '') throw notAuthenticated();
-    return { principal: `User:${name}`, endsAtMs, isValid };
+    return { principal: `User:${name}`, expiresAtMs, isValid };
   }
 
   /** Reloads the keys if they are older than `maxAgeMs`. With `joins`, also waits for a reload already in progress. */

@@ -208,12 +208,12 @@ export class Admin {
   }
 
   async describeCluster(options: AdminCallOptions = {}): Promise<ClusterDescription> {
-    const answer = await this.#metadata((stub, call) => stub.describeCluster({}, call), options);
+    const response = await this.#metadata((stub, call) => stub.describeCluster({}, call), options);
     return {
-      clusterId: answer.clusterId,
-      controllerId: answer.controllerId,
-      brokers: answer.brokers.map(describeBroker),
-      controllers: answer.controllers.map((node) => ({ id: node.id, address: addressOf(node) })),
+      clusterId: response.clusterId,
+      controllerId: response.controllerId,
+      brokers: response.brokers.map(describeBroker),
+      controllers: response.controllers.map((node) => ({ id: node.id, address: addressOf(node) })),
     };
   }
 
@@ -280,11 +280,11 @@ export class Admin {
    * order.
    */
   listOffsets(
-    questions: readonly OffsetQuery[],
+    queries: readonly OffsetQuery[],
     options: AdminCallOptions & { readonly isolationLevel?: 'read_uncommitted' | 'read_committed' } = {},
   ): Promise<readonly FoundOffset[]> {
     const isCommitted = options.isolationLevel === 'read_committed';
-    return listOffsets(this.#router, questions, {
+    return listOffsets(this.#router, queries, {
       isolationLevel: isCommitted ? v1.IsolationLevel.READ_COMMITTED : v1.IsolationLevel.READ_UNCOMMITTED,
       timeoutMs: this.#timeoutMs(options),
     });
@@ -345,8 +345,8 @@ export class Admin {
     options: AdminCallOptions & { readonly topics?: readonly TopicSelection[] } = {},
   ): Promise<readonly OngoingReassignment[]> {
     const request = { topics: toWireSelection(options.topics ?? []) };
-    const answer = await this.#admin((stub, call) => stub.listPartitionReassignments(request, call), options);
-    return answer.reassignments;
+    const response = await this.#admin((stub, call) => stub.listPartitionReassignments(request, call), options);
+    return response.reassignments;
   }
 
   /**

@@ -21,8 +21,8 @@ export const ELECTION_TYPES: Readonly<Record<ElectionType, v1.ElectionType>> = {
 
 export function describeBroker(broker: v1.Broker): BrokerDescription {
   const { inControlledShutdown, decommissioning, machine } = broker;
-  const place = machine === undefined ? {} : { machine };
-  return { ...fromWireBroker(broker), inControlledShutdown, decommissioning, ...place };
+  const machineField = machine === undefined ? {} : { machine };
+  return { ...fromWireBroker(broker), inControlledShutdown, decommissioning, ...machineField };
 }
 
 export function toWireSelection(topics: readonly TopicSelection[]): v1.TopicPartitions[] {
@@ -40,12 +40,12 @@ export function fromWireElection(result: v1.ElectLeadersResult): ElectedLeader |
 export function fromWireReplicas(described: v1.DescribeReplicasResult): PartitionReplicas {
   const { error, writeError, mirror, ...result } = described;
   const progress = mirror && { mirror: fromWireProgress(mirror) };
-  const refusal = writeError && { writeError: errorFromProto(writeError) };
-  return { ...result, ...progress, ...refusal, error: error === undefined ? undefined : errorFromProto(error) };
+  const rejection = writeError && { writeError: errorFromProto(writeError) };
+  return { ...result, ...progress, ...rejection, error: error === undefined ? undefined : errorFromProto(error) };
 }
 
-export function fromWireDecommission(answer: v1.DecommissionBrokerResponse): Decommission {
-  const { remainingPartitions, stuck } = answer;
+export function fromWireDecommission(response: v1.DecommissionBrokerResponse): Decommission {
+  const { remainingPartitions, stuck } = response;
   return {
     remainingPartitions,
     stuck: stuck.map(({ topic, partition, error }) => ({
@@ -59,11 +59,11 @@ export function fromWireDecommission(answer: v1.DecommissionBrokerResponse): Dec
   };
 }
 
-export function fromWireQuorum(answer: v1.DescribeQuorumResponse): QuorumDescription {
+export function fromWireQuorum(response: v1.DescribeQuorumResponse): QuorumDescription {
   return {
-    ...answer,
-    voters: answer.voters.map(fromWireQuorumReplica),
-    observers: answer.observers.map(fromWireQuorumReplica),
+    ...response,
+    voters: response.voters.map(fromWireQuorumReplica),
+    observers: response.observers.map(fromWireQuorumReplica),
   };
 }
 
@@ -72,8 +72,8 @@ function fromWireQuorumReplica({ host, port, ...replica }: v1.QuorumReplica): Qu
 }
 
 export function toWireVoter({ id, directoryId = '', address }: NewVoter, timeoutMs: number): v1.AddVoterRequest {
-  const place = address === undefined ? { host: '', port: 0 } : parsed(address);
-  return { id, directoryId, ...place, timeoutMs };
+  const machineField = address === undefined ? { host: '', port: 0 } : parsed(address);
+  return { id, directoryId, ...machineField, timeoutMs };
 }
 
 function parsed(address: string): { readonly host: string; readonly port: number } {

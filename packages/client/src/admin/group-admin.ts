@@ -49,11 +49,11 @@ export class GroupAdmin {
   ): Promise<readonly GroupListing[]> {
     const leftMs = this.#countdown(options);
     const count = await offsetsPartitions(this.#router, leftMs());
-    const places = Array.from({ length: count }, (_, partition) => ({ topic: CONSUMER_OFFSETS_TOPIC, partition }));
+    const partitions = Array.from({ length: count }, (_, partition) => ({ topic: CONSUMER_OFFSETS_TOPIC, partition }));
     const request = { states: toWireStates(options.states ?? []) };
     // Use a coordinator's list only for the partitions it was queried for. Other coordinators list the rest.
     const outcomes = await callLeaders<TopicPartition, PartitionGroups>(this.#router, {
-      entries: places,
+      entries: partitions,
       timeoutMs: leftMs(),
       send: async (channel, entries, call) => {
         const { groups, errors } = await channel.client(v1.GroupServiceDefinition).listGroups(request, call);
@@ -70,8 +70,8 @@ export class GroupAdmin {
 
   async describe(groupIds: readonly string[], options: AdminCallOptions): Promise<readonly GroupDescription[]> {
     const timeoutMs = this.#timeoutMs(options);
-    const outcomes = await callCoordinators(this.#router, groupIds, timeoutMs, async (client, asked, call) => {
-      return (await client.describeGroups({ groupIds: asked }, call)).groups;
+    const outcomes = await callCoordinators(this.#router, groupIds, timeoutMs, async (client, requested, call) => {
+      return (await client.describeGroups({ groupIds: requested }, call)).groups;
     });
     return allOf(outcomes).map(fromWireGroup);
   }
@@ -79,13 +79,13 @@ export class GroupAdmin {
   async delete(groupIds: readonly string[], options: AdminCallOptions): Promise<void> {
     const timeoutMs = this.#timeoutMs(options);
     const tried = new Set<string>();
-    const outcomes = await callCoordinators(this.#router, groupIds, timeoutMs, async (client, asked, call) => {
-      const again = asked.map((groupId) => tried.has(groupId));
-      for (const groupId of asked) tried.add(groupId);
-      const { results } = await client.deleteGroups({ groupIds: asked }, call);
+    const outcomes = await callCoordinators(this.#router, groupIds, timeoutMs, async (client, requested, call) => {
+      const isRetry = requested.map((groupId) => tried.has(groupId));
+      for (const groupId of requested) tried.add(groupId);
+      const { results } = await client.deleteGroups({ groupIds: requested }, call);
       // An earlier attempt may have deleted the group, if its response was lost or its coordinator lost leadership.
       return results.map((result, index) =>
-        again[index] === true && isGone(result) ? { ...result, error: undefined } : result,
+        isRetry[index] === true && isRemoved(result) ? { ...result, error: undefined } : result,
       );
     });
     allOf(outcomes);
@@ -138,19 +138,22 @@ export class GroupAdmin {
     const leftMs = this.#countdown(options);
     const [group] = await this.describe([groupId], options);
     const members = group?.members ?? [];
-    const leavers = named?.map(
+    const leavingMembers = named?.map(
       (name) => members.find((member) => isNamed(member, name)) ?? unknownMember(groupId, name),
     );
-    const outcomes = (leavers ?? members).map(async (leaver) => {
-      if (leaver instanceof BarnabasError) return leaver;
-      const { memberId, instanceId } = leaver;
+    const outcomes = (leavingMembers ?? members).map(async (leavingMember) => {
+      if (leavingMember instanceof BarnabasError) return leavingMember;
+      const { memberId, instanceId } = leavingMember;
       try {
         await this.#call(groupId, { timeoutMs: leftMs() }, (client, call) => {
           switch (group?.protocolType) {
             case '':
-              return client.consumerGroupHeartbeat(leavingFor(groupId, memberId), call);
+              return client.consumerGroupHeartbeat(leaveRequestFor(groupId, memberId), call);
             case 'streams':
-              return (client as WholeGroupClient).streamsGroupHeartbeat(taskWorkerLeaving(groupId, memberId), call);
+              return (client as WholeGroupClient).streamsGroupHeartbeat(
+                streamsLeaveRequestFor(groupId, memberId),
+                call,
+              );
             default:
               return client.leaveGroup({ groupId, memberId, instanceId }, call);
           }
@@ -201,7 +204,7 @@ interface PartitionGroups {
   readonly error: v1.Error | undefined;
 }
 
-function isGone({ error }: v1.DeletedGroup): boolean {
+function isRemoved({ error }: v1.DeletedGroup): boolean {
   return error !== undefined && errorFromProto(error).errorName === 'GROUP_ID_NOT_FOUND';
 }
 
@@ -223,12 +226,12 @@ function unknownMember(groupId: string, name: GroupMemberName): BarnabasError {
 }
 
 /** A leave request on behalf of a member, valid whichever of its streams is open. */
-function leavingFor(groupId: string, memberId: string): v1.ConsumerGroupHeartbeatRequest {
+function leaveRequestFor(groupId: string, memberId: string): v1.ConsumerGroupHeartbeatRequest {
   return v1.ConsumerGroupHeartbeatRequest.create({ groupId, memberId, memberEpoch: -1, incarnation: 2 ** 31 - 1 });
 }
 
 /** The equivalent request for a streams instance whose tasks the coordinator assigns. */
-function taskWorkerLeaving(groupId: string, memberId: string): v1.StreamsGroupHeartbeatRequest {
+function streamsLeaveRequestFor(groupId: string, memberId: string): v1.StreamsGroupHeartbeatRequest {
   return v1.StreamsGroupHeartbeatRequest.create({ groupId, memberId, memberEpoch: -1 });
 }
 

@@ -57,10 +57,10 @@ export async function callCoordinators<Result extends GroupResult>(
     callLeaders<(typeof entries)[number], Result>(router, {
       entries: chunk,
       timeoutMs: leftMs(),
-      send: (channel, asked, options) =>
+      send: (channel, requested, options) =>
         send(
           channel.client(v1.GroupServiceDefinition),
-          asked.map(({ groupId }) => groupId),
+          requested.map(({ groupId }) => groupId),
           options,
         ),
     }),

@@ -14,7 +14,7 @@ export interface GroupOffsets {
 }
 
 /** Maximum number of lookups per request to a leader, which accepts twice as many. */
-const MAX_QUESTIONS = 5_000;
+const MAX_OFFSET_QUERIES = 5_000;
 
 /** How long to wait for a leader. Partial results are still useful, especially during an outage. */
 const LEADERS_TIMEOUT_MS = 5_000;
@@ -28,9 +28,9 @@ export async function lagOf(
   timeoutMs: number,
 ): Promise<readonly GroupLag[]> {
   const rows = groups.map(rowsOf);
-  const questions = rows.flat().flatMap(questionsOf);
-  const answers = (await ask(router, questions, Math.min(timeoutMs, LEADERS_TIMEOUT_MS))).values();
-  const next = () => answers.next().value as FoundOffset | BarnabasError;
+  const queries = rows.flat().flatMap(offsetQueriesOf);
+  const responses = (await ask(router, queries, Math.min(timeoutMs, LEADERS_TIMEOUT_MS))).values();
+  const next = () => responses.next().value as FoundOffset | BarnabasError;
   const now = router.environment.clock.now();
   return groups.map(({ group }, index) => ({
     ...group,
@@ -66,23 +66,23 @@ function rowsOf({ group, offsets }: GroupOffsets): readonly Row[] {
   );
 }
 
-function questionsOf({ partition: { topic, partition }, offset }: Row): readonly OffsetQuery[] {
+function offsetQueriesOf({ partition: { topic, partition }, offset }: Row): readonly OffsetQuery[] {
   const end: OffsetQuery = { topic, partition, spec: 'latest', lagFrom: offset?.offset };
   return offset === undefined ? [end] : [end, { topic, partition, spec: { atOffset: offset.offset } }];
 }
 
 async function ask(
   router: ClusterRouter,
-  questions: readonly OffsetQuery[],
+  queries: readonly OffsetQuery[],
   timeoutMs: number,
 ): Promise<readonly (FoundOffset | BarnabasError)[]> {
-  const answers: (FoundOffset | BarnabasError)[] = [];
+  const responses: (FoundOffset | BarnabasError)[] = [];
   const leftMs = countdown(router.environment.clock, timeoutMs);
-  for (let at = 0; at < questions.length; at += MAX_QUESTIONS) {
+  for (let at = 0; at < queries.length; at += MAX_OFFSET_QUERIES) {
     const options = { isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED, timeoutMs: leftMs() };
-    answers.push(...(await listEachOffset(router, questions.slice(at, at + MAX_QUESTIONS), options)));
+    responses.push(...(await listEachOffset(router, queries.slice(at, at + MAX_OFFSET_QUERIES), options)));
   }
-  return answers;
+  return responses;
 }
 
 function toLag(
@@ -91,7 +91,7 @@ function toLag(
   first: FoundOffset | BarnabasError | undefined,
   now: number,
 ): PartitionLag {
-  const error = [end, first].find((answer) => answer instanceof BarnabasError);
+  const error = [end, first].find((response) => response instanceof BarnabasError);
   const logEndOffset = end instanceof BarnabasError ? undefined : end.offset;
   const committedOffset = offset?.offset;
   const isKnown = logEndOffset !== undefined && committedOffset !== undefined;

@@ -53,6 +53,6 @@ export interface ReplicaLogDir {
   readonly logDir: string;
 }
 
-export function fromWireLogDirs({ error, ...answer }: v1.BrokerLogDirs): BrokerLogDirs {
-  return { ...answer, error: error === undefined ? undefined : errorFromProto(error) };
+export function fromWireLogDirs({ error, ...response }: v1.BrokerLogDirs): BrokerLogDirs {
+  return { ...response, error: error === undefined ? undefined : errorFromProto(error) };
 }

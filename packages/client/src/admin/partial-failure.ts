@@ -17,7 +17,7 @@ export class PartialFailureError<T> extends BarnabasError {
 }
 
 /** Maximum number of distinct errors in the message. `results` has all of them. */
-const MOST_TEXTS = 5;
+const MAX_MESSAGES = 5;
 
 /** Deduplicates errors: when a broker is down, a thousand partitions may fail for the same reason. */
 function textOf(failures: readonly BarnabasError[]): string {
@@ -27,8 +27,8 @@ function textOf(failures: readonly BarnabasError[]): string {
     times.set(text, (times.get(text) ?? 0) + 1);
   }
   const texts = [...times].map(([text, n]) => (n === 1 ? text : `${text} (${n} times)`));
-  const rest = texts.length - MOST_TEXTS;
-  return texts.slice(0, MOST_TEXTS).join('; ') + (rest > 0 ? `; and ${rest} more` : '');
+  const rest = texts.length - MAX_MESSAGES;
+  return texts.slice(0, MAX_MESSAGES).join('; ') + (rest > 0 ? `; and ${rest} more` : '');
 }
 
 /** Returns the results if all succeeded. If there is only one item, its error is thrown unwrapped. */

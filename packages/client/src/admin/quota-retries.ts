@@ -7,7 +7,7 @@ import type { v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
 import { countdown, sleep } from '../cluster/backoff.js';
 
-interface Answer<R> {
+interface CallResult<R> {
   readonly results: readonly R[];
   readonly throttleTimeMs?: number | undefined;
 }
@@ -25,20 +25,20 @@ const MIN_WAIT_MS = 100;
 /** Results are in the order of `wanted`. Items still throttled at the timeout keep their THROTTLING_QUOTA_EXCEEDED. */
 export async function withQuotaRetries<W, R extends { readonly error?: v1.Error | undefined }>(
   wanted: readonly W[],
-  send: (wanted: W[], timeoutMs: number) => Promise<Answer<R>>,
+  send: (wanted: W[], timeoutMs: number) => Promise<CallResult<R>>,
   { environment, timeoutMs, retryOnQuotaViolation = true }: QuotaRetryOptions,
 ): Promise<readonly R[]> {
   const leftMs = countdown(environment.clock, timeoutMs);
   const results: R[] = [];
   let open = wanted.map((one, index) => ({ one, index }));
   for (;;) {
-    const answer = await send(
+    const response = await send(
       open.map(({ one }) => one),
       leftMs(),
     );
-    for (const [at, result] of answer.results.entries()) results[open[at]?.index ?? at] = result;
+    for (const [at, result] of response.results.entries()) results[open[at]?.index ?? at] = result;
     open = open.filter(({ index }) => results[index]?.error?.code === ERRORS.THROTTLING_QUOTA_EXCEEDED.code);
-    const waitMs = Math.max(MIN_WAIT_MS, answer.throttleTimeMs ?? 0);
+    const waitMs = Math.max(MIN_WAIT_MS, response.throttleTimeMs ?? 0);
     if (!retryOnQuotaViolation || open.length === 0 || waitMs >= leftMs()) return results;
     await sleep(environment.timers, waitMs);
   }

@@ -135,11 +135,11 @@ function messageOf({ text, type = 'AVRO', references = [] }: NewSchema): v1.Sche
   return v1.Schema.create({ type: v1.SchemaType[type], text, references: [...references] });
 }
 
-function registered(answer: {
+function registered(response: {
   readonly schema: v1.Schema | undefined;
   readonly version: v1.SchemaVersion | undefined;
 }): RegisteredSchema {
-  const { type, text, references } = v1.Schema.create(answer.schema);
-  const { id, subject, version } = v1.SchemaVersion.create(answer.version);
+  const { type, text, references } = v1.Schema.create(response.schema);
+  const { id, subject, version } = v1.SchemaVersion.create(response.version);
   return { id, subject, version, type: NAMES[type] ?? 'AVRO', text, references };
 }

@@ -21,14 +21,14 @@ export async function supportTopicsAmong(
   admin: Pick<Admin, 'listGroups'>,
   names: readonly string[],
 ): Promise<ReadonlySet<string>> {
-  const doubtful = names.filter((name) => STREAMS_SUFFIX.test(name) && !isSupportTopic(name));
+  const ambiguous = names.filter((name) => STREAMS_SUFFIX.test(name) && !isSupportTopic(name));
   // If the groups cannot be listed, the ambiguous topics stay visible.
-  const groups = doubtful.length === 0 ? [] : await admin.listGroups({ timeoutMs: 2_000 }).catch(() => []);
+  const groups = ambiguous.length === 0 ? [] : await admin.listGroups({ timeoutMs: 2_000 }).catch(() => []);
   const isOwned = (name: string) => {
     const stem = name.replace(STREAMS_SUFFIX, '');
     return groups.some(({ groupId }) => stem.startsWith(`${groupId}-`));
   };
-  return new Set([...names.filter(isSupportTopic), ...doubtful.filter(isOwned)]);
+  return new Set([...names.filter(isSupportTopic), ...ambiguous.filter(isOwned)]);
 }
 
 /** Lists the topics that users created for their own records. */

@@ -4,10 +4,10 @@
  *
  *   unknown ──probe──▶ up ──failed──▶ unknown
  *      │ probe fails: back off and probe again; on the second consecutive failure ▼
- *   detour: through the bootstrap node for DETOUR_MS, then unknown
+ *   detour: through the bootstrap node for FALLBACK_ROUTE_MS, then unknown
  *      │ the bootstrap node has stale metadata: unknown
  *      │ the bootstrap node does not forward requests (it is a broker) ▼
- *   barred: like unknown, but no detour for DETOUR_MS
+ *   barred: like unknown, but no detour for FALLBACK_ROUTE_MS
  *
  * A probe is one small call. It detects a broker that accepts connections but never responds within
  * socket.connection.setup.timeout.ms rather than request.timeout.ms. It also prevents writes to an address that now
@@ -36,8 +36,8 @@ export interface BrokerEndpointsParts {
   readonly options: ConnectionOptions;
 }
 
-const DETOUR_MS = 30_000;
-const PROBES_BEFORE_DETOUR = 2;
+const FALLBACK_ROUTE_MS = 30_000;
+const PROBES_BEFORE_FALLBACK = 2;
 
 type State =
   | { readonly kind: 'unknown' }
@@ -45,16 +45,16 @@ type State =
   | { readonly kind: 'up' }
   | { readonly kind: 'detour'; readonly via: string; readonly untilMs: number };
 
-interface Known {
+interface BrokerState {
   address: string;
   state: State;
   failures: number;
-  noDetourUntilMs: number;
+  noFallbackUntilMs: number;
 }
 
 export class BrokerEndpoints {
   readonly #parts: BrokerEndpointsParts;
-  readonly #known = new Map<number, Known>();
+  readonly #known = new Map<number, BrokerState>();
   readonly #changed = new Listeners();
   #closed = false;
 
@@ -71,7 +71,7 @@ export class BrokerEndpoints {
       view.requestRefresh();
       return undefined;
     }
-    const known = this.#know(brokerId, address);
+    const known = this.#stateOf(brokerId, address);
     switch (known.state.kind) {
       case 'up':
         return { brokerId, address, isDirect: true };
@@ -103,10 +103,10 @@ export class BrokerEndpoints {
   }
 
   /** Reports that the node used as a detour does not forward requests. */
-  doesNotPassOn({ brokerId, isDirect }: Endpoint): void {
+  reportCannotForward({ brokerId, isDirect }: Endpoint): void {
     const known = this.#known.get(brokerId);
     if (isDirect || known === undefined || known.state.kind !== 'detour') return;
-    known.noDetourUntilMs = this.#now() + DETOUR_MS;
+    known.noFallbackUntilMs = this.#now() + FALLBACK_ROUTE_MS;
     known.state = { kind: 'unknown' };
   }
 
@@ -125,25 +125,25 @@ export class BrokerEndpoints {
     this.#closed = true;
   }
 
-  #know(brokerId: number, address: string): Known {
+  #stateOf(brokerId: number, address: string): BrokerState {
     const known = this.#known.get(brokerId);
     if (known?.address === address) return known;
-    const fresh: Known = { address, state: { kind: 'unknown' }, failures: 0, noDetourUntilMs: 0 };
+    const fresh: BrokerState = { address, state: { kind: 'unknown' }, failures: 0, noFallbackUntilMs: 0 };
     this.#known.set(brokerId, fresh);
     return fresh;
   }
 
-  async #probe(known: Known): Promise<void> {
+  async #probe(known: BrokerState): Promise<void> {
     const { pool, options, view } = this.#parts;
     try {
-      const answer = await pool
+      const response = await pool
         .channel(known.address)
         .client(v1.MetadataServiceDefinition)
         .getMetadata(
           { topics: [], allowAutoTopicCreation: false, brokersOnly: true },
           { timeoutMs: options.socketConnectionSetupTimeoutMs },
         );
-      if (view.clusterId !== '' && answer.clusterId !== view.clusterId) throw otherCluster(known.address);
+      if (view.clusterId !== '' && response.clusterId !== view.clusterId) throw otherCluster(known.address);
     } catch (error) {
       this.#probeFailed(known, toBarnabasError(error));
       return;
@@ -154,12 +154,12 @@ export class BrokerEndpoints {
     this.#announce();
   }
 
-  #probeFailed(known: Known, error: BarnabasError): void {
+  #probeFailed(known: BrokerState, error: BarnabasError): void {
     const { environment, options, pool, view } = this.#parts;
     known.failures++;
     pool.failed(known.address);
     view.requestRefresh();
-    if (this.#takeDetour(known, error)) return;
+    if (this.#routeViaBootstrap(known, error)) return;
     const policy = { baseMs: options.reconnectBackoffMs, maxMs: options.reconnectBackoffMaxMs };
     environment.timers.after(backoffMs(policy, known.failures, environment.random), () => {
       known.state = { kind: 'unknown' };
@@ -168,12 +168,12 @@ export class BrokerEndpoints {
   }
 
   /** Routes through a bootstrap node, if there is one that might forward requests. */
-  #takeDetour(known: Known, error: BarnabasError): boolean {
+  #routeViaBootstrap(known: BrokerState, error: BarnabasError): boolean {
     const { environment, pool } = this.#parts;
     const via = pool.bootstrapOtherThan(known.address);
-    const isBarred = this.#now() < known.noDetourUntilMs;
-    if (known.failures < PROBES_BEFORE_DETOUR || isBarred || via === undefined) return false;
-    known.state = { kind: 'detour', via, untilMs: this.#now() + DETOUR_MS };
+    const isFallbackDisabled = this.#now() < known.noFallbackUntilMs;
+    if (known.failures < PROBES_BEFORE_FALLBACK || isFallbackDisabled || via === undefined) return false;
+    known.state = { kind: 'detour', via, untilMs: this.#now() + FALLBACK_ROUTE_MS };
     environment.logger.warn('Broker is unreachable at its advertised address; routing through the bootstrap address', {
       address: known.address,
       via,

@@ -105,7 +105,7 @@ export class ClusterRouter {
   /** Updates metadata and routing after the endpoint rejected a request for a partition. */
   reportRefusal(endpoint: Endpoint, { topic, partition }: TopicPartition, error: BarnabasError): void {
     const isElsewhere = error.errorName === 'NOT_LEADER_OR_FOLLOWER' || error.errorName === 'NOT_COORDINATOR';
-    if (isElsewhere) this.#endpoints.doesNotPassOn(endpoint);
+    if (isElsewhere) this.#endpoints.reportCannotForward(endpoint);
     if (error.errorName === 'UNKNOWN_LEADER_EPOCH') {
       // Either the node's metadata is stale, or the topic was recreated and ours describes the deleted one.
       this.#endpoints.isBehind(endpoint);
@@ -115,8 +115,8 @@ export class ClusterRouter {
     const leader = currentLeaderOf(error);
     if (leader !== undefined) {
       const known = this.view.topic(topic)?.partitions[partition];
-      const isBelieved = known?.leader === endpoint.brokerId && leader.leaderEpoch < known.leaderEpoch;
-      if (isBelieved) this.view.doubtLeader(topic, partition);
+      const isHintOutdated = known?.leader === endpoint.brokerId && leader.leaderEpoch < known.leaderEpoch;
+      if (isHintOutdated) this.view.doubtLeader(topic, partition);
       this.view.learnLeader(topic, partition, leader);
     }
     if (error.action === 'refresh-metadata' || error.action === 'retry-elsewhere') this.view.requestRefresh();

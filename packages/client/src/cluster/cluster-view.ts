@@ -80,10 +80,10 @@ export function withLeader(
 /** Returns the topic with the partition reverted to its fetched metadata; undefined if no newer leader was learned. */
 export function withoutLearned(
   topic: TopicMetadata,
-  told: TopicMetadata | undefined,
+  fetched: TopicMetadata | undefined,
   partition: number,
 ): TopicMetadata | undefined {
-  const [known, before] = [topic.partitions[partition], told?.partitions[partition]];
+  const [known, before] = [topic.partitions[partition], fetched?.partitions[partition]];
   if (known === undefined || before === undefined || known.leaderEpoch <= before.leaderEpoch) return undefined;
   return { ...topic, partitions: topic.partitions.with(partition, before) };
 }

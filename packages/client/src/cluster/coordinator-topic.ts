@@ -2,7 +2,7 @@
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { ClusterRouter } from './cluster-router.js';
 import type { TopicMetadata } from './cluster-view.js';
-import { whenNews } from './news.js';
+import { waitForMetadataUpdate } from './metadata-updates.js';
 
 /**
  * Call it after a broker has been asked to create the topic: that broker may know the topic before this node does.
@@ -18,7 +18,7 @@ export async function coordinatorTopic(router: ClusterRouter, name: string, time
     } catch (error) {
       if (toBarnabasError(error).errorName !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error;
     }
-    await whenNews(router, Math.max(0, Math.min(leftMs(), options.retryBackoffMaxMs)));
+    await waitForMetadataUpdate(router, Math.max(0, Math.min(leftMs(), options.retryBackoffMaxMs)));
   } while (leftMs() > 0 && !router.isClosed);
   throw new BarnabasError(
     'COORDINATOR_NOT_AVAILABLE',

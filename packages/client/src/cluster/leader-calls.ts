@@ -11,7 +11,7 @@ import { backoffMs } from './backoff.js';
 import type { Endpoint } from './broker-endpoints.js';
 import type { ClusterRouter } from './cluster-router.js';
 import { isUnreachable } from './node-pool.js';
-import { whenNews } from './news.js';
+import { waitForMetadataUpdate } from './metadata-updates.js';
 import { ReportLimit } from './report-limit.js';
 import { leaderNotice, waitsOf } from './waits.js';
 
@@ -49,7 +49,7 @@ export async function callLeaders<Entry extends TopicPartition, Result extends E
 ): Promise<(Result | BarnabasError)[]> {
   const run = new LeaderCallRun(router, call);
   await run.ensureTopics();
-  await run.askUntilDone();
+  await run.runToCompletion();
   return call.entries.map((entry) => run.outcome(entry));
 }
 
@@ -82,22 +82,22 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
     await Promise.all([...new Set(entries.map(({ topic }) => topic))].map(ensure));
   }
 
-  async askUntilDone(): Promise<void> {
+  async runToCompletion(): Promise<void> {
     const { environment, options } = this.#router;
     const policy = { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs };
     for (let rounds = 1; this.#open.size > 0; rounds++) {
       await this.#round();
-      if (rounds > 1) this.#closeImpossible();
+      if (rounds > 1) this.#failUnknownPartitions();
       const leftMs = this.#deadlineMs - this.#now();
       if (this.#open.size === 0 || leftMs <= 0 || this.#router.isClosed) return;
-      this.#tellOfWaiting();
-      await whenNews(this.#router, Math.min(leftMs, backoffMs(policy, rounds, environment.random)));
+      this.#reportWaiting();
+      await waitForMetadataUpdate(this.#router, Math.min(leftMs, backoffMs(policy, rounds, environment.random)));
       // Another attempt could only time out, which would hide the real error.
       if (this.#now() >= this.#deadlineMs) return;
     }
   }
 
-  #tellOfWaiting(): void {
+  #reportWaiting(): void {
     const [entry] = this.#open;
     if (entry === undefined) return;
     const name = partitionName(entry.topic, entry.partition);
@@ -139,7 +139,7 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
   }
 
   #take(endpoint: Endpoint, entry: Entry, result: Result | undefined): void {
-    if (result === undefined) this.#close(entry, leftOut(entry));
+    if (result === undefined) this.#close(entry, missingResult(entry));
     else if (result.error === undefined) this.#close(entry, result);
     else this.#fail(endpoint, entry, errorFromProto(result.error));
   }
@@ -151,7 +151,7 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
   }
 
   /** Fails the entries whose partition still does not exist after a metadata refresh. */
-  #closeImpossible(): void {
+  #failUnknownPartitions(): void {
     for (const entry of this.#open) {
       const count = this.#router.view.topic(entry.topic)?.partitions.length;
       if (count !== undefined && entry.partition >= count) this.#close(entry, noSuchPartition(entry, count));
@@ -168,7 +168,7 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
   }
 }
 
-function leftOut({ topic, partition }: TopicPartition): BarnabasError {
+function missingResult({ topic, partition }: TopicPartition): BarnabasError {
   return new BarnabasError('UNKNOWN_SERVER_ERROR', `The response has no entry for ${partitionName(topic, partition)}`);
 }
 

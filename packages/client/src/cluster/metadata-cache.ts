@@ -41,13 +41,13 @@ export class MetadataCache implements ClusterView {
   readonly #parts: MetadataCacheParts;
   readonly #topics = new Map<string, TopicMetadata>();
   /** The topics as fetched, without the leaders recorded by `learnLeader`. */
-  readonly #told = new Map<string, TopicMetadata>();
-  readonly #refusals = new Map<string, TopicRefusal>();
+  readonly #fetchedTopics = new Map<string, TopicMetadata>();
+  readonly #topicErrors = new Map<string, TopicRefusal>();
   /** The metadata offset as of which each topic is current. Retained for deleted topics. */
   readonly #topicOffsets = new Map<string, number>();
   readonly #brokers = new Map<number, BrokerNode>();
   #brokersOffset = -1;
-  readonly #asked = new Set<string>();
+  readonly #requestedTopics = new Set<string>();
   readonly #changed = new Listeners();
   #clusterId = '';
   #watch: Watch | undefined;
@@ -55,7 +55,7 @@ export class MetadataCache implements ClusterView {
   #watchFailures = 0;
   #watchTimer: Timer | undefined;
   #ageTimer: Timer | undefined;
-  #lastHeardMs = 0;
+  #lastResponseMs = 0;
   #refreshing: Promise<void> | undefined;
   #refreshTimer: Timer | undefined;
   #lastRefreshMs = Number.NEGATIVE_INFINITY;
@@ -83,7 +83,7 @@ export class MetadataCache implements ClusterView {
   }
 
   refusal(name: string): TopicRefusal | undefined {
-    return this.#refusals.get(name);
+    return this.#topicErrors.get(name);
   }
 
   broker(id: number): BrokerNode | undefined {
@@ -96,7 +96,7 @@ export class MetadataCache implements ClusterView {
 
   /** Opens the watch. Called once. */
   start(): void {
-    this.#lastHeardMs = this.#now();
+    this.#lastResponseMs = this.#now();
     this.#armAgeTimer(this.#parts.options.metadataMaxAgeMs);
     this.#openWatch();
   }
@@ -131,7 +131,7 @@ export class MetadataCache implements ClusterView {
       if (this.#closed) throw new BarnabasError('INVALID_REQUEST', 'The client is closed');
       // A final attempt with almost no time left is less informative than the previous response.
       const cause = error?.errorName === 'REQUEST_TIMED_OUT' ? (previous ?? error) : error;
-      if (this.#now() + pauseMs >= deadline) throw cause ?? notKnown(name, timeoutMs);
+      if (this.#now() + pauseMs >= deadline) throw cause ?? unknownTopicError(name, timeoutMs);
       previous = error;
       await this.#pauseUntilKnown(name, pauseMs);
     }
@@ -148,9 +148,9 @@ export class MetadataCache implements ClusterView {
 
   doubtLeader(topic: string, partition: number): void {
     const known = this.#topics.get(topic);
-    const told = known && withoutLearned(known, this.#told.get(topic), partition);
-    if (told === undefined) return;
-    this.#topics.set(topic, told);
+    const fetched = known && withoutLearned(known, this.#fetchedTopics.get(topic), partition);
+    if (fetched === undefined) return;
+    this.#topics.set(topic, fetched);
     this.#changed.call();
   }
 
@@ -174,7 +174,7 @@ export class MetadataCache implements ClusterView {
   }
 
   async #refresh(): Promise<void> {
-    const topics = this.#parts.topics === 'all' ? [] : [...this.#asked];
+    const topics = this.#parts.topics === 'all' ? [] : [...this.#requestedTopics];
     const brokersOnly = this.#parts.topics === 'asked' && topics.length === 0;
     const error = await this.#fetch(
       { topics, allowAutoTopicCreation: false, brokersOnly },
@@ -183,23 +183,27 @@ export class MetadataCache implements ClusterView {
     if (error !== undefined) throw error;
   }
 
-  /** Fetches and applies metadata. Returns the error of the call, or of the topic `about`. */
-  async #fetch(request: v1.GetMetadataRequest, timeoutMs: number, about?: string): Promise<BarnabasError | undefined> {
+  /** Fetches and applies metadata. Returns the error of the call, or of the topic `topicName`. */
+  async #fetch(
+    request: v1.GetMetadataRequest,
+    timeoutMs: number,
+    topicName?: string,
+  ): Promise<BarnabasError | undefined> {
     try {
       const response = await this.#parts.pool.call(
         (channel, options) => channel.client(v1.MetadataServiceDefinition).getMetadata(request, options),
         { timeoutMs: Math.max(1, timeoutMs) },
       );
-      this.#lastHeardMs = this.#now();
-      this.#applyAnswer(response);
-      const topic = response.topics.find(({ name }) => name === about);
+      this.#lastResponseMs = this.#now();
+      this.#applyResponse(response);
+      const topic = response.topics.find(({ name }) => name === topicName);
       return topic?.error === undefined ? undefined : errorFromProto(topic.error);
     } catch (error) {
       return toBarnabasError(error);
     }
   }
 
-  #applyAnswer(response: v1.GetMetadataResponse): void {
+  #applyResponse(response: v1.GetMetadataResponse): void {
     const { metadataOffset } = response;
     this.#checkCluster(response.clusterId);
     if (metadataOffset >= this.#brokersOffset) this.#brokers.clear();
@@ -211,7 +215,7 @@ export class MetadataCache implements ClusterView {
   #applyWatch(message: v1.WatchMetadataResponse): void {
     const { metadataOffset } = message;
     this.#checkCluster(message.clusterId);
-    if (message.full) this.#forgetMissing(message);
+    if (message.full) this.#removeMissing(message);
     if (metadataOffset >= this.#brokersOffset) {
       for (const id of message.removedBrokers) this.#brokers.delete(id);
     }
@@ -222,7 +226,7 @@ export class MetadataCache implements ClusterView {
   }
 
   /** Removes everything that is missing from a full snapshot. */
-  #forgetMissing({ topics, metadataOffset }: v1.WatchMetadataResponse): void {
+  #removeMissing({ topics, metadataOffset }: v1.WatchMetadataResponse): void {
     if (metadataOffset >= this.#brokersOffset) this.#brokers.clear();
     const named = new Set(topics.map(({ name }) => name));
     const covered = this.#parts.topics === 'all' ? [...this.#topics.keys()] : this.#watched;
@@ -253,27 +257,27 @@ export class MetadataCache implements ClusterView {
   #putTopics(topics: readonly v1.Topic[], asOf: number): void {
     for (const { name, topicId, internal, partitions, error } of topics) {
       const code = error?.code ?? 0;
-      this.#refusals.delete(name);
+      this.#topicErrors.delete(name);
       if (code === ERRORS.UNKNOWN_TOPIC_OR_PARTITION.code) this.#removeTopic(name, asOf);
-      else if (code === 0 && this.#isNews(name, asOf)) {
-        const told = { name, topicId, internal, partitions };
-        this.#told.set(name, told);
-        this.#topics.set(name, this.#withLearnedLeaders(told));
+      else if (code === 0 && this.#isNewer(name, asOf)) {
+        const fetched = { name, topicId, internal, partitions };
+        this.#fetchedTopics.set(name, fetched);
+        this.#topics.set(name, this.#withLearnedLeaders(fetched));
       } else if (error !== undefined) {
-        const refusal = errorFromProto(error);
-        if (!refusal.retriable) this.#refusals.set(name, { error: refusal, atMs: this.#now() });
+        const rejection = errorFromProto(error);
+        if (!rejection.retriable) this.#topicErrors.set(name, { error: rejection, atMs: this.#now() });
       }
     }
   }
 
   /** Keeps learned leaders that are newer than the ones in this response. */
-  #withLearnedLeaders(told: TopicMetadata): TopicMetadata {
-    const known = this.#topics.get(told.name);
-    if (known?.topicId !== told.topicId) return told;
+  #withLearnedLeaders(fetched: TopicMetadata): TopicMetadata {
+    const known = this.#topics.get(fetched.name);
+    if (known?.topicId !== fetched.topicId) return fetched;
     return known.partitions.reduce((topic, { partition, leader, leaderEpoch }) => {
       const learned = withLeader(topic, partition, { leaderId: leader, leaderEpoch });
       return learned ?? topic;
-    }, told);
+    }, fetched);
   }
 
   /**
@@ -281,20 +285,20 @@ export class MetadataCache implements ClusterView {
    * ignored.
    */
   #removeTopic(name: string, asOf: number): void {
-    if (!this.#isNews(name, asOf)) return;
+    if (!this.#isNewer(name, asOf)) return;
     this.#topics.delete(name);
-    this.#told.delete(name);
+    this.#fetchedTopics.delete(name);
   }
 
-  #isNews(topic: string, asOf: number): boolean {
+  #isNewer(topic: string, asOf: number): boolean {
     if (asOf < (this.#topicOffsets.get(topic) ?? -1)) return false;
     this.#topicOffsets.set(topic, asOf);
     return true;
   }
 
   #ask(name: string): void {
-    if (this.#parts.topics === 'all' || this.#asked.has(name)) return;
-    this.#asked.add(name);
+    if (this.#parts.topics === 'all' || this.#requestedTopics.has(name)) return;
+    this.#requestedTopics.add(name);
     this.#watchTimer ??= this.#parts.environment.timers.after(WIDEN_WATCH_AFTER_MS, () => this.#openWatch());
   }
 
@@ -302,7 +306,7 @@ export class MetadataCache implements ClusterView {
   #openWatch(): void {
     this.#watchTimer?.cancel();
     this.#watchTimer = undefined;
-    const topics = this.#parts.topics === 'all' ? [] : [...this.#asked];
+    const topics = this.#parts.topics === 'all' ? [] : [...this.#requestedTopics];
     if (this.#closed || (this.#parts.topics === 'asked' && topics.length === 0)) return;
     const previous = this.#watch;
     this.#watch = undefined;
@@ -324,7 +328,7 @@ export class MetadataCache implements ClusterView {
 
   #onWatchMessage(address: string, message: v1.WatchMetadataResponse): void {
     this.#watchFailures = 0;
-    this.#lastHeardMs = this.#now();
+    this.#lastResponseMs = this.#now();
     this.#parts.pool.succeeded(address);
     try {
       this.#applyWatch(message);
@@ -352,7 +356,7 @@ export class MetadataCache implements ClusterView {
   #armAgeTimer(delayMs: number): void {
     const { metadataMaxAgeMs } = this.#parts.options;
     this.#ageTimer = this.#parts.environment.timers.after(delayMs, () => {
-      const leftMs = this.#lastHeardMs + metadataMaxAgeMs - this.#now();
+      const leftMs = this.#lastResponseMs + metadataMaxAgeMs - this.#now();
       if (leftMs <= 0) this.requestRefresh();
       this.#armAgeTimer(leftMs <= 0 ? metadataMaxAgeMs : leftMs);
     });
@@ -397,7 +401,7 @@ function missingTopicNotice(topic: string, error: BarnabasError | undefined): Wa
   };
 }
 
-function notKnown(topic: string, timeoutMs: number): BarnabasError {
+function unknownTopicError(topic: string, timeoutMs: number): BarnabasError {
   return new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
     `Topic ${topic} is not present in metadata after ${timeoutMs} ms. Create the topic, or check its name.`,

@@ -38,9 +38,9 @@ export class NodePool {
   #others: readonly string[] = [];
   #current = 0;
   #closed = false;
-  readonly #answering = new Set<string>();
+  readonly #responsive = new Set<string>();
   /** The error from probing a node that has never responded. */
-  #silence: BarnabasError | undefined;
+  #probeError: BarnabasError | undefined;
 
   constructor(parts: NodePoolParts) {
     this.#parts = parts;
@@ -65,7 +65,7 @@ export class NodePool {
   /** Returns a different bootstrap address, preferably a responsive one, or undefined if there is none. */
   bootstrapOtherThan(address: string): string | undefined {
     const others = this.bootstrap.filter((other) => other !== address);
-    return others.find((other) => this.#answering.has(other)) ?? others[0];
+    return others.find((other) => this.#responsive.has(other)) ?? others[0];
   }
 
   /** Sets the brokers to fall back on when the bootstrap nodes do not respond. */
@@ -79,13 +79,13 @@ export class NodePool {
 
   /** Reports that the node responded. */
   succeeded(address: string): void {
-    this.#silence = undefined;
-    this.#answering.add(address);
+    this.#probeError = undefined;
+    this.#responsive.add(address);
   }
 
   /** Reports that the node is unreachable. If it was the current node, moves on to the next. */
   failed(address: string): void {
-    this.#answering.delete(address);
+    this.#responsive.delete(address);
     if (this.#addresses().length === 0) return;
     if (address === this.address) this.#current = (this.#current + 1) % this.#addresses().length;
     else if (address === this.bootstrapAddress) this.#current++;
@@ -93,7 +93,7 @@ export class NodePool {
 
   /** Whether the node responded to its last call. */
   isAnswering(address: string): boolean {
-    return this.#answering.has(address);
+    return this.#responsive.has(address);
   }
 
   /**
@@ -107,11 +107,11 @@ export class NodePool {
     const { environment, options } = this.#parts;
     const deadline = environment.clock.monotonic() + timeoutMs;
     let last: BarnabasError | undefined;
-    const told = waitsOf(this).begin(() => this.#noticeOf(last));
+    const wait = waitsOf(this).begin(() => this.#noticeOf(last));
     try {
       for (let failures = 1; ; failures++) {
         const leftMs = deadline - environment.clock.monotonic();
-        const result = await this.#once(run, Math.max(1, Math.min(leftMs, options.requestTimeoutMs)));
+        const result = await this.#callOnce(run, Math.max(1, Math.min(leftMs, options.requestTimeoutMs)));
         if (!(result instanceof BarnabasError)) return result;
         last = result;
         const pauseMs = this.#pause(failures);
@@ -119,7 +119,7 @@ export class NodePool {
         await sleep(environment.timers, pauseMs);
       }
     } finally {
-      told();
+      wait();
     }
   }
 
@@ -135,11 +135,11 @@ export class NodePool {
     }
     if (addresses.some((address) => this.isAnswering(address))) return undefined;
     // The call may simply be slow, so probe whether the node responds to others.
-    if (last === undefined && this.#silence === undefined) {
+    if (last === undefined && this.#probeError === undefined) {
       void this.#probe(this.address);
       return undefined;
     }
-    const error = last ?? this.#silence;
+    const error = last ?? this.#probeError;
     // The transport has diagnosed a failed handshake: a node may well be running there.
     const { problem, advice } = error?.facts ?? {};
     if (typeof problem === 'string' && typeof advice === 'string') {
@@ -160,7 +160,7 @@ export class NodePool {
         .getMetadata({ topics: [], allowAutoTopicCreation: false, brokersOnly: true }, { timeoutMs: PROBE_MS });
       this.succeeded(address);
     } catch (error) {
-      this.#silence = toBarnabasError(error);
+      this.#probeError = toBarnabasError(error);
     }
   }
 
@@ -168,7 +168,7 @@ export class NodePool {
     this.#closed = true;
   }
 
-  async #once<T>(
+  async #callOnce<T>(
     run: (channel: Channel, options: CallOptions) => Promise<T>,
     timeoutMs: number,
   ): Promise<T | BarnabasError> {

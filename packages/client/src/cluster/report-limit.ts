@@ -15,8 +15,8 @@ export class ReportLimit {
   /** Counts the error, and returns true if it should not be retried. */
   isFinal(error: BarnabasError): boolean {
     if (!error.retriable) return true;
-    const isToReport = error.action === 'report' || error.action === 'retry-briefly';
-    return isToReport && ++this.#reports >= MAX_REPORTS;
+    const shouldReport = error.action === 'report' || error.action === 'retry-briefly';
+    return shouldReport && ++this.#reports >= MAX_REPORTS;
   }
 
   /** Called after a success. */

@@ -31,9 +31,9 @@ export function leaderNotice(partitions: string, failure: unknown): WaitNotice {
 }
 
 /** Delay before the first warning. */
-const TELL_AFTER_MS = 3_000;
+const LOG_AFTER_MS = 3_000;
 /** Minimum interval between identical warnings. */
-const TELL_AGAIN_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 /** Failures further apart than this count as separate waits. */
 const MAX_GAP_MS = 10_000;
 
@@ -42,7 +42,7 @@ export class Waits {
   /** The operations that are currently failing, by name. */
   readonly #failing = new Map<string, { readonly sinceMs: number; lastMs: number }>();
   /** When each message was last logged. */
-  readonly #toldMs = new Map<string, number>();
+  readonly #lastLoggedMs = new Map<string, number>();
 
   /** Without an environment nothing is logged. Cluster nodes report their waits in their own logs and metrics. */
   constructor(environment?: Pick<Environment, 'clock' | 'timers' | 'logger'>) {
@@ -56,13 +56,13 @@ export class Waits {
   begin(notice: () => WaitNotice | undefined): () => void {
     const environment = this.#environment;
     if (environment === undefined) return nothing;
-    const lookLater = (): Timer =>
-      environment.timers.after(TELL_AFTER_MS, () => {
+    const scheduleCheck = (): Timer =>
+      environment.timers.after(LOG_AFTER_MS, () => {
         const found = notice();
         if (found !== undefined) this.tell(found);
-        timer = lookLater();
+        timer = scheduleCheck();
       });
-    let timer = lookLater();
+    let timer = scheduleCheck();
     return () => timer.cancel();
   }
 
@@ -76,7 +76,7 @@ export class Waits {
       return;
     }
     known.lastMs = nowMs;
-    if (nowMs - known.sinceMs >= TELL_AFTER_MS) this.tell(notice());
+    if (nowMs - known.sinceMs >= LOG_AFTER_MS) this.tell(notice());
   }
 
   /** Records that the operation succeeded or was abandoned. */
@@ -94,10 +94,11 @@ export class Waits {
     if (this.#environment === undefined) return;
     const { clock, logger } = this.#environment;
     const nowMs = clock.monotonic();
-    if (nowMs - (this.#toldMs.get(message) ?? Number.NEGATIVE_INFINITY) < TELL_AGAIN_MS) return;
+    if (nowMs - (this.#lastLoggedMs.get(message) ?? Number.NEGATIVE_INFINITY) < LOG_INTERVAL_MS) return;
     // Prune old entries, because a program may use any number of topics over its lifetime.
-    for (const [told, atMs] of this.#toldMs) if (nowMs - atMs >= TELL_AGAIN_MS) this.#toldMs.delete(told);
-    this.#toldMs.set(message, nowMs);
+    for (const [reported, atMs] of this.#lastLoggedMs)
+      if (nowMs - atMs >= LOG_INTERVAL_MS) this.#lastLoggedMs.delete(reported);
+    this.#lastLoggedMs.set(message, nowMs);
     logger.warn(message, { ...(error === undefined ? {} : { error }), action });
   }
 }

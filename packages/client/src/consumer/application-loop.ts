@@ -6,7 +6,7 @@
  *   AL1  only one loop, poll or run is active at a time
  *   AL2  requesting more records marks the previous ones as processed, even if the request is woken without any
  *   AL3  a poll yields to the event loop before returning empty, because only then can connections deliver records
- * Reading owns the available data. HandOut and HandlerRun track which records are processed.
+ * Reading owns the available data. RecordDelivery and HandlerRun track which records are processed.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
@@ -14,7 +14,7 @@ import { sleep } from '../cluster/backoff.js';
 import type { ConsumerRecord } from '../records.js';
 import { ConsumerIterator } from './consumer-iterator.js';
 import { HandlerRun } from './handler-run.js';
-import type { Activity } from './poll-clock.js';
+import type { Activity } from './poll-timer.js';
 import type { Reading } from './reading.js';
 import type { ResolvedRunOptions } from './run-options.js';
 
@@ -26,7 +26,7 @@ export interface ApplicationLoopParts {
   /** Called when the application requests records. */
   readonly onPoll: () => void;
   /** Called when no records are available. Throws if none ever will be. */
-  readonly onNothing: () => void;
+  readonly onNoRecords: () => void;
 }
 
 export class ApplicationLoop {
@@ -63,21 +63,21 @@ export class ApplicationLoop {
     const { reading } = this.#parts;
     return new ConsumerIterator({
       take: () => {
-        this.#comeBack();
+        this.#resumePolling();
         if (this.#isClosed) return undefined;
         if (!this.#isWoken) return take();
-        reading.handOut.settle();
+        reading.delivery.settle();
         return undefined;
       },
-      whenMore: async () => {
-        if (this.#isToEnd()) return false;
-        await this.#whenMore();
-        return !this.#isToEnd();
+      waitForRecords: async () => {
+        if (this.#shouldStop()) return false;
+        await this.#waitForRecords();
+        return !this.#shouldStop();
       },
       shouldYield: () => reading.shouldYield(),
       release: () => {
         this.#end();
-        reading.handOut.stopWorking();
+        reading.delivery.stopWorking();
       },
     });
   }
@@ -104,15 +104,15 @@ export class ApplicationLoop {
     let hasWaited = false;
     for (;;) {
       if (reading.shouldYield()) await eventLoop();
-      if (this.#isToEnd()) {
-        reading.handOut.settle();
+      if (this.#shouldStop()) {
+        reading.delivery.settle();
         return [];
       }
-      this.#comeBack();
-      const records = reading.handOut.takeRecords(maxRecords);
+      this.#resumePolling();
+      const records = reading.delivery.takeRecords(maxRecords);
       const leftMs = deadlineMs - environment.clock.monotonic();
       if (records.length > 0 || (leftMs <= 0 && hasWaited)) return records;
-      await this.#whenMore(leftMs);
+      await this.#waitForRecords(leftMs);
       hasWaited = true;
     }
   }
@@ -120,8 +120,8 @@ export class ApplicationLoop {
   /** Passes records to handlers until stopped. Rejects with the first handler error. */
   async run(options: ResolvedRunOptions): Promise<void> {
     this.#begin();
-    const { reading, onPoll, onNothing } = this.#parts;
-    const run = new HandlerRun({ reading, options, onPoll, onNothing });
+    const { reading, onPoll, onNoRecords } = this.#parts;
+    const run = new HandlerRun({ reading, options, onPoll, onNoRecords });
     this.#run = run;
     if (this.#isWoken) run.stop();
     try {
@@ -174,25 +174,25 @@ export class ApplicationLoop {
     this.#isReading = false;
   }
 
-  #comeBack(): void {
+  #resumePolling(): void {
     this.#turn++;
     this.#parts.onPoll();
   }
 
   /** Waits until more records may be available or the timeout expires, and for at least one event loop iteration. */
-  async #whenMore(timeoutMs?: number): Promise<void> {
-    const { environment, reading, onNothing } = this.#parts;
-    onNothing();
+  async #waitForRecords(timeoutMs?: number): Promise<void> {
+    const { environment, reading, onNoRecords } = this.#parts;
+    onNoRecords();
     if (timeoutMs !== undefined && timeoutMs <= 0) return eventLoop();
     const timer = timeoutMs === undefined ? undefined : environment.timers.after(timeoutMs, () => reading.signal());
     this.#isWaiting = true;
-    await reading.whenMore();
+    await reading.waitForRecords();
     this.#isWaiting = false;
     timer?.cancel();
   }
 
   /** A wakeup ends only one loop. */
-  #isToEnd(): boolean {
+  #shouldStop(): boolean {
     const isWoken = this.#isWoken;
     this.#isWoken = false;
     return isWoken || this.#isClosed;

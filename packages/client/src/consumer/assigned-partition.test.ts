@@ -5,16 +5,16 @@ const partition = () => new AssignedPartition({ topic: 't', partition: 0 }, 5);
 test('a partition that was revoked before it had been begun is not begun any more', () => {
   const assigned = partition();
   assigned.suspend();
-  assigned.giveUp();
+  assigned.relinquish();
   assigned.unsuspend();
   expect(assigned.isSuspended).toBe(true);
-  expect(assigned.wants).toBeUndefined();
+  expect(assigned.nextPrerequisite).toBeUndefined();
 });
 
 test('a partition hands out nothing until it has been begun', () => {
   const assigned = partition();
   assigned.suspend();
-  expect(assigned.wants).toBeUndefined();
+  expect(assigned.nextPrerequisite).toBeUndefined();
   assigned.unsuspend();
-  expect(assigned.wants).toBe('subscription');
+  expect(assigned.nextPrerequisite).toBe('subscription');
 });

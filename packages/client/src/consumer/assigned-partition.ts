@@ -31,10 +31,10 @@ export class AssignedPartition implements TopicPartition {
   /** The partition's commit state in the group. */
   readonly progress = new PartitionProgress();
   /** The start position or last transactional commit. An aborted transaction rewinds to it. */
-  #returnTo: PartitionPosition;
+  #rewindPosition: PartitionPosition;
   /** The position being committed by a transaction whose outcome is not known yet. */
-  #promised: PartitionPosition | undefined;
-  /** The partition has rewound, although `#promised` may have been committed. */
+  #pendingTxnPosition: PartitionPosition | undefined;
+  /** The partition has rewound, although `#pendingTxnPosition` may have been committed. */
   #isInDoubt = false;
   /** Whether the leader is known and tracked. Manually assigned partitions have already been looked up. */
   isKnown: boolean;
@@ -44,7 +44,7 @@ export class AssignedPartition implements TopicPartition {
    * The error that keeps the partition from starting until the application seeks. If undefined, auto.offset.reset
    * applies.
    */
-  startRefused: BarnabasError | undefined;
+  startRejected: BarnabasError | undefined;
   /** The last reported end of the readable offsets; undefined until reported. */
   endOffset: number | undefined;
   /** The topic id assigned by the group, if any. No other topic with that name is read. */
@@ -52,27 +52,27 @@ export class AssignedPartition implements TopicPartition {
   /** The id of the topic that was read; undefined until one is. */
   #topicId: string | undefined;
   #generation = 0;
-  #era = 0;
+  #ownershipEpoch = 0;
   #seeks = 0;
   #isPaused = false;
   #isSuspended = false;
-  #isGivenUp = false;
+  #isRelinquished = false;
   #subscription: FetchSubscription | undefined;
   #isBusy = false;
   /** The first delivered record that is not yet processed; the offset is -1 if there is none. */
-  #inHandOffset = -1;
-  #inHandEpoch = -1;
+  #unprocessedOffset = -1;
+  #unprocessedEpoch = -1;
   #working = 0;
   #idleWaiters: (() => void)[] = [];
   #abort: AbortController | undefined;
-  #isGone = false;
+  #isUnassigned = false;
 
   constructor({ topic, partition }: TopicPartition, position: number, leaderEpoch = -1, topicId?: string) {
     this.topic = topic;
     this.partition = partition;
     this.position = position;
     this.positionEpoch = leaderEpoch;
-    this.#returnTo = { offset: position, leaderEpoch };
+    this.#rewindPosition = { offset: position, leaderEpoch };
     this.assignedTopicId = topicId;
     this.isKnown = topicId === undefined;
   }
@@ -82,8 +82,8 @@ export class AssignedPartition implements TopicPartition {
   }
 
   /** Changes with every seek. Records delivered in an earlier era do not affect the processed offset. */
-  get era(): number {
-    return this.#era;
+  get ownershipEpoch(): number {
+    return this.#ownershipEpoch;
   }
 
   get topicId(): string | undefined {
@@ -99,17 +99,17 @@ export class AssignedPartition implements TopicPartition {
   }
 
   /** The partition was revoked, or its consumer is leaving. */
-  get isGivenUp(): boolean {
-    return this.#isGivenUp;
+  get isRelinquished(): boolean {
+    return this.#isRelinquished;
   }
 
   /** The consumer no longer owns the partition. */
-  get isGone(): boolean {
-    return this.#isGone;
+  get isUnassigned(): boolean {
+    return this.#isUnassigned;
   }
 
   /** The next prerequisite for reading. The leader and position are looked up even while the partition is paused. */
-  get wants(): 'leader' | 'position' | 'subscription' | undefined {
+  get nextPrerequisite(): 'leader' | 'position' | 'subscription' | undefined {
     if (this.#isSuspended || this.#isBusy) return undefined;
     if (!this.isKnown) return 'leader';
     if (this.position < 0) return 'position';
@@ -118,7 +118,7 @@ export class AssignedPartition implements TopicPartition {
 
   /** The position below which all records are processed. */
   get done(): PartitionPosition {
-    if (this.#inHandOffset >= 0) return { offset: this.#inHandOffset, leaderEpoch: this.#inHandEpoch };
+    if (this.#unprocessedOffset >= 0) return { offset: this.#unprocessedOffset, leaderEpoch: this.#unprocessedEpoch };
     return { offset: this.position, leaderEpoch: this.positionEpoch };
   }
 
@@ -138,14 +138,14 @@ export class AssignedPartition implements TopicPartition {
     this.#subscription = subscription;
   }
 
-  /** Suppresses `wants` until `interrupt` or `goOn`, because the subscription ended or a lookup is in progress. */
+  /** Suppresses `nextPrerequisite` until `interrupt` or `resumeFetching`, because the subscription ended or a lookup is in progress. */
   hold(): void {
     this.#topicId = this.topicId;
     this.#subscription = undefined;
     this.#isBusy = true;
   }
 
-  goOn(): void {
+  resumeFetching(): void {
     this.#isBusy = false;
   }
 
@@ -156,19 +156,19 @@ export class AssignedPartition implements TopicPartition {
   }
 
   /** Marks delivered records from this offset onward as unprocessed. */
-  holdAt(offset: number, leaderEpoch: number): void {
-    this.#inHandOffset = offset;
-    this.#inHandEpoch = leaderEpoch;
+  markUnprocessedFrom(offset: number, leaderEpoch: number): void {
+    this.#unprocessedOffset = offset;
+    this.#unprocessedEpoch = leaderEpoch;
   }
 
   /** Marks the next delivered record as unprocessed until `settle`, unless an earlier one already is. */
-  takeInHand(): void {
-    if (this.#inHandOffset < 0) this.holdAt(this.position, this.positionEpoch);
+  markNextUnprocessed(): void {
+    if (this.#unprocessedOffset < 0) this.markUnprocessedFrom(this.position, this.positionEpoch);
   }
 
   /** Marks all delivered records as processed. */
   settle(): void {
-    this.#inHandOffset = -1;
+    this.#unprocessedOffset = -1;
   }
 
   /** Records that the application has started processing records of this partition. */
@@ -217,47 +217,47 @@ export class AssignedPartition implements TopicPartition {
 
   /** Moves the position on the consumer's own initiative, as opposed to a seek by the application. */
   moveTo({ offset, leaderEpoch }: PartitionPosition): void {
-    this.#era++;
+    this.#ownershipEpoch++;
     this.position = offset;
     this.positionEpoch = leaderEpoch;
-    this.#returnTo = { offset, leaderEpoch };
-    this.#promised = undefined;
+    this.#rewindPosition = { offset, leaderEpoch };
+    this.#pendingTxnPosition = undefined;
     this.#isInDoubt = false;
     this.settle();
     this.interrupt();
   }
 
   /** Records the position that a transaction will commit. */
-  promise({ offset, leaderEpoch = -1 }: { readonly offset: number; readonly leaderEpoch?: number }): void {
-    this.#promised = { offset, leaderEpoch };
+  stageTxnPosition({ offset, leaderEpoch = -1 }: { readonly offset: number; readonly leaderEpoch?: number }): void {
+    this.#pendingTxnPosition = { offset, leaderEpoch };
   }
 
   /** Called when the transaction has committed. */
-  keepPromise(): void {
-    const promised = this.#promised;
+  commitTxnPosition(): void {
+    const pendingPosition = this.#pendingTxnPosition;
     // The application has moved the position in the meantime.
-    if (promised === undefined) return;
-    if (this.#isInDoubt) this.moveTo(promised);
-    this.#promised = undefined;
-    this.#returnTo = promised;
-    this.progress.willCommit(promised.offset);
-    this.progress.hasCommitted({ ...promised, metadata: '' }, this.progress.life);
+    if (pendingPosition === undefined) return;
+    if (this.#isInDoubt) this.moveTo(pendingPosition);
+    this.#pendingTxnPosition = undefined;
+    this.#rewindPosition = pendingPosition;
+    this.progress.willCommit(pendingPosition.offset);
+    this.progress.hasCommitted({ ...pendingPosition, metadata: '' }, this.progress.life);
   }
 
   /** Called when the transaction has aborted. Rewinds, unless that has already happened. */
-  breakPromise(): void {
-    if (this.#promised === undefined) return;
-    if (!this.#isInDoubt) this.moveTo(this.#returnTo);
-    this.#promised = undefined;
+  abortTxnPosition(): void {
+    if (this.#pendingTxnPosition === undefined) return;
+    if (!this.#isInDoubt) this.moveTo(this.#rewindPosition);
+    this.#pendingTxnPosition = undefined;
     this.#isInDoubt = false;
   }
 
   /** Rewinds until the last transaction's outcome is known. Nothing can be committed before then. */
-  doubtPromise(): void {
-    const promised = this.#promised;
-    this.moveTo(this.#returnTo);
-    this.#promised = promised;
-    this.#isInDoubt = promised !== undefined;
+  markTxnPositionInDoubt(): void {
+    const pendingPosition = this.#pendingTxnPosition;
+    this.moveTo(this.#rewindPosition);
+    this.#pendingTxnPosition = pendingPosition;
+    this.#isInDoubt = pendingPosition !== undefined;
   }
 
   /** Drops buffered data so that it does not take buffer space from other partitions. It is fetched again later. */
@@ -279,18 +279,18 @@ export class AssignedPartition implements TopicPartition {
 
   /** Called when the partition has started. It stays suspended if it was revoked in the meantime. */
   unsuspend(): void {
-    this.#isSuspended = this.#isGone || this.#isGivenUp;
+    this.#isSuspended = this.#isUnassigned || this.#isRelinquished;
   }
 
   /** Stops delivery permanently, because the partition was revoked or its consumer is leaving. */
-  giveUp(): void {
-    this.#isGivenUp = true;
+  relinquish(): void {
+    this.#isRelinquished = true;
     this.suspend();
   }
 
   /** The partition is no longer this consumer's: the group may have given it to another member. */
   leave(): void {
-    this.#isGone = true;
+    this.#isUnassigned = true;
     this.#abort?.abort();
     this.#abort ??= abortedController();
     this.suspend();

@@ -21,8 +21,8 @@ import type { ResolvedConsumerOptions } from '../options/consumer-options.js';
 import { partitionName } from '../records.js';
 import type { TopicPartition } from '../records.js';
 import type { AssignedPartition, PartitionPosition } from './assigned-partition.js';
-import { CommitLine, toOffsetOfMember } from './commit-line.js';
-import type { CommitEntry, Committer, CommitTarget } from './commit-line.js';
+import { CommitQueue, toOffsetOfMember } from './commit-queue.js';
+import type { CommitEntry, Committer, CommitTarget } from './commit-queue.js';
 import { InterceptorChain } from './interceptor-chain.js';
 
 /** Receives the outcome of an asynchronous commit. The error is undefined on success. */
@@ -37,7 +37,7 @@ export interface CommitsPorts {
   /** All assigned partitions. */
   partitions(): readonly AssignedPartition[];
   /** The partitions that the application is processing, which may since have been taken away. */
-  inHand(): readonly AssignedPartition[];
+  inProgress(): readonly AssignedPartition[];
   /** The partition's position for a commit without explicit offsets. */
   position(assigned: AssignedPartition): PartitionPosition;
 }
@@ -52,7 +52,7 @@ export interface TransactionalCommit {
 
 interface Entry extends CommitEntry {
   /** The partition was taken away. */
-  readonly isGone: boolean;
+  readonly isUnassigned: boolean;
 }
 
 export class Commits {
@@ -63,9 +63,9 @@ export class Commits {
   #timer: Timer | undefined;
   #isCommitting = false;
   readonly #open = new Set<Promise<void>>();
-  readonly #lines = new WeakMap<Committer, CommitLine>();
+  readonly #commitQueues = new WeakMap<Committer, CommitQueue>();
   /** Partitions that the application has committed without owning them, by name. */
-  readonly #named = new Map<string, CommitTarget>();
+  readonly #unownedTargets = new Map<string, CommitTarget>();
 
   constructor(router: ClusterRouter, options: ResolvedConsumerOptions, ports: CommitsPorts) {
     this.#router = router;
@@ -84,7 +84,7 @@ export class Commits {
     this.#timer = this.#router.environment.timers.after(this.#options.autoCommitIntervalMs, () => {
       this.#timer = undefined;
       this.start();
-      if (!this.#isCommitting) void this.#commitByItself();
+      if (!this.#isCommitting) void this.#autoCommit();
     });
   }
 
@@ -97,46 +97,49 @@ export class Commits {
    * Commits the given offsets, or the current positions. Rejects with the first partition's error if any is rejected.
    */
   async commit(offsets?: readonly OffsetToCommit[], timeoutMs?: number): Promise<void> {
-    await this.#commit(offsets === undefined ? this.#positions() : offsets.map((one) => this.#given(one)), timeoutMs);
+    await this.#commit(
+      offsets === undefined ? this.#positions() : offsets.map((one) => this.#explicitEntry(one)),
+      timeoutMs,
+    );
   }
 
   /** Commits the given offsets, or the current positions, in a transaction. */
   commitWith(transaction: v1.OffsetTransaction, offsets?: readonly OffsetToCommit[]): TransactionalCommit {
     if (this.isAutomatic) {
-      const why =
+      const reason =
         'This consumer commits offsets automatically, outside the transaction. Create it with enableAutoCommit: false.';
-      throw new BarnabasError('INVALID_REQUEST', why);
+      throw new BarnabasError('INVALID_REQUEST', reason);
     }
-    const entries = offsets === undefined ? this.#positions() : offsets.map((one) => this.#given(one));
+    const entries = offsets === undefined ? this.#positions() : offsets.map((one) => this.#explicitEntry(one));
     const partitions = entries.flatMap(({ target, position }) => {
       const assigned = this.#ports.find(target);
       if (assigned !== target) return [];
-      assigned.promise(position);
+      assigned.stageTxnPosition(position);
       return [assigned];
     });
     return { partitions, sent: this.#sendWith(transaction, entries) };
   }
 
   async #sendWith(transaction: v1.OffsetTransaction, entries: readonly Entry[]): Promise<void> {
-    const lost = entries.filter(({ isGone }) => isGone).map(takenAway);
-    const promised = entries.map(({ target: partition, position }) => {
+    const lost = entries.filter(({ isUnassigned }) => isUnassigned).map(partitionRevoked);
+    const pendingPosition = entries.map(({ target: partition, position }) => {
       const { progress } = partition;
       return toOffsetOfMember({ partition, position, rewinds: progress.rewinds(progress.life) });
     });
     const options = { timeoutMs: this.#options.defaultApiTimeoutMs, transaction };
     const outcomes =
-      lost.length > 0 || entries.length === 0 ? lost : await this.#ports.committer().commit(promised, options);
-    const refused = outcomes.filter(({ error }) => error !== undefined);
-    if (refused[0]?.error !== undefined) throw refusal(refused[0].error, refused);
+      lost.length > 0 || entries.length === 0 ? lost : await this.#ports.committer().commit(pendingPosition, options);
+    const rejected = outcomes.filter(({ error }) => error !== undefined);
+    if (rejected[0]?.error !== undefined) throw rejection(rejected[0].error, rejected);
   }
 
   /** Like `commit`, but does not wait. It is ordered after earlier commits. */
   commitAsync(offsets?: readonly OffsetToCommit[], callback?: OffsetCommitCallback): void {
-    const entries = offsets === undefined ? this.#positions() : offsets.map((one) => this.#given(one));
-    const told = entries.map(toOffset);
-    const tell = (error: BarnabasError | undefined): void => {
+    const entries = offsets === undefined ? this.#positions() : offsets.map((one) => this.#explicitEntry(one));
+    const committedOffsets = entries.map(toOffset);
+    const notify = (error: BarnabasError | undefined): void => {
       try {
-        callback?.(error, told);
+        callback?.(error, committedOffsets);
       } catch (thrown) {
         this.#router.environment.logger.warn('Ignored an error thrown by a commitAsync callback', {
           error: thrown,
@@ -145,11 +148,11 @@ export class Commits {
       }
     };
     const open = this.#commit(entries).then(
-      () => tell(undefined),
+      () => notify(undefined),
       (thrown: unknown) => {
         const error = toBarnabasError(thrown);
         if (callback === undefined) this.#warn(error);
-        else tell(error);
+        else notify(error);
       },
     );
     this.#open.add(open);
@@ -167,7 +170,7 @@ export class Commits {
    */
   async commitDone(partitions: readonly AssignedPartition[], timeoutMs?: number, committer?: Committer): Promise<void> {
     if (!this.isAutomatic) return;
-    const entries = partitions.map((assigned) => entryOf(assigned, doneOf(assigned))).filter(isNews);
+    const entries = partitions.map((assigned) => entryOf(assigned, processedPositionOf(assigned))).filter(isNew);
     try {
       await this.#commit(entries, timeoutMs, committer);
     } catch (error) {
@@ -177,7 +180,7 @@ export class Commits {
 
   /** Drops the pending commits of partitions that the consumer no longer owns. */
   forget(partitions: readonly AssignedPartition[], committer: Committer): void {
-    this.#lines.get(committer)?.forget(partitions, new BarnabasError('UNKNOWN_MEMBER_ID', TAKEN_AWAY));
+    this.#commitQueues.get(committer)?.forget(partitions, new BarnabasError('UNKNOWN_MEMBER_ID', REVOKED_MESSAGE));
   }
 
   /** Returns the group's committed offset for each partition, or undefined if it has none. */
@@ -185,8 +188,8 @@ export class Commits {
     partitions: readonly TopicPartition[],
     timeoutMs = this.#options.defaultApiTimeoutMs,
   ): Promise<readonly (OffsetAndMetadata | undefined)[]> {
-    const asked = partitions.map((one) => withTopicId(one, this.#ports.find(one)?.topicId));
-    const offsets = await this.#ports.reader().fetchOffsets(asked, timeoutMs);
+    const requested = partitions.map((one) => withTopicId(one, this.#ports.find(one)?.topicId));
+    const offsets = await this.#ports.reader().fetchOffsets(requested, timeoutMs);
     return partitions.map(({ topic, partition }, index) => {
       const { error, offset = -1, leaderEpoch = -1, metadata = '' } = offsets[index] ?? {};
       if (error !== undefined) throw error;
@@ -194,7 +197,7 @@ export class Commits {
     });
   }
 
-  async #commitByItself(): Promise<void> {
+  async #autoCommit(): Promise<void> {
     this.#isCommitting = true;
     const live = this.#ports.partitions().filter(({ isSuspended }) => !isSuspended);
     await this.commitDone(live);
@@ -203,26 +206,26 @@ export class Commits {
 
   #positions(): Entry[] {
     const known = this.#ports.partitions().filter(({ position }) => position >= 0);
-    known.push(...this.#ports.inHand().filter(({ isGone }) => isGone));
+    known.push(...this.#ports.inProgress().filter(({ isUnassigned }) => isUnassigned));
     return known.map((assigned) => entryOf(assigned, { ...this.#ports.position(assigned), metadata: '' }));
   }
 
-  #given(given: OffsetToCommit): Entry {
+  #explicitEntry(given: OffsetToCommit): Entry {
     const { offset, leaderEpoch = -1, metadata = '' } = given;
     if (!Number.isSafeInteger(offset) || offset < 0) {
       throw new BarnabasError('INVALID_REQUEST', `An offset to commit must be a non-negative integer, not ${offset}`);
     }
     const target = this.#target(given);
     if (offset < target.progress.committedUntil) target.progress.stepBack();
-    return { target, position: { offset, leaderEpoch, metadata }, isGone: false };
+    return { target, position: { offset, leaderEpoch, metadata }, isUnassigned: false };
   }
 
   #target({ topic, partition, topicId }: OffsetToCommit): CommitTarget {
     const assigned = this.#ports.find({ topic, partition });
     if (assigned !== undefined && (topicId ?? assigned.topicId) === assigned.topicId) return assigned;
     const name = `${partitionName(topic, partition)} ${topicId ?? ''}`;
-    const known = this.#named.get(name) ?? { topic, partition, topicId, progress: new PartitionProgress() };
-    this.#named.set(name, known);
+    const known = this.#unownedTargets.get(name) ?? { topic, partition, topicId, progress: new PartitionProgress() };
+    this.#unownedTargets.set(name, known);
     return known;
   }
 
@@ -231,19 +234,19 @@ export class Commits {
     timeoutMs = this.#options.defaultApiTimeoutMs,
     committer?: Committer,
   ): Promise<void> {
-    const own = entries.filter(({ isGone }) => !isGone);
-    const lost = entries.filter(({ isGone }) => isGone).map(takenAway);
+    const own = entries.filter(({ isUnassigned }) => !isUnassigned);
+    const lost = entries.filter(({ isUnassigned }) => isUnassigned).map(partitionRevoked);
     const outcomes =
-      own.length === 0 ? [] : await this.#line(committer ?? this.#ports.committer()).commit(own, timeoutMs);
+      own.length === 0 ? [] : await this.#commitQueue(committer ?? this.#ports.committer()).commit(own, timeoutMs);
     this.#interceptors.onCommit(own.filter((_, index) => outcomes[index]?.error === undefined).map(toOffset));
-    const refused = [...lost, ...outcomes.filter(({ error }) => error !== undefined)];
-    if (refused[0]?.error !== undefined) throw refusal(refused[0].error, refused);
+    const rejected = [...lost, ...outcomes.filter(({ error }) => error !== undefined)];
+    if (rejected[0]?.error !== undefined) throw rejection(rejected[0].error, rejected);
   }
 
-  #line(committer: Committer): CommitLine {
-    const line = this.#lines.get(committer) ?? new CommitLine(this.#router.environment, committer);
-    this.#lines.set(committer, line);
-    return line;
+  #commitQueue(committer: Committer): CommitQueue {
+    const commitQueue = this.#commitQueues.get(committer) ?? new CommitQueue(this.#router.environment, committer);
+    this.#commitQueues.set(committer, commitQueue);
+    return commitQueue;
   }
 
   #warn(error: BarnabasError): void {
@@ -259,11 +262,11 @@ export class Commits {
 }
 
 function entryOf(assigned: AssignedPartition, position: Position): Entry {
-  return { target: assigned, position, isGone: assigned.isGone };
+  return { target: assigned, position, isUnassigned: assigned.isUnassigned };
 }
 
 /** Keeps the metadata of an existing commit at the same offset. */
-function doneOf({ done, progress: { committed } }: AssignedPartition): Position {
+function processedPositionOf({ done, progress: { committed } }: AssignedPartition): Position {
   return { ...done, metadata: committed?.offset === done.offset ? committed.metadata : '' };
 }
 
@@ -271,7 +274,7 @@ function withTopicId<T extends TopicPartition>(one: T, topicId: string | undefin
   return topicId === undefined ? one : { ...one, topicId };
 }
 
-function isNews({ target: { progress }, position }: Entry): boolean {
+function isNew({ target: { progress }, position }: Entry): boolean {
   return position.offset >= 0 && progress.isNews(position);
 }
 
@@ -279,15 +282,15 @@ function toOffset({ target: { topic, partition }, position }: Entry): OffsetAndM
   return { topic, partition, ...position };
 }
 
-const TAKEN_AWAY =
+const REVOKED_MESSAGE =
   'The partition was revoked while its records were being processed, and will be consumed from the last committed offset. If processing took too long, fetch fewer records at a time or raise maxPollIntervalMs.';
 
-function takenAway({ target: { topic, partition } }: Entry): CommitOutcome {
-  return { topic, partition, error: new BarnabasError('UNKNOWN_MEMBER_ID', TAKEN_AWAY) };
+function partitionRevoked({ target: { topic, partition } }: Entry): CommitOutcome {
+  return { topic, partition, error: new BarnabasError('UNKNOWN_MEMBER_ID', REVOKED_MESSAGE) };
 }
 
-function refusal(error: BarnabasError, refused: readonly CommitOutcome[]): BarnabasError {
-  const names = refused.map(({ topic, partition }) => partitionName(topic, partition));
+function rejection(error: BarnabasError, rejected: readonly CommitOutcome[]): BarnabasError {
+  const names = rejected.map(({ topic, partition }) => partitionName(topic, partition));
   const text = `Cannot commit offsets for ${names.slice(0, 3).join(', ')}${names.length > 3 ? ` and ${names.length - 3} more` : ''}: ${error.message}`;
   return new BarnabasError(error.errorName, text, { partitions: names.length }, { cause: error });
 }

@@ -7,7 +7,7 @@ export interface IterationSource<T> {
   /** Returns the next item, or undefined if none is available. An exception fails the iteration. */
   take(): T | undefined;
   /** Resolves when `take` may have an item, or with false if it never will again. */
-  whenMore(): Promise<boolean>;
+  waitForRecords(): Promise<boolean>;
   /** Whether to yield to the event loop before the next item. If this returns true, the iterator does yield. */
   shouldYield(): boolean;
   /** Called when the iteration ends for any reason. */
@@ -28,7 +28,7 @@ export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
   }
 
   next(): Promise<IteratorResult<T, undefined>> {
-    if (this.#isOver || this.#isWaiting || this.#source.shouldYield()) return this.#later();
+    if (this.#isOver || this.#isWaiting || this.#source.shouldYield()) return this.#nextAsync();
     try {
       const value = this.#source.take();
       if (value !== undefined) return Promise.resolve({ done: false, value });
@@ -36,7 +36,7 @@ export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
       this.#end();
       return Promise.reject(error as Error);
     }
-    return this.#later();
+    return this.#nextAsync();
   }
 
   return(): Promise<IteratorResult<T, undefined>> {
@@ -44,7 +44,7 @@ export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
     return Promise.resolve({ done: true, value: undefined });
   }
 
-  async #later(): Promise<IteratorResult<T, undefined>> {
+  async #nextAsync(): Promise<IteratorResult<T, undefined>> {
     if (this.#isWaiting) throw new TypeError('next() was called before the previous call settled');
     this.#isWaiting = true;
     try {
@@ -53,7 +53,7 @@ export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
       while (!this.#isOver) {
         const value = this.#source.take();
         if (value !== undefined) return { done: false, value };
-        if (!(await this.#source.whenMore())) this.#end();
+        if (!(await this.#source.waitForRecords())) this.#end();
       }
       return { done: true, value: undefined };
     } catch (error) {

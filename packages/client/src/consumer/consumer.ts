@@ -17,7 +17,7 @@ import type { Assignment, ConsumerRecord, TopicPartition } from '../records.js';
 import type { TransactionPart } from '../transactions/transactions.js';
 import { ApplicationLoop } from './application-loop.js';
 import { AssignedPartition, UNKNOWN_POSITION } from './assigned-partition.js';
-import type { Committer } from './commit-line.js';
+import type { Committer } from './commit-queue.js';
 import { Commits } from './commits.js';
 import type { OffsetCommitCallback } from './commits.js';
 import type { ConsumerBatch } from './consumer-batch.js';
@@ -98,7 +98,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
       reader: () => this.#offsetReader(),
       find: (partition) => reading.find(partition),
       partitions: () => reading.partitions,
-      inHand: () => reading.handOut.inHand,
+      inProgress: () => reading.delivery.inProgress,
       position: (assigned) =>
         this.#loop.hasHandlers ? assigned.done : { offset: assigned.position, leaderEpoch: assigned.positionEpoch },
     });
@@ -113,11 +113,11 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
         reading.start();
       },
       onPoll: () => this.#group.onPoll(),
-      onNothing: () => this.#checkSource(),
+      onNoRecords: () => this.#checkSource(),
     });
     const offsets = new MemberOffsets(router, new GroupCalls(router, options.groupId), NOBODYS_MEMBER);
     this.#withoutMember = {
-      commit: (list, how) => offsets.commit(list, how),
+      commit: (list, commitOptions) => offsets.commit(list, commitOptions),
       fetchOffsets: (partitions, timeoutMs) => offsets.fetch(partitions, timeoutMs),
     };
   }
@@ -183,15 +183,15 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     if (version !== this.#assignments || this.#loop.isClosed) return;
     this.#reading.replace(
       assignments.map((assignment, index) => {
-        const begun = committed[index];
+        const started = committed[index];
         const start = starts[index];
         const assigned = new AssignedPartition(
           assignment,
           isKnown(start) ? start : UNKNOWN_POSITION,
-          begun?.leaderEpoch,
+          started?.leaderEpoch,
         );
         if (!isKnown(start)) assigned.beginning = start;
-        assigned.progress.begin(begun);
+        assigned.progress.begin(started);
         return assigned;
       }),
     );
@@ -314,8 +314,8 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   async offsetsForTimes(
     times: readonly (TopicPartition & { readonly timestamp: number })[],
   ): Promise<readonly (FoundOffset | undefined)[]> {
-    const questions = times.map(({ topic, partition, timestamp }) => ({ topic, partition, spec: { timestamp } }));
-    return (await this.#listOffsets(questions)).map((found) => (found.offset < 0 ? undefined : found));
+    const queries = times.map(({ topic, partition, timestamp }) => ({ topic, partition, spec: { timestamp } }));
+    return (await this.#listOffsets(queries)).map((found) => (found.offset < 0 ? undefined : found));
   }
 
   // --- commits ---
@@ -337,15 +337,15 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#checkNotLeft();
     this.#checkGroup();
     const { partitions, sent } = this.#commits.commitWith(transaction, offsets);
-    const tell = (ended: (assigned: AssignedPartition) => void) => (): void => {
-      for (const assigned of partitions) if (!assigned.isGone) ended(assigned);
+    const notify = (ended: (assigned: AssignedPartition) => void) => (): void => {
+      for (const assigned of partitions) if (!assigned.isUnassigned) ended(assigned);
       this.#reading.changed();
     };
     return {
       sent,
-      committed: tell((assigned) => assigned.keepPromise()),
-      aborted: tell((assigned) => assigned.breakPromise()),
-      doubted: tell((assigned) => assigned.doubtPromise()),
+      committed: notify((assigned) => assigned.commitTxnPosition()),
+      aborted: notify((assigned) => assigned.abortTxnPosition()),
+      doubted: notify((assigned) => assigned.markTxnPositionInDoubt()),
     };
   }
 
@@ -375,7 +375,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
    * also throws if there is no subscription or assignment.
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<ConsumerRecord> {
-    return this.#loop.iterate(() => this.#reading.handOut.takeRecord());
+    return this.#loop.iterate(() => this.#reading.delivery.takeRecord());
   }
 
   /**
@@ -383,7 +383,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
    * read.
    */
   batches(): AsyncIterableIterator<ConsumerBatch> {
-    return this.#loop.iterate(() => this.#reading.handOut.takeBatch());
+    return this.#loop.iterate(() => this.#reading.delivery.takeBatch());
   }
 
   /**
@@ -465,17 +465,17 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#reading.changed();
   }
 
-  #listOffsets(questions: readonly OffsetQuery[]): Promise<FoundOffset[]> {
+  #listOffsets(queries: readonly OffsetQuery[]): Promise<FoundOffset[]> {
     const { isolationLevel } = this.#reading.lookup;
-    return listOffsets(this.#router, questions, { isolationLevel, timeoutMs: this.#options.defaultApiTimeoutMs });
+    return listOffsets(this.#router, queries, { isolationLevel, timeoutMs: this.#options.defaultApiTimeoutMs });
   }
 
   /** Fetches the group's committed offsets for the assignments that have no position. */
   async #committedOf(assignments: readonly Assignment[]): Promise<readonly (OffsetAndMetadata | undefined)[]> {
-    const asked = assignments.filter(({ position }) => position === undefined);
-    if (this.#options.groupId === '' || asked.length === 0) return [];
-    const found = await this.#commits.committed(asked);
-    const byAssignment = new Map(asked.map((assignment, index) => [assignment, found[index]]));
+    const requested = assignments.filter(({ position }) => position === undefined);
+    if (this.#options.groupId === '' || requested.length === 0) return [];
+    const found = await this.#commits.committed(requested);
+    const byAssignment = new Map(requested.map((assignment, index) => [assignment, found[index]]));
     return assignments.map((assignment) => byAssignment.get(assignment));
   }
 

@@ -25,8 +25,8 @@ import type { TopicPartition } from '../records.js';
 import { AssignedPartition, UNKNOWN_POSITION } from './assigned-partition.js';
 import type { Commits } from './commits.js';
 import { MissingTopics } from './missing-topics.js';
-import { PollClock } from './poll-clock.js';
-import type { Activity } from './poll-clock.js';
+import { PollTimer } from './poll-timer.js';
+import type { Activity } from './poll-timer.js';
 import type { Reading } from './reading.js';
 import { NO_SUBSCRIPTION } from './subscription.js';
 import type { RebalancePartition, RebalanceListener, Subscription } from './subscription.js';
@@ -41,22 +41,22 @@ export interface GroupConsumerParts {
 }
 
 /** How long a consumer that exceeded max.poll.interval.ms tries to commit, and then to leave. */
-const LATE_LEAVING_MS = 10_000;
+const POLL_TIMEOUT_LEAVE_MS = 10_000;
 
 /** The maximum part of a timeout that is reserved for the coordinator. */
-const LAST_WORDS_MS = 5_000;
+const COORDINATOR_RESERVE_MS = 5_000;
 
 /**
  * Returns the part of a timeout that application code may use if the coordinator must be notified afterwards. Without
  * that notification, no other member gets the partitions until the session times out.
  */
 export function forApplication(timeoutMs: number): number {
-  return timeoutMs - Math.min(LAST_WORDS_MS, timeoutMs / 4);
+  return timeoutMs - Math.min(COORDINATOR_RESERVE_MS, timeoutMs / 4);
 }
 
 export class GroupConsumer {
   readonly #parts: GroupConsumerParts;
-  readonly #clock: PollClock;
+  readonly #clock: PollTimer;
   readonly #missing: MissingTopics;
   #subscription: Subscription = NO_SUBSCRIPTION;
   #ready: readonly TopicPartition[] | undefined;
@@ -68,8 +68,8 @@ export class GroupConsumer {
   constructor(parts: GroupConsumerParts) {
     this.#parts = parts;
     const { router, options, activity, reading } = parts;
-    reading.mayHandOut = () => this.#membership?.isSure !== false;
-    this.#clock = new PollClock(router.environment, options.maxPollIntervalMs, activity, () => this.#onLate());
+    reading.canDeliver = () => this.#membership?.isSure !== false;
+    this.#clock = new PollTimer(router.environment, options.maxPollIntervalMs, activity, () => this.#onPollTimeout());
     this.#missing = new MissingTopics(router, () => this.#subscription.topics);
   }
 
@@ -152,10 +152,10 @@ export class GroupConsumer {
     const membership = this.#membership;
     if (membership === undefined) return this.#leaving;
     const partitions = reading.partitions;
-    for (const assigned of partitions) assigned.giveUp();
+    for (const assigned of partitions) assigned.relinquish();
     this.#enqueue(async () => {
-      const left = partitions.filter(({ isGone }) => !isGone);
-      await this.#tell(listener.onRevoked, left, listener);
+      const left = partitions.filter(({ isUnassigned }) => !isUnassigned);
+      await this.#invokeListener(listener.onRevoked, left, listener);
       await commits.commitDone(left, Math.max(1, deadlineMs - this.#now()));
     });
     await Promise.race([this.#callbacks, sleep(router.environment.timers, callbacksMs)]);
@@ -178,8 +178,8 @@ export class GroupConsumer {
     reading.add(assigned);
     this.#enqueue(async () => {
       if (this.#membership !== membership) return;
-      const owned = assigned.filter(({ isGone }) => !isGone);
-      await this.#tell(this.#listener.onAssigned, owned);
+      const owned = assigned.filter(({ isUnassigned }) => !isUnassigned);
+      await this.#invokeListener(this.#listener.onAssigned, owned);
       for (const one of assigned) one.unsuspend();
       reading.changed();
     });
@@ -188,7 +188,7 @@ export class GroupConsumer {
   #onRevoked(membership: Membership, partitions: readonly GroupTopicPartition[], graceMs: number): void {
     const { reading, commits, router } = this.#parts;
     const revoked = this.#find(partitions);
-    for (const assigned of revoked) assigned.giveUp();
+    for (const assigned of revoked) assigned.relinquish();
     reading.changed();
     const deadlineMs = this.#now() + graceMs;
     // Partitions still being processed at the deadline are removed anyway. Their signal notifies the handlers.
@@ -199,12 +199,12 @@ export class GroupConsumer {
     const timer = router.environment.timers.after(graceMs, remove);
     this.#enqueue(async () => {
       await this.#whenIdle(revoked, deadlineMs);
-      await this.#tell(
+      await this.#invokeListener(
         this.#listener.onRevoked,
-        revoked.filter(({ isGone }) => !isGone),
+        revoked.filter(({ isUnassigned }) => !isUnassigned),
       );
       await commits.commitDone(
-        revoked.filter(({ isGone }) => !isGone),
+        revoked.filter(({ isUnassigned }) => !isUnassigned),
         Math.max(1, deadlineMs - this.#now()),
       );
       timer.cancel();
@@ -223,7 +223,7 @@ export class GroupConsumer {
       error: error.message,
       action: 'check for a stalled consumer or a network outage; uncommitted records are redelivered',
     });
-    this.#tellLost(lost);
+    this.#notifyLost(lost);
   }
 
   #onFatal(error: BarnabasError): void {
@@ -233,21 +233,21 @@ export class GroupConsumer {
     this.#membership = undefined;
     const lost = reading.partitions;
     reading.remove(lost);
-    this.#tellLost(lost);
+    this.#notifyLost(lost);
     // Rejoining on the next read would fail the same way, so the application must subscribe again.
     this.#subscription = NO_SUBSCRIPTION;
     reading.fail(error);
   }
 
   /** As in Kafka, a listener without onLost receives onRevoked. */
-  #tellLost(lost: readonly AssignedPartition[]): void {
+  #notifyLost(lost: readonly AssignedPartition[]): void {
     const listener = this.#listener;
-    this.#enqueue(() => this.#tell(listener.onLost ?? listener.onRevoked, lost, listener));
+    this.#enqueue(() => this.#invokeListener(listener.onLost ?? listener.onRevoked, lost, listener));
   }
 
   // --- max.poll.interval.ms exceeded ---
 
-  #onLate(): void {
+  #onPollTimeout(): void {
     const { reading, commits, options, router } = this.#parts;
     const membership = this.#membership;
     if (membership === undefined) return;
@@ -261,13 +261,13 @@ export class GroupConsumer {
       },
     );
     const partitions = reading.partitions;
-    for (const assigned of partitions) assigned.giveUp();
+    for (const assigned of partitions) assigned.relinquish();
     this.#membership = undefined;
     // The member can still commit its processed records until it has left.
-    const committing = commits.commitDone(partitions, LATE_LEAVING_MS, membership);
+    const committing = commits.commitDone(partitions, POLL_TIMEOUT_LEAVE_MS, membership);
     reading.remove(partitions);
-    this.#leaving = committing.then(() => membership.leave(LATE_LEAVING_MS));
-    this.#tellLost(partitions);
+    this.#leaving = committing.then(() => membership.leave(POLL_TIMEOUT_LEAVE_MS));
+    this.#notifyLost(partitions);
     // Only one handler may be late. A run with spare capacity requests more records immediately.
     reading.signal();
   }
@@ -284,7 +284,7 @@ export class GroupConsumer {
   }
 
   /** Resolves when the callback has finished, even if it throws. */
-  async #tell(
+  async #invokeListener(
     callback: RebalanceListener['onAssigned'],
     partitions: readonly AssignedPartition[],
     listener = this.#listener,
@@ -293,9 +293,9 @@ export class GroupConsumer {
     try {
       await callback?.call(listener, partitions.map(toGiven));
     } catch (thrown) {
-      const error = listenerThrew(thrown);
+      const error = listenerError(thrown);
       // The listener used a partition that was lost in the meantime. That is not its fault, and it is notified next.
-      const isLate = error.errorName === 'INVALID_REQUEST' && partitions.some(({ isGone }) => isGone);
+      const isLate = error.errorName === 'INVALID_REQUEST' && partitions.some(({ isUnassigned }) => isUnassigned);
       if (isLate)
         this.#parts.router.environment.logger.debug('Rebalance finished before its listener returned', { error });
       else this.#parts.reading.fail(error);
@@ -327,7 +327,7 @@ function toAssigned(
   const { offset = UNKNOWN_POSITION, leaderEpoch = -1, metadata = '', recreated = false, error } = committed ?? {};
   const assigned = new AssignedPartition(partition, offset, leaderEpoch, partition.topicId);
   assigned.progress.begin(offset < 0 ? undefined : { offset, leaderEpoch, metadata });
-  assigned.startRefused = error;
+  assigned.startRejected = error;
   // For the group, the new topic's records come next, just as when retention has deleted those at its position.
   if (recreated && !isResetChosen) assigned.beginning = 'earliest';
   assigned.progress.rewindsBefore = error === undefined ? committed?.rewinds : undefined;
@@ -338,7 +338,7 @@ function toGiven({ topic, partition, assignedTopicId: topicId = '' }: AssignedPa
   return { topic, partition, ...(topicId !== '' && { topicId }) };
 }
 
-function listenerThrew(thrown: unknown): BarnabasError {
+function listenerError(thrown: unknown): BarnabasError {
   const { errorName, message } = toBarnabasError(thrown);
   return new BarnabasError(errorName, `A rebalance listener failed: ${message}`, undefined, { cause: thrown });
 }

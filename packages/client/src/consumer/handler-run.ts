@@ -17,10 +17,10 @@ import { withTraceContext } from '../trace-context.js';
 import type { AssignedPartition } from './assigned-partition.js';
 import { unreadable } from './batch-reader.js';
 import type { BatchRecord, ConsumerBatch } from './consumer-batch.js';
-import type { AssignedBatch } from './hand-out.js';
+import type { AssignedBatch } from './record-delivery.js';
 import { PartitionWork, WHOLE_PARTITION } from './partition-work.js';
 import type { Queue } from './partition-work.js';
-import type { Activity } from './poll-clock.js';
+import type { Activity } from './poll-timer.js';
 import type { Reading } from './reading.js';
 import type { ResolvedRunOptions } from './run-options.js';
 
@@ -30,7 +30,7 @@ export interface HandlerRunParts {
   /** Called when there is capacity for more records. */
   readonly onPoll: () => void;
   /** Called when no records are available. Throws if none ever will be. */
-  readonly onNothing: () => void;
+  readonly onNoRecords: () => void;
 }
 
 /** The number of tasks started before yielding to the event loop. */
@@ -38,7 +38,7 @@ const YIELD_AFTER = 1_000;
 
 export class HandlerRun {
   readonly #parts: HandlerRunParts;
-  readonly #works = new Map<AssignedPartition, PartitionWork>();
+  readonly #workByPartition = new Map<AssignedPartition, PartitionWork>();
   #ready: Queue[] = [];
   /** The queues of paused partitions. */
   #held: Queue[] = [];
@@ -58,7 +58,7 @@ export class HandlerRun {
 
   /** A run is as late as its oldest handler. A handler whose partition is gone counts only if no slot is free. */
   get activity(): Activity {
-    for (const [id, { isGone }] of this.#running) if (!isGone) return { turn: id, isWaiting: false };
+    for (const [id, { isUnassigned }] of this.#running) if (!isUnassigned) return { turn: id, isWaiting: false };
     return { turn: -1, isWaiting: this.#running.size < this.#parts.options.concurrency };
   }
 
@@ -92,10 +92,10 @@ export class HandlerRun {
     for (;;) {
       if (!this.#isOver) this.#fill();
       if (this.#isOver && (this.#running.size === 0 || this.#isAbandoned)) break;
-      await (this.#mayYield() ? new Promise<void>((resolve) => setImmediate(resolve)) : reading.whenMore());
+      await (this.#mayYield() ? new Promise<void>((resolve) => setImmediate(resolve)) : reading.waitForRecords());
     }
     options.signal?.removeEventListener('abort', onAbort);
-    this.#giveBack();
+    this.#rewindUnprocessed();
     if (this.#hasFailed) throw this.#failure;
   }
 
@@ -113,8 +113,8 @@ export class HandlerRun {
         this.#begin();
         if (this.#running.size >= options.concurrency || this.#sinceYield >= YIELD_AFTER) return;
         this.#parts.onPoll();
-        const item = reading.handOut.takeReady((assigned) => this.#isReady(assigned));
-        if (item === undefined) return this.#parts.onNothing();
+        const item = reading.delivery.takeReady((assigned) => this.#isReady(assigned));
+        if (item === undefined) return this.#parts.onNoRecords();
         this.#add(item);
       }
     } catch (error) {
@@ -124,7 +124,7 @@ export class HandlerRun {
 
   #isReady(assigned: AssignedPartition): boolean {
     if (assigned.isSuspended || assigned.isPaused) return false;
-    const work = this.#works.get(assigned);
+    const work = this.#workByPartition.get(assigned);
     if (work === undefined) return true;
     if (work.isStale) return work.running === 0;
     if (this.#parts.options.orderBy === 'partition') return work.queued + work.running === 0;
@@ -151,11 +151,11 @@ export class HandlerRun {
   }
 
   #workOf(assigned: AssignedPartition): PartitionWork {
-    const known = this.#works.get(assigned);
+    const known = this.#workByPartition.get(assigned);
     if (known !== undefined && !known.isStale) return known;
-    for (const one of this.#works.keys()) if (one.isGone) this.#works.delete(one);
+    for (const one of this.#workByPartition.keys()) if (one.isUnassigned) this.#workByPartition.delete(one);
     const work = new PartitionWork(assigned);
-    this.#works.set(assigned, work);
+    this.#workByPartition.set(assigned, work);
     return work;
   }
 
@@ -200,7 +200,7 @@ export class HandlerRun {
       isDone = true;
     } catch (error) {
       // Ignore a handler's error if its partition has moved to another member.
-      if (!work.assigned.isGone) this.#fail(error);
+      if (!work.assigned.isUnassigned) this.#fail(error);
     }
     this.#running.delete(id);
     work.end(task, isDone);
@@ -215,8 +215,8 @@ export class HandlerRun {
   }
 
   /** Rewinds partitions to their first unprocessed record, so that the next read delivers it again. */
-  #giveBack(): void {
-    for (const { assigned, isStale, low } of this.#works.values()) {
+  #rewindUnprocessed(): void {
+    for (const { assigned, isStale, low } of this.#workByPartition.values()) {
       if (!isStale && low !== undefined) assigned.moveTo(low);
     }
     this.#parts.reading.changed();

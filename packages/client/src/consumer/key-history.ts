@@ -25,12 +25,12 @@ export async function* keyHistory(
   router: ClusterRouter,
   topic: string,
   key: RecordBytes,
-  { partition: asked, from = 0, isolationLevel = 'read_committed', timeoutMs: given }: HistoryOptions = {},
+  { partition: requested, from = 0, isolationLevel = 'read_committed', timeoutMs: given }: HistoryOptions = {},
 ): AsyncGenerator<ConsumerRecord, void, undefined> {
   const bytes = Buffer.from(key as string);
   const known = await existingTopic(router, topic, given);
   const timeoutMs = given ?? 30_000;
-  const partition = asked ?? partitionForKey(bytes, known.partitions.length);
+  const partition = requested ?? partitionForKey(bytes, known.partitions.length);
   const { READ_COMMITTED, READ_UNCOMMITTED } = v1.IsolationLevel;
   const level = isolationLevel === 'read_committed' ? READ_COMMITTED : READ_UNCOMMITTED;
   for (let offset = from, end = Number.POSITIVE_INFINITY; offset < end; ) {

@@ -46,10 +46,10 @@ export interface ListOffsetsOptions {
 /** Looks up offsets and returns them in request order. Rejects with the first error. */
 export async function listOffsets(
   router: ClusterRouter,
-  questions: readonly OffsetQuery[],
+  queries: readonly OffsetQuery[],
   options: ListOffsetsOptions,
 ): Promise<FoundOffset[]> {
-  return (await listEachOffset(router, questions, options)).map((result) => {
+  return (await listEachOffset(router, queries, options)).map((result) => {
     if (result instanceof BarnabasError) throw result;
     return result;
   });
@@ -58,22 +58,22 @@ export async function listOffsets(
 /** Like `listOffsets`, but returns each error in place of its result. */
 export async function listEachOffset(
   router: ClusterRouter,
-  questions: readonly OffsetQuery[],
+  queries: readonly OffsetQuery[],
   { isolationLevel, timeoutMs }: ListOffsetsOptions,
 ): Promise<(FoundOffset | BarnabasError)[]> {
-  for (const question of questions) check(question);
+  for (const query of queries) check(query);
   const results = await callLeaders(router, {
-    entries: questions,
+    entries: queries,
     timeoutMs,
     send: async (channel, entries, options, leaderEpochs) => {
-      const asked = entries.map((entry, index) => toEntry(entry, leaderEpochs[index]));
-      const request = { entries: asked, isolationLevel };
+      const requested = entries.map((entry, index) => toEntry(entry, leaderEpochs[index]));
+      const request = { entries: requested, isolationLevel };
       return (await channel.client(v1.LogServiceDefinition).listOffsets(request, options)).results;
     },
   });
   return results.map((result, index) => {
     if (result instanceof BarnabasError) return result;
-    const { topic, partition } = questions[index] as OffsetQuery;
+    const { topic, partition } = queries[index] as OffsetQuery;
     const { offset, timestampMs, leaderEpoch, lag } = result;
     return { topic, partition, offset, timestamp: timestampMs, leaderEpoch, ...(lag !== undefined && { lag }) };
   });
@@ -88,8 +88,8 @@ function check({ topic, partition, spec }: OffsetQuery): void {
     'atOffset' in spec
       ? 'an offset must be a non-negative integer'
       : 'a timestamp must be a non-negative integer in milliseconds';
-  const asked = `Cannot look up ${String(value)} in ${partitionName(topic, partition)}`;
-  throw new BarnabasError('INVALID_REQUEST', `${asked}: ${what}`);
+  const requested = `Cannot look up ${String(value)} in ${partitionName(topic, partition)}`;
+  throw new BarnabasError('INVALID_REQUEST', `${requested}: ${what}`);
 }
 
 function toEntry(

@@ -7,9 +7,9 @@ import { ERRORS, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { noSuchTopic, waitsOf } from '../cluster/waits.js';
 
-const FIRST_LOOK_MS = 3_000;
-const NEXT_LOOK_MS = 60_000;
-const ANSWER_MS = 5_000;
+const FIRST_CHECK_MS = 3_000;
+const CHECK_INTERVAL_MS = 60_000;
+const RESPONSE_TIMEOUT_MS = 5_000;
 
 export class MissingTopics {
   /** Topics that have existed at some point. Their deletion is reported elsewhere. */
@@ -22,7 +22,7 @@ export class MissingTopics {
   ) {}
 
   start(): void {
-    this.#lookAfter(FIRST_LOOK_MS);
+    this.#scheduleCheck(FIRST_CHECK_MS);
   }
 
   stop(): void {
@@ -30,29 +30,29 @@ export class MissingTopics {
     this.#timer = undefined;
   }
 
-  #lookAfter(delayMs: number): void {
+  #scheduleCheck(delayMs: number): void {
     this.stop();
     const timer = this.router.environment.timers.after(delayMs, () => {
-      void this.#look().finally(() => {
-        if (this.#timer === timer) this.#lookAfter(NEXT_LOOK_MS);
+      void this.#check().finally(() => {
+        if (this.#timer === timer) this.#scheduleCheck(CHECK_INTERVAL_MS);
       });
     });
     this.#timer = timer;
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const topics = this.topics().filter(
       (topic) => !this.#seen.has(topic) && this.router.view.topic(topic) === undefined,
     );
     if (topics.length === 0) return;
     const request = { topics, allowAutoTopicCreation: false, brokersOnly: false };
-    const answer = await this.router
+    const response = await this.router
       .callAnyNode((channel, call) => channel.client(v1.MetadataServiceDefinition).getMetadata(request, call), {
-        timeoutMs: ANSWER_MS,
+        timeoutMs: RESPONSE_TIMEOUT_MS,
       })
       // An unresponsive cluster is reported elsewhere.
       .catch(() => undefined);
-    for (const { name, error } of answer?.topics ?? []) {
+    for (const { name, error } of response?.topics ?? []) {
       if (error === undefined) this.#seen.add(name);
       else if (error.code === ERRORS.UNKNOWN_TOPIC_OR_PARTITION.code) waitsOf(this.router).tell(noSuchTopic(name));
     }

@@ -23,7 +23,7 @@ export interface Queue {
 export const WHOLE_PARTITION = '';
 
 export class PartitionWork {
-  readonly era: number;
+  readonly ownershipEpoch: number;
   readonly #queues = new Map<string, Queue>();
   readonly #tracker = new OffsetTracker();
   #unnamed = 0;
@@ -32,12 +32,12 @@ export class PartitionWork {
   running = 0;
 
   constructor(readonly assigned: AssignedPartition) {
-    this.era = assigned.era;
+    this.ownershipEpoch = assigned.ownershipEpoch;
   }
 
   /** No more tasks may start, because the partition was revoked, lost or repositioned. */
   get isStale(): boolean {
-    return this.assigned.isSuspended || this.assigned.era !== this.era;
+    return this.assigned.isSuspended || this.assigned.ownershipEpoch !== this.ownershipEpoch;
   }
 
   /** Where to resume if no more tasks start; undefined if everything is processed. */
@@ -82,9 +82,9 @@ export class PartitionWork {
   }
 
   #hold(): void {
-    if (this.assigned.era !== this.era) return;
+    if (this.assigned.ownershipEpoch !== this.ownershipEpoch) return;
     const { low } = this;
     if (low === undefined) this.assigned.settle();
-    else this.assigned.holdAt(low.offset, low.leaderEpoch);
+    else this.assigned.markUnprocessedFrom(low.offset, low.leaderEpoch);
   }
 }

@@ -8,13 +8,13 @@
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { sleep } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
-import { whenPartitionKnown } from '../cluster/news.js';
+import { whenPartitionKnown } from '../cluster/metadata-updates.js';
 import type { ResolvedConsumerOptions } from '../options/consumer-options.js';
 import { partitionName } from '../records.js';
 import type { Position } from '../records.js';
 import type { AssignedPartition } from './assigned-partition.js';
 import { resetPosition } from './offset-reset.js';
-import { mayPass, startOffset } from './start-positions.js';
+import { isRetriable, startOffset } from './start-positions.js';
 import type { StartPositionsParts } from './start-positions.js';
 
 export interface PositionFinderPorts {
@@ -51,17 +51,17 @@ export class PositionFinder {
     );
     if (isFound === undefined || assigned.generation !== generation) return;
     assigned.isKnown = true;
-    assigned.goOn();
+    assigned.resumeFetching();
     this.#ports.onFound();
   }
 
   /** Finds the start offset if nothing is committed, or if the requested position could not be looked up yet. */
   async findBeginning(assigned: AssignedPartition): Promise<void> {
-    const { generation, startRefused } = assigned;
+    const { generation, startRejected } = assigned;
     const { autoOffsetReset, groupId } = this.#options;
     const beginning = assigned.beginning ?? resetPosition(autoOffsetReset, this.#now());
-    if (startRefused !== undefined || beginning === undefined) {
-      this.#ports.onFailed(assigned, startRefused ?? nothingCommitted(groupId, assigned));
+    if (startRejected !== undefined || beginning === undefined) {
+      this.#ports.onFailed(assigned, startRejected ?? nothingCommitted(groupId, assigned));
       return;
     }
     assigned.hold();
@@ -73,7 +73,7 @@ export class PositionFinder {
   }
 
   /** Rewinds to the point of divergence after records that were read have been truncated (KIP-320). */
-  goBack(assigned: AssignedPartition, divergingOffset: number): void {
+  rewindToDivergence(assigned: AssignedPartition, divergingOffset: number): void {
     const { topic, partition, position } = assigned;
     const to = Math.min(position, divergingOffset);
     this.#router.environment.logger.warn('Detected log truncation: consumed records are no longer in the log', {
@@ -83,7 +83,7 @@ export class PositionFinder {
       action:
         'a leader was elected without them, or the topic was recreated; check unclean.leader.election.enable and any results derived from those records',
     });
-    this.#goOnFrom(assigned, to);
+    this.#resumeFrom(assigned, to);
   }
 
   /**
@@ -100,11 +100,11 @@ export class PositionFinder {
     if (chosen === undefined) return;
     const to = chosen === 'earliest' ? start : await this.#find(assigned, chosen);
     if (to === undefined || !isWanted()) return;
-    this.#tellReset(assigned, { from, start, to });
-    this.#goOnFrom(assigned, to);
+    this.#logReset(assigned, { from, start, to });
+    this.#resumeFrom(assigned, to);
   }
 
-  #tellReset(
+  #logReset(
     { topic, partition }: AssignedPartition,
     { from, start, to }: { readonly from: number; readonly start: number; readonly to: number },
   ): void {
@@ -133,7 +133,7 @@ export class PositionFinder {
   }
 
   /** Like a seek, except that a concurrent seek by the application takes precedence. */
-  #goOnFrom(assigned: AssignedPartition, offset: number): void {
+  #resumeFrom(assigned: AssignedPartition, offset: number): void {
     assigned.moveTo({ offset, leaderEpoch: -1 });
     assigned.rewind();
     this.#ports.onFound();
@@ -153,14 +153,14 @@ export class PositionFinder {
     const { generation } = assigned;
     const { environment, options } = this.#router;
     const isWanted = (): boolean =>
-      assigned.generation === generation && !assigned.isGivenUp && !this.#ports.isClosed();
+      assigned.generation === generation && !assigned.isRelinquished && !this.#ports.isClosed();
     for (;;) {
       try {
         return await ask(isWanted);
       } catch (thrown) {
         const error = toBarnabasError(thrown);
         if (!isWanted()) return undefined;
-        if (!isToWait(error, assigned)) {
+        if (!shouldWait(error, assigned)) {
           this.#ports.onFailed(assigned, error);
           return undefined;
         }
@@ -182,6 +182,6 @@ function nothingCommitted(groupId: string, { topic, partition }: AssignedPartiti
  * A missing topic is retried if a group assigned it: either the brokers' metadata lags the coordinator's, or the group
  * will revoke the partition.
  */
-function isToWait(error: BarnabasError, { assignedTopicId }: AssignedPartition): boolean {
-  return mayPass(error) || (assignedTopicId !== undefined && error.errorName === 'UNKNOWN_TOPIC_OR_PARTITION');
+function shouldWait(error: BarnabasError, { assignedTopicId }: AssignedPartition): boolean {
+  return isRetriable(error) || (assignedTopicId !== undefined && error.errorName === 'UNKNOWN_TOPIC_OR_PARTITION');
 }

@@ -1,5 +1,5 @@
 /**
- * Manages the partitions that a consumer reads: which are fetched, and which supplies the next batch. HandOut tracks
+ * Manages the partitions that a consumer reads: which are fetched, and which supplies the next batch. RecordDelivery tracks
  * delivered and processed records, and PositionFinder looks up unknown positions.
  *
  * Prefetched data stays within fetch.max.bytes, because leaders get credit only for bytes that were consumed. This
@@ -16,8 +16,8 @@ import type { ConsumerRecord, TopicPartition } from '../records.js';
 import type { AssignedPartition } from './assigned-partition.js';
 import { BatchReader, unreadable } from './batch-reader.js';
 import type { NextItem } from './batch-reader.js';
-import { HandOut } from './hand-out.js';
-import type { AssignedBatch } from './hand-out.js';
+import { RecordDelivery } from './record-delivery.js';
+import type { AssignedBatch } from './record-delivery.js';
 import { InterceptorChain } from './interceptor-chain.js';
 import { PositionFinder } from './position-finder.js';
 import type { StartPositionsParts } from './start-positions.js';
@@ -28,13 +28,13 @@ import { UnreadablePartitions } from './unreadable-partitions.js';
 const YIELD_AFTER_BYTES = 1024 * 1024;
 
 /** A batch that is corrupt in this many fetches is assumed to be corrupt at its source. */
-const MAX_DAMAGES = 3;
-const NOTHING_DAMAGED = { place: '', times: 0 };
+const MAX_CORRUPT_FETCHES = 3;
+const NO_CORRUPTION = { place: '', times: 0 };
 
 export class Reading {
-  readonly handOut: HandOut;
+  readonly delivery: RecordDelivery;
   /** Returns false while partition ownership is in doubt. Nothing is then delivered until its owner calls `signal`. */
-  mayHandOut: () => boolean = () => true;
+  canDeliver: () => boolean = () => true;
   readonly #router: ClusterRouter;
   readonly #options: ResolvedConsumerOptions;
   readonly #isolationLevel: v1.IsolationLevel;
@@ -49,7 +49,7 @@ export class Reading {
   #isStarted = false;
   #isClosed = false;
   /** The location of the last corrupt batch, and how many consecutive times it was seen. */
-  #damaged = NOTHING_DAMAGED;
+  #damaged = NO_CORRUPTION;
   #yieldedAtBytes = 0;
 
   constructor(router: ClusterRouter, options: ResolvedConsumerOptions) {
@@ -74,7 +74,7 @@ export class Reading {
       isClosed: () => this.#isClosed,
     });
     this.#unreadable = new UnreadablePartitions(router.environment, () => this.partitions);
-    this.handOut = new HandOut((isReady) => this.#nextBatch(isReady));
+    this.delivery = new RecordDelivery((isReady) => this.#nextBatch(isReady));
   }
 
   /** The dependencies of position lookups. */
@@ -95,7 +95,7 @@ export class Reading {
   /** Replaces the assigned partitions. */
   replace(partitions: readonly AssignedPartition[]): void {
     for (const assigned of this.#assigned.values()) assigned.leave();
-    this.handOut.forget();
+    this.delivery.forget();
     this.#assigned = new Map(partitions.map((one) => [partitionName(one.topic, one.partition), one]));
     this.changed();
   }
@@ -164,7 +164,7 @@ export class Reading {
   }
 
   /** Resolves when more data may be available. Supports one waiter at a time. */
-  whenMore(): Promise<void> {
+  waitForRecords(): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve;
     });
@@ -182,7 +182,7 @@ export class Reading {
       this.#failure = undefined;
       throw failure;
     }
-    if (!this.mayHandOut()) return undefined;
+    if (!this.canDeliver()) return undefined;
     for (let item = this.#next(isReady); item !== undefined; item = this.#next(isReady)) {
       if (item.kind === 'batch') return item;
       this.#onEnd(item.assigned, item.error);
@@ -197,18 +197,18 @@ export class Reading {
         return this.#reader.next(isReady);
       } catch (thrown) {
         const error = toBarnabasError(thrown);
-        if (error.action !== 'retry-briefly' || this.#isDamagedForGood(error.facts)) throw error;
+        if (error.action !== 'retry-briefly' || this.#isPermanentlyCorrupt(error.facts)) throw error;
         this.changed();
       }
     }
   }
 
-  #isDamagedForGood({ topic, partition, position }: BarnabasError['facts'] = {}): boolean {
+  #isPermanentlyCorrupt({ topic, partition, position }: BarnabasError['facts'] = {}): boolean {
     const place = `${String(topic)}-${String(partition)} ${String(position)}`;
-    const isAgain = this.#damaged.place === place;
-    this.#damaged = { place, times: isAgain ? this.#damaged.times + 1 : 1 };
-    if (this.#damaged.times < MAX_DAMAGES) return false;
-    this.#damaged = NOTHING_DAMAGED;
+    const isRepeat = this.#damaged.place === place;
+    this.#damaged = { place, times: isRepeat ? this.#damaged.times + 1 : 1 };
+    if (this.#damaged.times < MAX_CORRUPT_FETCHES) return false;
+    this.#damaged = NO_CORRUPTION;
     return true;
   }
 
@@ -219,7 +219,7 @@ export class Reading {
     const { autoOffsetReset } = this.#options;
     if (error.errorName === 'OFFSET_OUT_OF_RANGE' && autoOffsetReset !== 'none') {
       const divergingOffset = error.facts?.['divergingOffset'];
-      if (typeof divergingOffset === 'number') this.#finder.goBack(assigned, divergingOffset);
+      if (typeof divergingOffset === 'number') this.#finder.rewindToDivergence(assigned, divergingOffset);
       else void this.#finder.reset(assigned);
       return;
     }
@@ -233,10 +233,10 @@ export class Reading {
   #fetch(): void {
     if (!this.#isStarted || this.#isClosed) return;
     for (const assigned of this.#assigned.values()) {
-      const { wants } = assigned;
-      if (wants === 'leader') void this.#finder.findLeader(assigned);
-      else if (wants === 'subscription') this.#subscribe(assigned);
-      else if (wants === 'position') void this.#finder.findBeginning(assigned);
+      const { nextPrerequisite } = assigned;
+      if (nextPrerequisite === 'leader') void this.#finder.findLeader(assigned);
+      else if (nextPrerequisite === 'subscription') this.#subscribe(assigned);
+      else if (nextPrerequisite === 'position') void this.#finder.findBeginning(assigned);
     }
   }
 

@@ -26,7 +26,7 @@ export type AssignmentToFind = Assignment & { readonly topicId?: string | undefi
 export type Start = number | Position;
 
 /** How long to wait for unresponsive leaders before reading the other partitions. */
-const PATIENCE_MS = 3_000;
+const LOOKUP_TIMEOUT_MS = 3_000;
 
 /**
  * Returns the start offsets in the order of the assignments, or the unresolved position if the leader did not respond
@@ -37,9 +37,9 @@ export async function findStarts(
   assignments: readonly AssignmentToFind[],
 ): Promise<readonly Start[]> {
   const positions = assignments.map((assignment) => checkedPosition(assignment, parts));
-  return (await lookUp(parts, assignments, positions, PATIENCE_MS)).map((found, index) => {
+  return (await lookUp(parts, assignments, positions, LOOKUP_TIMEOUT_MS)).map((found, index) => {
     if (!(found instanceof BarnabasError)) return found;
-    if (!mayPass(found)) throw found;
+    if (!isRetriable(found)) throw found;
     return positions[index] as Position;
   });
 }
@@ -57,7 +57,7 @@ export async function startOffset(parts: StartPositionsParts, assignment: Assign
  * Whether a retry or a new leader may help. A corrupt log needs an operator, and a deleted topic is reported to the
  * application.
  */
-export function mayPass({ retriable, action, errorName }: BarnabasError): boolean {
+export function isRetriable({ retriable, action, errorName }: BarnabasError): boolean {
   return retriable && action !== 'report' && errorName !== 'UNKNOWN_TOPIC_OR_PARTITION';
 }
 
@@ -65,16 +65,16 @@ async function lookUp(
   parts: StartPositionsParts,
   assignments: readonly AssignmentToFind[],
   positions: readonly Position[],
-  patienceMs: number,
+  lookupTimeoutMs: number,
 ): Promise<readonly (number | BarnabasError)[]> {
   const { router, options } = parts;
   const leftMs = countdown(router.environment.clock, options.defaultApiTimeoutMs);
   await Promise.all(assignments.map((assignment) => ensurePartition(parts, assignment, leftMs())));
-  const askMs = countdown(router.environment.clock, Math.min(leftMs(), patienceMs));
+  const requestTimeoutMs = countdown(router.environment.clock, Math.min(leftMs(), lookupTimeoutMs));
   const found: (number | BarnabasError)[] = positions.map((position) => (isOffset(position) ? position.offset : -1));
-  await fill(parts, assignments, found, askMs(), (index) => specOf(positions[index]));
+  await fill(parts, assignments, found, requestTimeoutMs(), (index) => specOf(positions[index]));
   // If no record is at or after the requested time, start at the end.
-  await fill(parts, assignments, found, askMs(), () => 'latest');
+  await fill(parts, assignments, found, requestTimeoutMs(), () => 'latest');
   return found;
 }
 
@@ -88,14 +88,14 @@ async function fill(
 ): Promise<void> {
   const open = [...offsets.keys()].filter((index) => offsets[index] === -1);
   if (open.length === 0) return;
-  const questions = open.map((index): OffsetQuery => {
+  const queries = open.map((index): OffsetQuery => {
     const { topic, topicId, partition } = assignments[index] as AssignmentToFind;
     return { topic, topicId, partition, spec: specFor(index) };
   });
-  const found = await listEachOffset(router, questions, { isolationLevel, timeoutMs });
+  const found = await listEachOffset(router, queries, { isolationLevel, timeoutMs });
   for (const [at, index] of open.entries()) {
-    const answer = found[at];
-    offsets[index] = answer instanceof BarnabasError ? answer : (answer?.offset ?? -1);
+    const response = found[at];
+    offsets[index] = response instanceof BarnabasError ? response : (response?.offset ?? -1);
   }
 }
 
@@ -135,9 +135,9 @@ function specOf(position: Position | undefined): OffsetSpec {
   return isOffset(position) ? 'latest' : { timestamp: position.timestamp };
 }
 
-function illegal(what: string, why: string): BarnabasError {
+function illegal(what: string, reason: string): BarnabasError {
   return new BarnabasError(
     'INVALID_REQUEST',
-    `Cannot assign ${what}: ${why}. A partition must be a non-negative integer, and a position must be earliest, latest, {offset} or {timestamp}.`,
+    `Cannot assign ${what}: ${reason}. A partition must be a non-negative integer, and a position must be earliest, latest, {offset} or {timestamp}.`,
   );
 }

@@ -8,9 +8,9 @@ import { partitionName } from '../records.js';
 import type { AssignedPartition } from './assigned-partition.js';
 
 /** A partition must be unreadable at two consecutive checks, so that ordinary leader changes are ignored. */
-const LOOK_EVERY_MS = 2_000;
+const CHECK_INTERVAL_MS = 2_000;
 /** Interval at which a lasting problem is logged again. */
-const AGAIN_AFTER_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 /** Maximum number of partitions named in one warning. */
 const MAX_NAMES = 10;
 
@@ -28,9 +28,9 @@ export class UnreadablePartitions {
   }
 
   start(): void {
-    this.#timer ??= this.#environment.timers.after(LOOK_EVERY_MS, () => {
+    this.#timer ??= this.#environment.timers.after(CHECK_INTERVAL_MS, () => {
       this.#timer = undefined;
-      this.#look();
+      this.#check();
       this.start();
     });
   }
@@ -40,19 +40,19 @@ export class UnreadablePartitions {
     this.#timer = undefined;
   }
 
-  #look(): void {
+  #check(): void {
     const nowMs = this.#environment.clock.monotonic();
     const unreadable = this.#partitions().filter(({ isUnreadable }) => isUnreadable);
-    const lasting = unreadable.filter((assigned) => this.#suspects.has(assigned));
+    const persistent = unreadable.filter((assigned) => this.#suspects.has(assigned));
     this.#suspects = new Set(unreadable);
-    const isNews = (assigned: AssignedPartition): boolean =>
-      nowMs - (this.#warnedMs.get(assigned) ?? Number.NEGATIVE_INFINITY) >= AGAIN_AFTER_MS;
-    const news = lasting.filter(isNews);
-    this.#warnedMs = new Map(lasting.map((assigned) => [assigned, this.#warnedMs.get(assigned) ?? nowMs]));
-    if (news.length === 0) return;
-    for (const assigned of news) this.#warnedMs.set(assigned, nowMs);
-    this.#environment.logger.warn(`Cannot read ${namesOf(news)} at present; continuing with the other partitions`, {
-      partitions: news.length,
+    const isNew = (assigned: AssignedPartition): boolean =>
+      nowMs - (this.#warnedMs.get(assigned) ?? Number.NEGATIVE_INFINITY) >= LOG_INTERVAL_MS;
+    const toReport = persistent.filter(isNew);
+    this.#warnedMs = new Map(persistent.map((assigned) => [assigned, this.#warnedMs.get(assigned) ?? nowMs]));
+    if (toReport.length === 0) return;
+    for (const assigned of toReport) this.#warnedMs.set(assigned, nowMs);
+    this.#environment.logger.warn(`Cannot read ${namesOf(toReport)} at present; continuing with the other partitions`, {
+      partitions: toReport.length,
       action: 'check for a missing or unresponsive leader with "barnabas topics describe --unavailable"',
     });
   }

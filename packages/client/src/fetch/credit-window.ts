@@ -69,9 +69,9 @@ export class CreditWindow<S extends CreditedStream> {
     }
     // This runs twice for every response, and usually ends here.
     if (!isNeeded) return;
-    const hungry = [...this.#streams].filter(({ outstanding }) => outstanding <= share / 2);
-    hungry.sort((left, right) => left.outstanding - right.outstanding);
-    for (const stream of hungry) {
+    const needingCredit = [...this.#streams].filter(({ outstanding }) => outstanding <= share / 2);
+    needingCredit.sort((left, right) => left.outstanding - right.outstanding);
+    for (const stream of needingCredit) {
       const before = Math.max(0, stream.outstanding);
       this.#topUp(stream, share, free);
       free -= Math.max(0, stream.outstanding) - before;

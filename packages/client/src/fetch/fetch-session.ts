@@ -133,23 +133,23 @@ export class FetchSession {
     }
     const leader = this.#router.leader(fetcher.topic, fetcher.partition);
     if (leader === undefined) {
-      const refusal = this.#router.view.refusal?.(fetcher.topic);
-      if (refusal !== undefined && refusal.atMs >= fetcher.beganMs) {
+      const rejection = this.#router.view.refusal?.(fetcher.topic);
+      if (rejection !== undefined && rejection.atMs >= fetcher.startedMs) {
         this.#closeFetcher(fetcher);
-        fetcher.fail(refusal.error);
+        fetcher.fail(rejection.error);
         return;
       }
       // Without a leader there is nothing to read from. onChange or this timer triggers the next attempt.
       this.#wakeAt(nowMs + this.#router.options.retryBackoffMaxMs);
       return;
     }
-    const { nearer } = fetcher;
-    const nearerId = nearer.under(leader.leaderEpoch, nowMs);
+    const { preferredReplica } = fetcher;
+    const preferredId = preferredReplica.forLeaderEpoch(leader.leaderEpoch, nowMs);
     // Read from the leader until the replica is reachable.
-    const replica = nearerId === undefined ? undefined : this.#router.replica(leader, nearerId);
+    const replica = preferredId === undefined ? undefined : this.#router.replica(leader, preferredId);
     const endpoint = replica ?? leader;
-    if (fetcher.isAt(endpoint.address) && nowMs < nearer.askAtMs) {
-      this.#wakeAt(nearer.askAtMs);
+    if (fetcher.isAt(endpoint.address) && nowMs < preferredReplica.recheckAtMs) {
+      this.#wakeAt(preferredReplica.recheckAtMs);
       return;
     }
     if (fetcher.isPausing(nowMs, endpoint)) {
@@ -158,8 +158,8 @@ export class FetchSession {
     }
     fetcher.detach();
     const { stream } = this.#attach(endpoint);
-    const rack = replica === undefined ? nearer.askLeader(nowMs) : nearer.rack;
-    this.#wakeAt(nearer.askAtMs);
+    const rack = replica === undefined ? preferredReplica.recheckWithLeader(nowMs) : preferredReplica.rack;
+    this.#wakeAt(preferredReplica.recheckAtMs);
     fetcher.attach(stream, endpoint, rack, {
       received: (bytes) => this.#window.received(stream, bytes),
       release: (bytes) => this.#window.release(stream, bytes),
@@ -169,7 +169,7 @@ export class FetchSession {
         else this.#onReplicaEnd(fetcher, endpoint, error);
       },
       onNearer: (brokerId) => {
-        nearer.named(brokerId, leader.leaderEpoch, this.#now());
+        preferredReplica.named(brokerId, leader.leaderEpoch, this.#now());
         this.#requestPass();
       },
     });
@@ -214,7 +214,7 @@ export class FetchSession {
    */
   #onReplicaEnd(fetcher: PartitionFetcher, endpoint: LeaderEndpoint, error: BarnabasError): void {
     this.#router.reportRefusal(endpoint, fetcher, error);
-    fetcher.nearer.failed(this.#now());
+    fetcher.preferredReplica.failed(this.#now());
     this.#requestPass();
   }
 

@@ -14,7 +14,7 @@ import type { LeaderEndpoint } from '../cluster/cluster-router.js';
 import { ReportLimit } from '../cluster/report-limit.js';
 import type { TopicPartition } from '../records.js';
 import type { LeaderFetchStream } from './leader-fetch-stream.js';
-import { NearerReplica } from './nearer-replica.js';
+import { PreferredReadReplica } from './preferred-read-replica.js';
 
 /** Data fetched for a partition. */
 export interface FetchedData {
@@ -91,9 +91,9 @@ export interface AttachmentPorts {
 export class PartitionFetcher {
   readonly topic: string;
   readonly partition: number;
-  readonly nearer: NearerReplica;
+  readonly preferredReplica: PreferredReadReplica;
   /** Metadata errors for the topic from before this time are ignored. */
-  readonly beganMs: number;
+  readonly startedMs: number;
   readonly #listener: FetchListener;
   readonly #limits: FetchLimits;
   #nextOffset: number;
@@ -118,7 +118,7 @@ export class PartitionFetcher {
     limits: FetchLimits,
     beganMs: number,
   ) {
-    this.beganMs = beganMs;
+    this.startedMs = beganMs;
     this.topic = topic;
     this.partition = partition;
     this.#nextOffset = offset;
@@ -128,7 +128,7 @@ export class PartitionFetcher {
     this.#isIdentified = topicId !== undefined;
     this.#listener = listener;
     this.#limits = limits;
-    this.nearer = new NearerReplica(limits.rack ?? '');
+    this.preferredReplica = new PreferredReadReplica(limits.rack ?? '');
   }
 
   get nextOffset(): number {

@@ -54,7 +54,7 @@ export async function* readReplica(
   const broker = router.view.broker(brokerId);
   if (broker === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', `Broker ${brokerId} is not registered`);
   const stream = router.channel(broker.address).client(v1.LogServiceDefinition).fetch({});
-  const inbox = new Inbox(() => noAnswer(position, broker.address));
+  const inbox = new Inbox(() => noResponse(position, broker.address));
   stream.handle({
     onMessage: (message) => inbox.take(message),
     onClose: (error) => inbox.close(error),
@@ -80,19 +80,20 @@ class Inbox {
   readonly #messages: v1.FetchResponse[] = [];
   #failure: BarnabasError | undefined;
   #waiting: Deferred<void> | undefined;
-  #hasAnswered = false;
+  #hasResponded = false;
 
-  constructor(private readonly silence: () => BarnabasError) {}
+  constructor(private readonly timeoutError: () => BarnabasError) {}
 
   take(message: v1.FetchResponse): void {
-    this.#hasAnswered = true;
-    if (message.ended) this.#failure ??= message.error === undefined ? this.silence() : errorFromProto(message.error);
+    this.#hasResponded = true;
+    if (message.ended)
+      this.#failure ??= message.error === undefined ? this.timeoutError() : errorFromProto(message.error);
     else this.#messages.push(message);
     this.#waiting?.resolve();
   }
 
   close(error: BarnabasError | undefined): void {
-    this.#failure ??= error ?? this.silence();
+    this.#failure ??= error ?? this.timeoutError();
     this.#waiting?.resolve();
   }
 
@@ -107,12 +108,12 @@ class Inbox {
     const message = this.#messages.shift();
     if (message !== undefined) return message;
     if (this.#failure !== undefined) throw this.#failure;
-    if (!this.#hasAnswered) throw this.silence();
+    if (!this.#hasResponded) throw this.timeoutError();
     return undefined;
   }
 }
 
-function noAnswer({ topic, partition, brokerId }: ReplicaPosition, address: string): BarnabasError {
+function noResponse({ topic, partition, brokerId }: ReplicaPosition, address: string): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
     `Broker ${brokerId} at ${address} did not respond to a fetch of ${partitionName(topic, partition)}`,

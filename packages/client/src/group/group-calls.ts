@@ -100,24 +100,24 @@ export class GroupCalls {
     deadlineMs: number,
     { attemptTimeoutMs = this.#router.options.requestTimeoutMs, signal, onBehalfOf }: GroupCallOptions,
   ): Promise<T | BarnabasError> {
-    let place: TopicPartition | undefined;
+    let location: TopicPartition | undefined;
     let endpoint: LeaderEndpoint | undefined;
     try {
-      place = await this.#place(deadlineMs);
-      endpoint = this.#router.leader(place.topic, place.partition);
-      if (endpoint === undefined) throw noCoordinator(this.groupId, place);
+      location = await this.#place(deadlineMs);
+      endpoint = this.#router.leader(location.topic, location.partition);
+      if (endpoint === undefined) throw noCoordinator(this.groupId, location);
       const timeoutMs = Math.max(1, Math.min(deadlineMs - this.#now(), attemptTimeoutMs));
-      const answer = await this.#send(send, place, endpoint, { timeoutMs, onBehalfOf, ...(signal && { signal }) });
+      const response = await this.#send(send, location, endpoint, { timeoutMs, onBehalfOf, ...(signal && { signal }) });
       this.#router.reportAnswer(endpoint);
-      if (answer.error === undefined) return answer;
-      const refusal = errorFromProto(answer.error);
-      this.#router.reportRefusal(endpoint, place, refusal);
-      return refusal;
+      if (response.error === undefined) return response;
+      const rejection = errorFromProto(response.error);
+      this.#router.reportRefusal(endpoint, location, rejection);
+      return rejection;
     } catch (thrown) {
       const error = toBarnabasError(thrown);
-      if (endpoint === undefined || place === undefined || isAborted(signal)) return error;
+      if (endpoint === undefined || location === undefined || isAborted(signal)) return error;
       if (isUnreachable(error)) this.#router.reportUnreachable(endpoint);
-      else this.#router.reportRefusal(endpoint, place, error);
+      else this.#router.reportRefusal(endpoint, location, error);
       return error;
     }
   }
@@ -163,9 +163,9 @@ export class GroupCalls {
       (channel, options) => channel.client(v1.GroupServiceDefinition).findCoordinator(request, options),
       { timeoutMs },
     );
-    const refusal = coordinators[0]?.error;
+    const rejection = coordinators[0]?.error;
     // After success or a retriable error, the topic will appear in the metadata. Other errors go to the caller.
-    if (refusal !== undefined && !errorFromProto(refusal).retriable) throw errorFromProto(refusal);
+    if (rejection !== undefined && !errorFromProto(rejection).retriable) throw errorFromProto(rejection);
   }
 
   /** Waits for the delay, or until the metadata changes. */

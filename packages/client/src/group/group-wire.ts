@@ -2,7 +2,7 @@
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { TopicPartition } from '../records.js';
 import { partitionName } from '../records.js';
-import type { Answer, Heartbeat } from './core/member-rules.js';
+import type { CallResult, Heartbeat } from './core/member-rules.js';
 import type {
   CommitOutcome,
   FetchedOffset,
@@ -27,10 +27,10 @@ export interface MemberDescription {
 }
 
 export function heartbeatRequest(member: MemberDescription, heartbeat: Heartbeat): v1.ConsumerGroupHeartbeatRequest {
-  const { subscription, owned, describes, maxWaitMs, enforceRebalance } = heartbeat;
+  const { subscription, owned, hasFullDescription, maxWaitMs, enforceRebalance } = heartbeat;
   const { memberId, memberEpoch, incarnation } = heartbeat;
   const { groupId, instanceId, clientId, clientHost } = member;
-  const ready = describes || enforceRebalance ? member.ready?.() : undefined;
+  const ready = hasFullDescription || enforceRebalance ? member.ready?.() : undefined;
   return v1.ConsumerGroupHeartbeatRequest.create({
     groupId,
     memberId,
@@ -43,7 +43,7 @@ export function heartbeatRequest(member: MemberDescription, heartbeat: Heartbeat
     clientId: clientId === '' ? undefined : clientId,
     clientHost,
     relayed: member.isResumable === true ? true : undefined,
-    ...(describes ? descriptionOf(member) : {}),
+    ...(hasFullDescription ? descriptionOf(member) : {}),
     ready: ready && { partitions: ready.map(toGroupPartition) },
     subscription: subscription && { topics: [...subscription.topics], pattern: subscription.pattern },
     owned: owned && {
@@ -57,7 +57,7 @@ function descriptionOf({ rackId, assignor, rebalanceTimeoutMs }: MemberDescripti
   return { rackId, assignor, rebalanceTimeoutMs };
 }
 
-export function toAnswer(response: v1.ConsumerGroupHeartbeatResponse): Answer {
+export function toHeartbeatResult(response: v1.ConsumerGroupHeartbeatResponse): CallResult {
   const { memberEpoch, heartbeatIntervalMs, sessionTimeoutMs, assignment } = response;
   return {
     memberEpoch,
@@ -99,8 +99,8 @@ export function fetchRequest(
   { memberId, memberEpoch, incarnation }: MemberIdentity,
   partitions: readonly (TopicPartition & { readonly topicId?: string })[],
 ): v1.FetchOffsetsRequest {
-  const asked = partitions.map(toGroupPartition);
-  return { groupId, memberId, memberEpoch, incarnation, partitions: asked, requireStable: false };
+  const requested = partitions.map(toGroupPartition);
+  return { groupId, memberId, memberEpoch, incarnation, partitions: requested, requireStable: false };
 }
 
 /** Returns the outcome of committing this offset. */

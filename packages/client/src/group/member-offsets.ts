@@ -63,12 +63,12 @@ export class MemberOffsets {
   commit(offsets: readonly OffsetOfMember[], options: CommitOptions = {}): Promise<readonly CommitOutcome[]> {
     if (offsets.length === 0) return Promise.resolve([]);
     const { timeoutMs = this.#router.options.defaultApiTimeoutMs, transaction } = options;
-    const asker = this.#ports.identity();
+    const requester = this.#ports.identity();
     const deadlineMs = this.#now() + timeoutMs;
-    const attempt = (some: readonly OffsetOfMember[]) => this.#commitOnce(asker, deadlineMs, some, transaction);
+    const attempt = (subset: readonly OffsetOfMember[]) => this.#commitOnce(requester, deadlineMs, subset, transaction);
     const before = this.#last;
     const run = this.#turn(before, deadlineMs).then(async () =>
-      this.#again(await attempt(offsets), offsets, deadlineMs, attempt),
+      this.#retry(await attempt(offsets), offsets, deadlineMs, attempt),
     );
     // The next commit must wait for earlier ones even if this one times out in the queue.
     this.#last = Promise.allSettled([before, run]).then(() => undefined);
@@ -79,7 +79,7 @@ export class MemberOffsets {
   #turn(before: Promise<unknown>, deadlineMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = this.#router.environment.timers.after(Math.max(0, deadlineMs - this.#now()), () =>
-        reject(notItsTurn(this.#calls.groupId)),
+        reject(rebalanceInProgress(this.#calls.groupId)),
       );
       void before.then(() => {
         timer.cancel();
@@ -89,13 +89,13 @@ export class MemberOffsets {
   }
 
   async #commitOnce(
-    asker: MemberIdentity | undefined,
+    requester: MemberIdentity | undefined,
     deadlineMs: number,
     offsets: readonly OffsetOfMember[],
     transaction: v1.OffsetTransaction | undefined,
   ): Promise<CommitOutcome[]> {
-    const { results } = await this.#atEpoch(asker, deadlineMs, (identity, leftMs) => {
-      const memberEpoch = asker?.memberEpoch ?? identity.memberEpoch;
+    const { results } = await this.#atEpoch(requester, deadlineMs, (identity, leftMs) => {
+      const memberEpoch = requester?.memberEpoch ?? identity.memberEpoch;
       const request = commitRequest(this.#calls.groupId, { ...identity, memberEpoch }, offsets, transaction);
       return this.#calls.call((client, call) => client.commitOffsets(request, call), { timeoutMs: leftMs });
     });
@@ -103,7 +103,7 @@ export class MemberOffsets {
   }
 
   /** Retries the offsets with transient errors until none remain or the timeout expires. */
-  async #again(
+  async #retry(
     outcomes: CommitOutcome[],
     offsets: readonly OffsetOfMember[],
     deadlineMs: number,
@@ -112,16 +112,17 @@ export class MemberOffsets {
     const { environment, options, view } = this.#router;
     const policy = { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs };
     for (let failures = 1; ; failures++) {
-      const refused = await this.#retriable(outcomes, offsets);
-      if (refused.length === 0) return outcomes;
+      const rejected = await this.#retriable(outcomes, offsets);
+      if (rejected.length === 0) return outcomes;
       const pauseMs = backoffMs(policy, failures, environment.random);
       if (this.#now() + pauseMs >= deadlineMs) return outcomes;
       view.requestRefresh();
       await sleep(environment.timers, pauseMs);
-      const results = await attempt(refused.map((index) => offsets[index] as OffsetOfMember)).catch((thrown: unknown) =>
-        refused.map((index) => ({ ...(outcomes[index] as CommitOutcome), error: toBarnabasError(thrown) })),
+      const results = await attempt(rejected.map((index) => offsets[index] as OffsetOfMember)).catch(
+        (thrown: unknown) =>
+          rejected.map((index) => ({ ...(outcomes[index] as CommitOutcome), error: toBarnabasError(thrown) })),
       );
-      refused.forEach((index, at) => {
+      rejected.forEach((index, at) => {
         outcomes[index] = results[at] as CommitOutcome;
       });
     }
@@ -129,14 +130,14 @@ export class MemberOffsets {
 
   /** Returns the indexes to retry, and updates the outcomes of deleted partitions. */
   async #retriable(outcomes: CommitOutcome[], offsets: readonly OffsetOfMember[]): Promise<number[]> {
-    const look = async ({ topic, partition, error }: CommitOutcome, index: number): Promise<number | undefined> => {
+    const check = async ({ topic, partition, error }: CommitOutcome, index: number): Promise<number | undefined> => {
       if (error?.retriable !== true) return undefined;
       const offset = offsets[index] as OffsetOfMember;
       if (error.action !== 'refresh-metadata' || !(await this.#isGone(offset))) return index;
-      outcomes[index] = { topic, partition, error: gone(error, offset) };
+      outcomes[index] = { topic, partition, error: partitionLost(error, offset) };
       return undefined;
     };
-    return (await Promise.all(outcomes.map(look))).filter((index) => index !== undefined);
+    return (await Promise.all(outcomes.map(check))).filter((index) => index !== undefined);
   }
 
   /**
@@ -160,8 +161,8 @@ export class MemberOffsets {
     timeoutMs = this.#router.options.defaultApiTimeoutMs,
   ): Promise<readonly FetchedOffset[]> {
     if (partitions.length === 0) return [];
-    const asker = this.#ports.identity();
-    const { offsets } = await this.#atEpoch(asker, this.#now() + timeoutMs, (identity, leftMs) => {
+    const requester = this.#ports.identity();
+    const { offsets } = await this.#atEpoch(requester, this.#now() + timeoutMs, (identity, leftMs) => {
       const request = fetchRequest(this.#calls.groupId, identity, partitions);
       return this.#calls.call((client, call) => client.fetchOffsets(request, call), { timeoutMs: leftMs });
     });
@@ -170,13 +171,13 @@ export class MemberOffsets {
 
   /** Makes a call with the member's epoch, and retries if the epoch changed in the meantime. */
   async #atEpoch<T>(
-    asker: MemberIdentity | undefined,
+    requester: MemberIdentity | undefined,
     deadlineMs: number,
     call: (identity: MemberIdentity, leftMs: number) => Promise<T>,
   ): Promise<T> {
     for (;;) {
       const identity = this.#ports.identity();
-      if (asker === undefined || identity === undefined || !isSameLife(asker, identity)) {
+      if (requester === undefined || identity === undefined || !isSameGeneration(requester, identity)) {
         throw notAMember(this.#calls.groupId);
       }
       try {
@@ -197,11 +198,11 @@ export class MemberOffsets {
   }
 }
 
-function isSameLife(one: MemberIdentity, other: MemberIdentity): boolean {
+function isSameGeneration(one: MemberIdentity, other: MemberIdentity): boolean {
   return one.memberId === other.memberId && one.incarnation === other.incarnation;
 }
 
-function notItsTurn(groupId: string): BarnabasError {
+function rebalanceInProgress(groupId: string): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
     `Offsets of group ${groupId} were not committed because the previous commit timed out`,
@@ -209,7 +210,7 @@ function notItsTurn(groupId: string): BarnabasError {
   );
 }
 
-function gone({ errorName }: BarnabasError, { topic, partition, offset }: OffsetOfMember): BarnabasError {
+function partitionLost({ errorName }: BarnabasError, { topic, partition, offset }: OffsetOfMember): BarnabasError {
   return new BarnabasError(
     errorName,
     `Cannot commit offset ${offset} of ${partitionName(topic, partition)}: the partition does not exist, or its topic was deleted`,

@@ -3,7 +3,7 @@
  * on application code. Notifies its listener of assignment changes, and commits offsets.
  *
  * It decides when calls are made. Other modules own their content (core/member.ts), coordinator lookup
- * (group-calls.ts), commit order (member-offsets.ts), and which partitions the listener knows (arrivals.ts). The
+ * (group-calls.ts), commit order (member-offsets.ts), and which partitions the listener knows (pending-assignments.ts). The
  * listener processes the partitions.
  *
  * The listener receives no calls after `left`, `onFatal` or `abandon`.
@@ -13,7 +13,7 @@ import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { TopicPartition } from '../records.js';
-import { Arrivals } from './arrivals.js';
+import { PendingAssignments } from './pending-assignments.js';
 import { Member } from './core/member.js';
 import type { Heartbeat, MemberEffect, ResumedMember } from './core/member-rules.js';
 import { GroupCalls } from './group-calls.js';
@@ -25,7 +25,7 @@ import type {
   MemberIdentity,
   OffsetOfMember,
 } from './group-types.js';
-import { heartbeatRequest, toAnswer } from './group-wire.js';
+import { heartbeatRequest, toHeartbeatResult } from './group-wire.js';
 import { newMemberId } from './member-id.js';
 import { MemberOffsets } from './member-offsets.js';
 import type { CommitOptions, PartitionToFetch } from './member-offsets.js';
@@ -92,14 +92,14 @@ export class Membership {
   readonly #calls: GroupCalls;
   readonly #member: Member;
   readonly #offsets: MemberOffsets;
-  readonly #breakers = new Map<number, AbortController>();
-  readonly #arrivals: Arrivals;
+  readonly #abortControllers = new Map<number, AbortController>();
+  readonly #arrivals: PendingAssignments;
   #timer: Timer | undefined;
   #isDraining = false;
-  #isSilent = false;
+  #isMuted = false;
   #whenLeft: (() => void) | undefined;
   /** The in-flight leave request of a fenced member id. */
-  #farewell: Promise<void> | undefined;
+  #leaveRequest: Promise<void> | undefined;
 
   constructor(router: ClusterRouter, options: MembershipOptions, listener: MembershipListener) {
     this.#router = router;
@@ -120,7 +120,7 @@ export class Membership {
       identity: () => (this.#member.isMember ? this.#member.identity : undefined),
       ask: () => this.#step(() => this.#member.ask(this.#now())),
     });
-    this.#arrivals = new Arrivals(router.environment.timers, resume?.owned ?? [], {
+    this.#arrivals = new PendingAssignments(router.environment.timers, resume?.owned ?? [], {
       fetch: (partitions) => this.#offsets.fetch(partitions),
       onArrived: (partitions, committed) => listener.onAssigned(partitions, committed),
       onFailed: (error) => this.#fail(error),
@@ -147,7 +147,7 @@ export class Membership {
    */
   get isSure(): boolean {
     if (!this.#member.isInDoubt(this.#now())) return true;
-    this.#step(() => this.#member.makeSure(this.#now()));
+    this.#step(() => this.#member.confirmMembership(this.#now()));
     return false;
   }
 
@@ -185,7 +185,7 @@ export class Membership {
    * expires.
    */
   async leave(timeoutMs: number): Promise<void> {
-    this.#silence();
+    this.#muteListener();
     const left = new Promise<void>((resolve) => {
       this.#whenLeft = resolve;
     });
@@ -198,7 +198,7 @@ export class Membership {
 
   /** Stops without notifying the coordinator. The session keeps running, and another node may resume the member. */
   abandon(): void {
-    this.#silence();
+    this.#muteListener();
     this.#step(() => this.#member.abandon());
     this.#whenLeft?.();
   }
@@ -236,10 +236,10 @@ export class Membership {
         void this.#send(effect.id, effect.heartbeat);
         return;
       case 'cancel':
-        this.#breakers.get(effect.id)?.abort();
+        this.#abortControllers.get(effect.id)?.abort();
         return;
       case 'farewell':
-        this.#farewell = this.#sayFarewell(effect.heartbeat);
+        this.#leaveRequest = this.#sendLeave(effect.heartbeat);
         return;
       case 'left':
         this.#logLeaving(effect.error);
@@ -254,14 +254,14 @@ export class Membership {
             action: 'stop the other member, or give each member a unique group.instance.id',
           },
         );
-        if (!this.#isSilent) this.#listener.onWaiting?.(effect.error);
+        if (!this.#isMuted) this.#listener.onWaiting?.(effect.error);
         return;
       default:
-        if (!this.#isSilent) this.#tell(effect);
+        if (!this.#isMuted) this.#notifyListener(effect);
     }
   }
 
-  #tell(effect: Exclude<MemberEffect, { kind: 'send' | 'cancel' | 'farewell' | 'left' | 'waiting' }>): void {
+  #notifyListener(effect: Exclude<MemberEffect, { kind: 'send' | 'cancel' | 'farewell' | 'left' | 'waiting' }>): void {
     switch (effect.kind) {
       case 'joined':
         this.#listener.onJoined(this.identity);
@@ -282,26 +282,27 @@ export class Membership {
         this.#listener.onRefused(effect.error, effect.subscription);
         return;
       case 'fatal':
-        this.#silence();
+        this.#muteListener();
         this.#listener.onFatal(effect.error);
     }
   }
 
   async #send(id: number, heartbeat: Heartbeat): Promise<void> {
-    const breaker = new AbortController();
-    this.#breakers.set(id, breaker);
+    const abortController = new AbortController();
+    this.#abortControllers.set(id, abortController);
     try {
-      if (this.#farewell !== undefined) await this.#farewell;
-      if (breaker.signal.aborted) return;
-      if (this.#options.isThere !== undefined) await this.#whenThere(this.#options.isThere, heartbeat, breaker.signal);
-      const answer = toAnswer(await this.#say(heartbeat, breaker.signal));
-      this.#step(() => this.#member.answered(id, answer, this.#now()));
+      if (this.#leaveRequest !== undefined) await this.#leaveRequest;
+      if (abortController.signal.aborted) return;
+      if (this.#options.isThere !== undefined)
+        await this.#waitForClient(this.#options.isThere, heartbeat, abortController.signal);
+      const response = toHeartbeatResult(await this.#sendHeartbeat(heartbeat, abortController.signal));
+      this.#step(() => this.#member.answered(id, response, this.#now()));
     } catch (thrown) {
       const error = toBarnabasError(thrown);
       this.#step(() => this.#member.failed(id, error, this.#now()));
     } finally {
-      this.#breakers.delete(id);
-      if (!this.#isSilent) this.#listener.onHeard?.();
+      this.#abortControllers.delete(id);
+      if (!this.#isMuted) this.#listener.onHeard?.();
     }
   }
 
@@ -309,28 +310,32 @@ export class Membership {
    * The coordinator rejects the leave if the member continues on a later stream. This stream is then left over from a
    * broken connection: by rejoining it would take partitions from its own client, and nobody would read them.
    */
-  async #sayFarewell(heartbeat: Heartbeat): Promise<void> {
+  async #sendLeave(heartbeat: Heartbeat): Promise<void> {
     try {
-      await this.#say(heartbeat, new AbortController().signal);
+      await this.#sendHeartbeat(heartbeat, new AbortController().signal);
     } catch (thrown) {
       const error = toBarnabasError(thrown);
-      if (error.errorName !== 'FENCED_MEMBER_EPOCH' || this.#isSilent) return;
+      if (error.errorName !== 'FENCED_MEMBER_EPOCH' || this.#isMuted) return;
       this.abandon();
       this.#listener.onFatal(error);
     } finally {
-      this.#farewell = undefined;
+      this.#leaveRequest = undefined;
     }
   }
 
   /** Waits for a sign of life from the client. Rejects if the heartbeat is cancelled or times out. */
-  async #whenThere(isThere: () => Promise<void>, { kind, patienceMs }: Heartbeat, signal: AbortSignal): Promise<void> {
+  async #waitForClient(
+    awaitClient: () => Promise<void>,
+    { kind, timeoutMs }: Heartbeat,
+    signal: AbortSignal,
+  ): Promise<void> {
     // The client itself asked to leave.
     if (kind === 'leave') return;
     await new Promise<void>((resolve, reject) => {
-      const giveUp = (): void => reject(notHeardOf(this.#calls.groupId));
-      const timer = this.#router.environment.timers.after(patienceMs, giveUp);
+      const giveUp = (): void => reject(clientUnresponsive(this.#calls.groupId));
+      const timer = this.#router.environment.timers.after(timeoutMs, giveUp);
       signal.addEventListener('abort', giveUp, { once: true });
-      void isThere()
+      void awaitClient()
         .then(resolve, reject)
         .finally(() => {
           timer.cancel();
@@ -339,12 +344,12 @@ export class Membership {
     });
   }
 
-  #say(heartbeat: Heartbeat, signal: AbortSignal): Promise<v1.ConsumerGroupHeartbeatResponse> {
+  #sendHeartbeat(heartbeat: Heartbeat, signal: AbortSignal): Promise<v1.ConsumerGroupHeartbeatResponse> {
     const request = heartbeatRequest(this.#options, heartbeat);
-    const { patienceMs } = heartbeat;
+    const { timeoutMs } = heartbeat;
     return this.#calls.call((client, options) => client.consumerGroupHeartbeat(request, options), {
-      timeoutMs: patienceMs,
-      attemptTimeoutMs: patienceMs,
+      timeoutMs,
+      attemptTimeoutMs: timeoutMs,
       signal,
     });
   }
@@ -352,20 +357,20 @@ export class Membership {
   // --- assignment changes ---
 
   #revoke(partitions: readonly GroupTopicPartition[], graceMs: number): void {
-    const { known, unheardOf } = this.#arrivals.revoked(partitions);
-    if (unheardOf.length > 0) this.released(unheardOf);
+    const { known, unreported } = this.#arrivals.revoked(partitions);
+    if (unreported.length > 0) this.released(unreported);
     if (known.length > 0) this.#listener.onRevoked(known, graceMs);
   }
 
   #fail(error: BarnabasError): void {
-    this.#silence();
+    this.#muteListener();
     this.#step(() => this.#member.leave(this.#now()));
     this.#listener.onFatal(error);
   }
 
   /** Stops all calls to the listener. */
-  #silence(): void {
-    this.#isSilent = true;
+  #muteListener(): void {
+    this.#isMuted = true;
     this.#arrivals.stop();
   }
 
@@ -383,7 +388,7 @@ export class Membership {
   }
 }
 
-function notHeardOf(groupId: string): BarnabasError {
+function clientUnresponsive(groupId: string): BarnabasError {
   return new BarnabasError('REQUEST_TIMED_OUT', `The client of a member of group ${groupId} is not responding`, {
     groupId,
   });

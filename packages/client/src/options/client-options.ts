@@ -47,7 +47,7 @@ export type AllClientOptions = ClientOptions;
 type Resolved = Omit<Required<ClientOptions>, 'bootstrap'> & { readonly bootstrap: readonly string[] };
 
 const ADDRESS = /^(\[[0-9A-Fa-f:.]+\]|[^\s:[\],]+):(\d{1,5})$/;
-const anObject = such<object>('an object', (value) => typeof value === 'object' && value !== null);
+const objectOption = such<object>('an object', (value) => typeof value === 'object' && value !== null);
 
 const CLIENT_OPTIONS: OptionTable<Required<ClientOptions>> = {
   ...CONNECTION_OPTIONS,
@@ -61,11 +61,11 @@ const CLIENT_OPTIONS: OptionTable<Required<ClientOptions>> = {
   },
   clientId: { kafka: 'client.id', type: optional(text), default: undefined },
   interceptors: { type: listOfObjects<ClientInterceptor>(), default: [] },
-  tls: { type: optional(anObject as never), default: undefined },
-  security: { type: optional(anObject as never), default: undefined },
+  tls: { type: optional(objectOption as never), default: undefined },
+  security: { type: optional(objectOption as never), default: undefined },
   enableMetricsPush: { kafka: 'enable.metrics.push', type: optional(flag), default: undefined },
-  connector: { type: optional(anObject as never), default: undefined },
-  environment: { type: optional(anObject as never), default: undefined },
+  connector: { type: optional(objectOption as never), default: undefined },
+  environment: { type: optional(objectOption as never), default: undefined },
 };
 
 export function resolveClientOptions(given: ClientOptions): Resolved {

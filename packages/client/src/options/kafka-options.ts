@@ -1,13 +1,13 @@
 /** Advice for Kafka client options that do not exist here. Consulted only for names that are in no option table. */
 
-const GIVE_TO_CLIENT = 'set it on BarnabasClient';
-const OF_THE_GROUP = 'it is a group configuration; use "barnabas configs alter --group GROUP --set consumer.';
+const CLIENT_OPTION_HINT = 'set it on BarnabasClient';
+const GROUP_CONFIG_HINT = 'it is a group configuration; use "barnabas configs alter --group GROUP --set consumer.';
 
-const ANSWERS: Readonly<Record<string, string>> = {
-  'bootstrap.servers': `${GIVE_TO_CLIENT} as bootstrap`,
-  'client.id': `${GIVE_TO_CLIENT} as clientId`,
-  'session.timeout.ms': `${OF_THE_GROUP}session.timeout.ms=…"`,
-  'heartbeat.interval.ms': `${OF_THE_GROUP}heartbeat.interval.ms=…"`,
+const HINTS: Readonly<Record<string, string>> = {
+  'bootstrap.servers': `${CLIENT_OPTION_HINT} as bootstrap`,
+  'client.id': `${CLIENT_OPTION_HINT} as clientId`,
+  'session.timeout.ms': `${GROUP_CONFIG_HINT}session.timeout.ms=…"`,
+  'heartbeat.interval.ms': `${GROUP_CONFIG_HINT}heartbeat.interval.ms=…"`,
   'group.protocol': 'omit it, because the cluster always assigns partitions',
   'partition.assignment.strategy': 'use groupRemoteAssignor',
   'key.serializer':
@@ -23,7 +23,7 @@ const ANSWERS: Readonly<Record<string, string>> = {
   'compression.lz4.level': 'omit it, because lz4 has only one level',
   'send.buffer.bytes': 'omit it, because the operating system sizes socket buffers',
   'receive.buffer.bytes': 'omit it, because the operating system sizes socket buffers',
-  'metric.reporters': `${GIVE_TO_CLIENT} as environment.metrics`,
+  'metric.reporters': `${CLIENT_OPTION_HINT} as environment.metrics`,
   'connections.max.idle.ms': 'omit it, because nodes close idle connections',
   'client.dns.lookup': 'omit it, because the client tries every address of a host name',
   'metadata.max.idle.ms': 'omit it, because topic metadata is never evicted',
@@ -48,11 +48,11 @@ export function camelCase(kafkaName: string): string {
  * name is not a known Kafka option.
  */
 export function answerTo(name: string): string | undefined {
-  const known = Object.entries(ANSWERS).find(([kafkaName]) => kafkaName === name || camelCase(kafkaName) === name);
+  const known = Object.entries(HINTS).find(([kafkaName]) => kafkaName === name || camelCase(kafkaName) === name);
   if (known !== undefined) return known[1];
   // The name may be in either form.
   const dotted = name.replace(/[A-Z]/g, (letter) => `.${letter.toLowerCase()}`);
-  if (CONNECTION.test(dotted)) return `${GIVE_TO_CLIENT} as ${camelCase(dotted)}`;
-  if (dotted.startsWith('metrics.')) return ANSWERS['metric.reporters'];
-  return SECURITY.test(dotted) ? `${GIVE_TO_CLIENT} as security: { '${dotted}': … }` : undefined;
+  if (CONNECTION.test(dotted)) return `${CLIENT_OPTION_HINT} as ${camelCase(dotted)}`;
+  if (dotted.startsWith('metrics.')) return HINTS['metric.reporters'];
+  return SECURITY.test(dotted) ? `${CLIENT_OPTION_HINT} as security: { '${dotted}': … }` : undefined;
 }

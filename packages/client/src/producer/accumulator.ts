@@ -24,8 +24,8 @@ import type { FlushToken, ProducerBatchParts, Resolve } from './producer-batch.j
 import type { ProducerIdSource } from './producer-ids.js';
 import { ProducerPartition } from './producer-partition.js';
 import { ProducerTopic } from './producer-topic.js';
-import { WaitingRoom } from './waiting-room.js';
-import type { WaitingRecord } from './waiting-room.js';
+import { PendingRecords } from './pending-records.js';
+import type { WaitingRecord } from './pending-records.js';
 
 export interface AccumulatorParts {
   readonly router: ClusterRouter;
@@ -43,7 +43,7 @@ export interface AccumulatorParts {
  * With linger.ms 0, a transaction's first batch is held for this many microtask turns, so that a transaction committed
  * right after its sends needs only that batch.
  */
-const HELD_TURNS = 16;
+const HOLD_MICROTASKS = 16;
 /**
  * After this many small records without a response, a send loop is asked to yield to the event loop. Otherwise it fills
  * buffer.memory before anything is sent and keeps it full, and the records' promises cost more than sending them. The
@@ -57,7 +57,7 @@ export class Accumulator {
   readonly #builderOptions: BatchBuilderOptions;
   readonly #topics = new Map<string, ProducerTopic>();
   readonly #memory: BufferMemory;
-  readonly #waiting: WaitingRoom;
+  readonly #waiting: PendingRecords;
   readonly #linger: LingerQueue;
   readonly #incomplete = new Set<ProducerBatch>();
   #drainWaiters: (() => void)[] = [];
@@ -65,7 +65,7 @@ export class Accumulator {
    * The application has called `drained`. One that only checks `isWritable` may drop records, so it is not asked to
    * pause.
    */
-  #doesWait = false;
+  #awaitsDrain = false;
   /** Small records added since the last outcome or pause. */
   #burst = 0;
   #pause: Timer | undefined;
@@ -89,32 +89,32 @@ export class Accumulator {
     };
     this.#memory = parts.memory;
     this.#linger = new LingerQueue(options.lingerMs, router.environment, (partition) => this.#makeDue(partition));
-    this.#waiting = new WaitingRoom({
+    this.#waiting = new PendingRecords({
       router,
       ...options,
       onTopicKnown: (metadata) => this.#topicKnown(metadata),
-      tryPlace: (entry) => this.#placeWaiting(entry),
-      onRefused: (entry, error) => this.#refuse(entry, error),
+      tryPlace: (entry) => this.#appendWaiting(entry),
+      onRefused: (entry, error) => this.#reject(entry, error),
       onMemoryAwaited: () => this.#linger.hurry(),
-      onTopicsServed: () => this.#tellDrained(),
+      onTopicsServed: () => this.#notifyDrained(),
     });
   }
 
   get isWritable(): boolean {
-    return this.#pause === undefined && this.#hasRoom;
+    return this.#pause === undefined && this.#hasCapacity;
   }
 
   /** Whether memory allows a record to be placed now or soon. */
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     if (this.#waiting.isMemoryAwaited || this.#waiting.isTopicAwaited) return false;
     return this.#memory.hasRoom;
   }
 
   /** Resolves when isWritable is true. */
   drained(): Promise<void> {
-    this.#doesWait = true;
+    this.#awaitsDrain = true;
     if (this.isWritable) return Promise.resolve();
-    if (!this.#hasRoom) this.#linger.hurry();
+    if (!this.#hasCapacity) this.#linger.hurry();
     return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }
 
@@ -131,7 +131,7 @@ export class Accumulator {
     else if (this.#waiting.isMemoryAwaited || !this.#place(topic, source, record, resolve, condition)) {
       this.#waiting.waitForMemory({ source, record, resolve, condition });
     }
-    if (this.#doesWait && (record.value?.length ?? 0) < SMALL_VALUE_BYTES) this.#addToBurst();
+    if (this.#awaitsDrain && (record.value?.length ?? 0) < SMALL_VALUE_BYTES) this.#addToBurst();
   }
 
   transactionBegins(): void {
@@ -247,8 +247,8 @@ export class Accumulator {
       const partition = topic.choose(source, record, isSticky);
       const { open } = partition;
       if (open === undefined) {
-        const batch = this.#placeFirst(topic, partition, isSticky, source, record, resolve);
-        if (batch !== undefined && condition !== undefined) this.#placeAlone(partition, batch, condition);
+        const batch = this.#appendFirst(topic, partition, isSticky, source, record, resolve);
+        if (batch !== undefined && condition !== undefined) this.#appendAsOwnBatch(partition, batch, condition);
         return batch;
       }
       if (isSticky && open.isExtended && topic.stickyBatchFull()) continue;
@@ -279,14 +279,14 @@ export class Accumulator {
   }
 
   /** Closes the batch, so that its condition applies to no other records. */
-  #placeAlone(partition: ProducerPartition, batch: ProducerBatch, condition: WireCondition): void {
+  #appendAsOwnBatch(partition: ProducerPartition, batch: ProducerBatch, condition: WireCondition): void {
     batch.condition = condition;
     partition.closeOpen();
     this.#parts.dispatcher.ready(partition.lane, batch.deadlineMs);
   }
 
   /** Opens a batch with this record. */
-  #placeFirst(
+  #appendFirst(
     topic: ProducerTopic,
     partition: ProducerPartition,
     isSticky: boolean,
@@ -316,7 +316,7 @@ export class Accumulator {
   }
 
   async #hold(partition: ProducerPartition, batch: ProducerBatch): Promise<void> {
-    for (let turn = 0; turn < HELD_TURNS; turn++) await Promise.resolve();
+    for (let turn = 0; turn < HOLD_MICROTASKS; turn++) await Promise.resolve();
     if (partition.open === batch) this.#makeDue(partition);
   }
 
@@ -342,7 +342,7 @@ export class Accumulator {
     };
   }
 
-  #placeWaiting({ source, record, resolve, condition, flushTokens }: WaitingRecord): boolean {
+  #appendWaiting({ source, record, resolve, condition, flushTokens }: WaitingRecord): boolean {
     const topic = this.#topics.get(source.topic);
     const batch = topic === undefined ? undefined : this.#place(topic, source, record, resolve, condition);
     if (batch === undefined) return false;
@@ -377,7 +377,7 @@ export class Accumulator {
     if (this.#waiting.isMemoryAwaited || this.#drainWaiters.length > 0) this.#linger.hurry();
   }
 
-  #refuse({ source, resolve, flushTokens }: WaitingRecord, error: BarnabasError): void {
+  #reject({ source, resolve, flushTokens }: WaitingRecord, error: BarnabasError): void {
     resolve(Promise.reject(error));
     this.#parts.onRefused(source, error);
     spend(flushTokens);
@@ -392,10 +392,10 @@ export class Accumulator {
     this.#pause?.cancel();
     this.#pause = undefined;
     this.#burst = 0;
-    this.#tellDrained();
+    this.#notifyDrained();
   }
 
-  #tellDrained(): void {
+  #notifyDrained(): void {
     if (this.#drainWaiters.length === 0 || !this.isWritable) return;
     const waiters = this.#drainWaiters;
     this.#drainWaiters = [];

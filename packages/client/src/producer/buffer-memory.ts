@@ -10,11 +10,11 @@
  */
 import { BarnabasError, BATCH_HEADER_BYTES } from '@barnabas/protocol';
 
-const SMALLEST_BYTES = 16 * 1024;
+const MIN_BUFFER_BYTES = 16 * 1024;
 /** Larger buffers are rare, and are left to the garbage collector. */
-const LARGEST_KEPT_BYTES = 1024 * 1024;
+const MAX_POOLED_BUFFER_BYTES = 1024 * 1024;
 /** Maximum total size of the idle buffers in the pool. */
-const KEPT_BYTES = 8 * 1024 * 1024;
+const MAX_POOL_BYTES = 8 * 1024 * 1024;
 
 export class BufferMemory {
   /** The initial buffer size of a batch. */
@@ -22,8 +22,8 @@ export class BufferMemory {
   readonly #totalBytes: number;
   readonly #largestBytes: number;
   /** Reusable buffers, by length. */
-  readonly #kept = new Map<number, Buffer[]>();
-  #keptBytes = 0;
+  readonly #pool = new Map<number, Buffer[]>();
+  #pooledBytes = 0;
   #freeBytes: number;
 
   /** `batchBytes` is batch.size. `largestBytes` is the size to which a batch may grow. */
@@ -31,7 +31,7 @@ export class BufferMemory {
     this.#totalBytes = Math.max(totalBytes, BATCH_HEADER_BYTES);
     this.#freeBytes = this.#totalBytes;
     this.#largestBytes = Math.max(largestBytes, batchBytes, BATCH_HEADER_BYTES);
-    this.smallestBytes = Math.min(SMALLEST_BYTES, Math.max(batchBytes, BATCH_HEADER_BYTES));
+    this.smallestBytes = Math.min(MIN_BUFFER_BYTES, Math.max(batchBytes, BATCH_HEADER_BYTES));
   }
 
   get freeBytes(): number {
@@ -66,17 +66,17 @@ export class BufferMemory {
   /** Frees memory, and returns the buffer to the pool if it is reusable. */
   release(bytes: number, buffer?: Buffer): void {
     this.#freeBytes += bytes;
-    if (buffer === undefined || !this.#isKept(buffer.length)) return;
-    this.#keptBytes += buffer.length;
-    const others = this.#kept.get(buffer.length);
-    if (others === undefined) this.#kept.set(buffer.length, [buffer]);
+    if (buffer === undefined || !this.#isPooled(buffer.length)) return;
+    this.#pooledBytes += buffer.length;
+    const others = this.#pool.get(buffer.length);
+    if (others === undefined) this.#pool.set(buffer.length, [buffer]);
     else others.push(buffer);
   }
 
   #buffer(bytes: number): Buffer {
-    const kept = this.#kept.get(bytes)?.pop();
+    const kept = this.#pool.get(bytes)?.pop();
     if (kept === undefined) return Buffer.allocUnsafeSlow(bytes);
-    this.#keptBytes -= bytes;
+    this.#pooledBytes -= bytes;
     return kept;
   }
 
@@ -87,8 +87,10 @@ export class BufferMemory {
     return Math.min(bytes, Math.max(this.#largestBytes, neededBytes));
   }
 
-  #isKept(bytes: number): boolean {
-    return bytes <= this.#largestBytes && bytes <= LARGEST_KEPT_BYTES && this.#keptBytes + bytes <= KEPT_BYTES;
+  #isPooled(bytes: number): boolean {
+    return (
+      bytes <= this.#largestBytes && bytes <= MAX_POOLED_BUFFER_BYTES && this.#pooledBytes + bytes <= MAX_POOL_BYTES
+    );
   }
 }
 

@@ -39,9 +39,9 @@ export class ConditionalSender {
     const topic = await this.router.view.ensureTopic(first.topic, options);
     const partition = this.#partitionOf(topic, first, records[0] as BatchRecord);
     sources.forEach((source, index) => {
-      const isThere = source.topic === first.topic && (source.partition ?? partition) === partition;
-      const isKeyThere = index === 0 || this.#partitionOf(topic, source, records[index] as BatchRecord) === partition;
-      if (!isThere || !isKeyThere)
+      const isPresent = source.topic === first.topic && (source.partition ?? partition) === partition;
+      const hasKey = index === 0 || this.#partitionOf(topic, source, records[index] as BatchRecord) === partition;
+      if (!isPresent || !hasKey)
         throw new BarnabasError('INVALID_REQUEST', 'All records of a conditional append must go to the same partition');
     });
     const { baseOffset, logAppendTimeMs } = await this.#appends.append({
@@ -67,7 +67,7 @@ export class ConditionalSender {
     const { view } = this.router;
     const isAvailable = (partition: number): boolean =>
       (view.topic(topic.name)?.partitions[partition]?.leader ?? -1) >= 0;
-    const asked =
+    const requested =
       source.partition ??
       (partitioner !== undefined
         ? partitioner(source, key, { name: topic.name, partitionCount: count, isAvailable })
@@ -76,11 +76,11 @@ export class ConditionalSender {
           : count === 1
             ? 0
             : undefined);
-    if (asked === undefined) {
+    if (requested === undefined) {
       throw new BarnabasError('INVALID_REQUEST', 'A record in a conditional append must have a partition or a key');
     }
-    if (asked < 0 || asked >= count) throw noSuchPartition({ topic: topic.name, partition: asked }, count);
-    return asked;
+    if (requested < 0 || requested >= count) throw noSuchPartition({ topic: topic.name, partition: requested }, count);
+    return requested;
   }
 }
 

@@ -9,18 +9,18 @@ export function toWire(condition: AppendCondition, first: Pick<BatchRecord, 'key
   const { expectedLastOffset, expectedEndOffset, expectedKeys = [] } = condition;
   const keys = expectedKeys.map(({ key, lastOffset }) => ({ key: Buffer.from(key as string), lastOffset }));
   if (expectedLastOffset !== undefined) {
-    if (first.key === null) throw refused('expectedLastOffset requires a record with a key');
+    if (first.key === null) throw rejected('expectedLastOffset requires a record with a key');
     keys.unshift({ key: Buffer.from(first.key), lastOffset: expectedLastOffset });
   }
   if (expectedEndOffset === undefined && keys.length === 0)
-    throw refused('A condition must specify at least one expected offset');
+    throw rejected('A condition must specify at least one expected offset');
   for (const offset of [expectedEndOffset ?? 0, ...keys.map(({ lastOffset }) => lastOffset)]) {
     if (!Number.isSafeInteger(offset) || offset < -1)
-      throw refused(`An expected offset must be an integer of at least -1, not ${offset}`);
+      throw rejected(`An expected offset must be an integer of at least -1, not ${offset}`);
   }
   return { expectedEndOffset, keys };
 }
 
-function refused(problem: string): BarnabasError {
+function rejected(problem: string): BarnabasError {
   return new BarnabasError('INVALID_REQUEST', problem);
 }

@@ -18,10 +18,10 @@ import type { ProducerState } from '@barnabas/protocol';
 import type { ProducerId, ProducerIdSource } from './producer-ids.js';
 
 const MAX_EPOCH = 2 ** 15 - 1;
-const SEQUENCES = 2 ** 31;
+const SEQUENCE_RANGE = 2 ** 31;
 
 /** The parts of a sealed batch that sequencing needs. */
-export interface Numbered {
+export interface SequencedBatch {
   readonly recordCount: number;
   renumber(state: ProducerState): void;
 }
@@ -55,7 +55,7 @@ export class PartitionSequences {
     assert(this.mayAssign, 'sequence numbers are not assigned while a gap is unresolved');
     const id = this.#current();
     const baseSequence = this.#next;
-    this.#next = (baseSequence + recordCount) % SEQUENCES;
+    this.#next = (baseSequence + recordCount) % SEQUENCE_RANGE;
     // The id also carries the transactional flag. A spread in first position would be much slower in Node 20.
     return { baseSequence, ...id };
   }
@@ -71,12 +71,12 @@ export class PartitionSequences {
   }
 
   /** Requests renumbering, because the leader lost the sequence state or rejects the epoch. */
-  restart(how: 'next-epoch' | 'new-id'): void {
-    if (this.#restart !== 'new-id') this.#restart = how;
+  restart(mode: 'next-epoch' | 'new-id'): void {
+    if (this.#restart !== 'new-id') this.#restart = mode;
   }
 
   /** Called when nothing is in flight. The `resend` batches go next. */
-  drained(resend: readonly Numbered[]): void {
+  drained(resend: readonly SequencedBatch[]): void {
     if (this.#ids.isFixed) return;
     // If retries are pending, a gap resolves itself: the leader either accepts the next batch, or rejects it, which
     // requests a restart.
@@ -92,12 +92,12 @@ export class PartitionSequences {
   }
 
   /** Called when a producer id may have become available. The `resend` batches are numbered first. */
-  idReady(resend: readonly Numbered[]): void {
+  idReady(resend: readonly SequencedBatch[]): void {
     if (this.#id !== undefined || this.isBlocked) return;
     this.#renumber(resend);
   }
 
-  #renumber(batches: readonly Numbered[]): void {
+  #renumber(batches: readonly SequencedBatch[]): void {
     for (const batch of batches) batch.renumber(this.assign(batch.recordCount));
   }
 
@@ -115,5 +115,5 @@ function nextEpoch({ producerId, producerEpoch }: ProducerId): ProducerId {
 /** Returns the producer state after `recordCount` records. Sequences wrap to 0 after 2^31 - 1. */
 export function sequenceAfter(state: ProducerState, recordCount: number): ProducerState {
   if (state.baseSequence < 0) return state;
-  return { ...state, baseSequence: (state.baseSequence + recordCount) % SEQUENCES };
+  return { ...state, baseSequence: (state.baseSequence + recordCount) % SEQUENCE_RANGE };
 }

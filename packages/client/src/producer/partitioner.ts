@@ -23,8 +23,8 @@ export function roundRobinPartitioner(): Partitioner {
   return (_record, _key, topic) => {
     const { name, partitionCount } = topic;
     const next = ((last.get(name) ?? -1) + 1) % partitionCount;
-    const inTurn = Array.from({ length: partitionCount }, (_, step) => (next + step) % partitionCount);
-    const chosen = inTurn.find((partition) => topic.isAvailable(partition)) ?? next;
+    const rotated = Array.from({ length: partitionCount }, (_, step) => (next + step) % partitionCount);
+    const chosen = rotated.find((partition) => topic.isAvailable(partition)) ?? next;
     last.set(name, chosen);
     return chosen;
   };

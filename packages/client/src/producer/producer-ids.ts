@@ -48,7 +48,7 @@ export class ProducerIds implements ProducerIdSource {
   readonly isFixed = false;
   readonly #parts: ProducerIdsParts;
   #current: ProducerId | undefined;
-  #isAsking = false;
+  #isRequesting = false;
 
   constructor(parts: ProducerIdsParts) {
     this.#parts = parts;
@@ -57,24 +57,24 @@ export class ProducerIds implements ProducerIdSource {
   /** Returns the id, unless there is none or it equals `stale`. In that case a new one is requested. */
   get(stale?: number): ProducerId | undefined {
     if (this.#current !== undefined && this.#current.producerId !== stale) return this.#current;
-    if (!this.#isAsking) void this.#ask();
+    if (!this.#isRequesting) void this.#ask();
     return undefined;
   }
 
   async #ask(): Promise<void> {
     const { router, timeoutMs, onReady, onFailed } = this.#parts;
-    this.#isAsking = true;
+    this.#isRequesting = true;
     try {
       this.#current = await router.callAnyNode(
         (channel, options) => channel.client(v1.LogServiceDefinition).initProducerId({}, options),
         { timeoutMs },
       );
     } catch (error) {
-      this.#isAsking = false;
+      this.#isRequesting = false;
       onFailed(toBarnabasError(error));
       return;
     }
-    this.#isAsking = false;
+    this.#isRequesting = false;
     onReady();
   }
 }

@@ -4,7 +4,7 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName, ProducerState } from '@barnabas/protocol';
-import { LastingRefusals, perhapsAppended } from './dispatch/outbound.js';
+import { PersistentErrors, possiblyAppended } from './dispatch/outbound.js';
 import type { AppendResult, BatchSize, OutboundBatch } from './dispatch/outbound.js';
 import { PartitionSender } from './dispatch/partition-sender.js';
 import type { BatchFeed, Verdict } from './dispatch/partition-sender.js';
@@ -44,11 +44,11 @@ export interface ProducerPartitionParts<B> {
 }
 
 const RETRY = { kind: 'retry' } as const;
-const OF_SIZE: ReadonlySet<ErrorName> = new Set(['MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE']);
+const SIZE_ERRORS: ReadonlySet<ErrorName> = new Set(['MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE']);
 /** Errors that reject a batch although some of its records may be valid. */
-const OF_SOME_RECORDS: ReadonlySet<ErrorName> = new Set([...OF_SIZE, 'INVALID_RECORD', 'INVALID_TIMESTAMP']);
+const RECORD_ERRORS: ReadonlySet<ErrorName> = new Set([...SIZE_ERRORS, 'INVALID_RECORD', 'INVALID_TIMESTAMP']);
 /** The leader has the batch but no longer knows its offset. */
-const APPENDED_SOMEWHERE: AppendResult = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
+const APPENDED_AT_UNKNOWN_OFFSET: AppendResult = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
 
 export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implements BatchFeed<B> {
   /** The partition's sender. The name is kept for compatibility. */
@@ -58,9 +58,9 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
   readonly #parts: ProducerPartitionParts<B>;
   readonly #full: B[] = [];
   readonly #sequences: PartitionSequences | undefined;
-  readonly #lastingRefusals = new LastingRefusals();
+  readonly #persistentErrors = new PersistentErrors();
   /** The leader rejected a batch as too large, so batches no longer grow beyond batch.size. */
-  #isSizeRefused = false;
+  #isSizeRejected = false;
 
   constructor(parts: ProducerPartitionParts<B>) {
     const { topic, partition, ids } = parts;
@@ -103,7 +103,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
    * are sent together.
    */
   get mayExtend(): boolean {
-    if (this.#sequences === undefined || this.#isSizeRefused) return false;
+    if (this.#sequences === undefined || this.#isSizeRejected) return false;
     return this.#full.length > 0 || this.lane.isFull;
   }
 
@@ -138,15 +138,15 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
   judge(batch: B, error: BarnabasError, isOldest: boolean, isBehind = false): Verdict<B> {
     switch (error.errorName) {
       case 'DUPLICATE_SEQUENCE_NUMBER':
-        return { kind: 'accept', result: APPENDED_SOMEWHERE };
+        return { kind: 'accept', result: APPENDED_AT_UNKNOWN_OFFSET };
       case 'OUT_OF_ORDER_SEQUENCE_NUMBER':
       case 'UNKNOWN_PRODUCER_ID':
       case 'INVALID_PRODUCER_EPOCH':
-        return this.#judgeNumbers(batch, error, isOldest);
+        return this.#handleSequenceError(batch, error, isOldest);
       default:
-        if (OF_SOME_RECORDS.has(error.errorName)) return this.#judgeRecords(batch, error);
-        if (this.#parts.tellsOfDisks === true && this.#lastingRefusals.isForClient(error, isOldest, isBehind)) {
-          return { kind: 'fail', error: batch.isUncertain ? perhapsAppended(error) : error };
+        if (RECORD_ERRORS.has(error.errorName)) return this.#handleRecordErrors(batch, error);
+        if (this.#parts.tellsOfDisks === true && this.#persistentErrors.isForClient(error, isOldest, isBehind)) {
+          return { kind: 'fail', error: batch.isUncertain ? possiblyAppended(error) : error };
         }
         return error.retriable ? this.#retry(batch, error) : { kind: 'fail', error };
     }
@@ -157,7 +157,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
   }
 
   accepted(): void {
-    this.#lastingRefusals.over();
+    this.#persistentErrors.over();
     this.#sequences?.accepted();
   }
 
@@ -187,11 +187,11 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
    * its own log, and one that has the batch may lead again (PS2). Such a batch fails with an error saying that it may
    * have been written.
    */
-  #judgeNumbers(batch: B, error: BarnabasError, isOldest: boolean): Verdict<B> {
+  #handleSequenceError(batch: B, error: BarnabasError, isOldest: boolean): Verdict<B> {
     if (this.#sequences === undefined) return { kind: 'fail', error };
     if (!isOldest) return this.#retry(batch, error);
     if (this.#parts.ids?.isFixed === true) return { kind: 'fail', error };
-    if (batch.isUncertain) return { kind: 'fail', error: this.#perhapsWritten(batch, error) };
+    if (batch.isUncertain) return { kind: 'fail', error: this.#possiblyWritten(batch, error) };
     this.#sequences.restart(error.errorName === 'INVALID_PRODUCER_EPOCH' ? 'new-id' : 'next-epoch');
     return this.#retry(batch, error);
   }
@@ -200,8 +200,8 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
    * Splits a batch that exceeds the topic's size limit or has an invalid record, so that the valid records are still
    * sent.
    */
-  #judgeRecords(batch: B, error: BarnabasError): Verdict<B> {
-    this.#isSizeRefused ||= OF_SIZE.has(error.errorName);
+  #handleRecordErrors(batch: B, error: BarnabasError): Verdict<B> {
+    this.#isSizeRejected ||= SIZE_ERRORS.has(error.errorName);
     // Never split a batch that may be in the log, because its halves would not be detected as duplicates.
     if (batch.recordCount === 1 || batch.isUncertain || batch.isSettled) return { kind: 'fail', error };
     const batches = batch.split();
@@ -213,7 +213,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     return batch.attempts <= this.#parts.retries ? RETRY : { kind: 'fail', error };
   }
 
-  #perhapsWritten({ recordCount }: B, { errorName, message, facts }: BarnabasError): BarnabasError {
+  #possiblyWritten({ recordCount }: B, { errorName, message, facts }: BarnabasError): BarnabasError {
     return new BarnabasError(
       errorName,
       `An earlier attempt had an unknown outcome, so ${recordCount} ${recordCount === 1 ? 'record' : 'records'} may have been written. Check the log before you resend. The last attempt failed with: ${message}`,

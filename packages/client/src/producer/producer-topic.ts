@@ -95,9 +95,9 @@ export class ProducerTopic implements PartitionerTopic {
   partition(partition: number): ProducerPartition {
     const known = this.#partitions[partition];
     if (known !== undefined) return known;
-    const made = this.#parts.makePartition(partition);
-    this.#partitions[partition] = made;
-    return made;
+    const created = this.#parts.makePartition(partition);
+    this.#partitions[partition] = created;
+    return created;
   }
 
   #isStuck(partition: number): boolean {

@@ -29,7 +29,7 @@ import { sendOffsets, sendOffsetsOf } from '../transactions/offsets.js';
 import type { ConsumerGroupMetadata } from '../consumer/consumer.js';
 import type { OffsetToCommit } from '../group/group-types.js';
 
-const ACKS_ON_THE_WIRE: Readonly<Record<Acks, v1.Acks>> = {
+const WIRE_ACKS: Readonly<Record<Acks, v1.Acks>> = {
   all: v1.Acks.ALL,
   1: v1.Acks.LEADER,
   0: v1.Acks.NONE,
@@ -87,7 +87,7 @@ export class Producer {
     this.#onClosed = onClosed;
     this.#memory = new BufferMemory(options.bufferMemory, options.batchSize, extendedBatchSize(options));
     this.#dispatcher = new ProduceDispatcher(router, {
-      acks: ACKS_ON_THE_WIRE[options.acks],
+      acks: WIRE_ACKS[options.acks],
       maxInFlight: options.maxInFlight,
       maxRequestSize: options.maxRequestSize,
       requestTimeoutMs: options.requestTimeoutMs,
@@ -147,7 +147,7 @@ export class Producer {
       return appended;
     } catch (thrown) {
       const error = toBarnabasError(thrown);
-      for (const source of sources) this.#onRefused(source, error);
+      for (const source of sources) this.#onRejected(source, error);
       throw error;
     } finally {
       this.#appending.delete(appending);
@@ -195,7 +195,7 @@ export class Producer {
     } catch (thrown) {
       const error = toBarnabasError(thrown);
       resolve(Promise.reject(error));
-      this.#onRefused(source, error);
+      this.#onRejected(source, error);
     }
     return promise;
   }
@@ -354,7 +354,7 @@ export class Producer {
       options: this.#options,
       memory: this.#memory,
       onSettled: (batch, outcome) => this.#onSettled(batch, outcome),
-      onRefused: (source, error) => this.#onRefused(source, error),
+      onRefused: (source, error) => this.#onRejected(source, error),
     });
   }
 
@@ -431,7 +431,7 @@ export class Producer {
     });
   }
 
-  #onRefused(source: ProducerRecord, error: BarnabasError): void {
+  #onRejected(source: ProducerRecord, error: BarnabasError): void {
     this.#errors.add(1, { error: error.errorName });
     this.#failed++;
     this.#transactions?.failed(error);

@@ -49,9 +49,9 @@ export class StickyPartitions {
    */
   choose(hasOpenBatch: (partition: number) => boolean): number {
     const stickyBytes = this.#stickyBytes;
-    const isGone = this.#current < 0 || this.#current >= this.#topic.partitionCount;
+    const isOutOfRange = this.#current < 0 || this.#current >= this.#topic.partitionCount;
     const isDue = this.#bytes >= stickyBytes * 2 || (this.#bytes >= stickyBytes && !hasOpenBatch(this.#current));
-    if (isGone || isDue) this.#move();
+    if (isOutOfRange || isDue) this.#move();
     return this.#current;
   }
 
@@ -92,7 +92,7 @@ export class StickyPartitions {
   /** As in Kafka, a partition's weight is the longest queue length plus one, minus its own queue length. */
   #byLoad(candidates: readonly number[], queueLength: (partition: number) => number): number {
     const lengths = candidates.map(queueLength);
-    const longest = lengths.reduce((most, length) => Math.max(most, length), 0);
+    const longest = lengths.reduce((max, length) => Math.max(max, length), 0);
     const total = lengths.reduce((sum, length) => sum + longest + 1 - length, 0);
     let draw = this.#options.random.below(total);
     for (const [index, length] of lengths.entries()) {

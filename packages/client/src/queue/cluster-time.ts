@@ -5,45 +5,45 @@
 import { v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 
-const ASK_EVERY_MS = 600_000;
+const REFRESH_INTERVAL_MS = 600_000;
 const TIMEOUT_MS = 5_000;
 const REQUEST = { topics: [], allowAutoTopicCreation: false, brokersOnly: true };
 
 export class ClusterTime {
   /** The node's clock minus this process's monotonic clock. */
-  #ahead: number | undefined;
-  #askedMs = -Infinity;
-  #asking: Promise<void> | undefined;
+  #clockOffsetMs: number | undefined;
+  #requestedMs = -Infinity;
+  #pendingRequest: Promise<void> | undefined;
 
   constructor(private readonly router: Pick<ClusterRouter, 'callAnyNode' | 'environment'>) {}
 
   /** Waits only during the first fetch. Concurrent senders wait too, which preserves their order. */
   async ready(isNeeded: boolean): Promise<void> {
-    const isOld = this.router.environment.clock.monotonic() - this.#askedMs > ASK_EVERY_MS;
-    if (isNeeded && isOld) this.#asking ??= this.#ask().finally(() => (this.#asking = undefined));
-    if (this.#ahead === undefined) await this.#asking;
+    const isOld = this.router.environment.clock.monotonic() - this.#requestedMs > REFRESH_INTERVAL_MS;
+    if (isNeeded && isOld) this.#pendingRequest ??= this.#ask().finally(() => (this.#pendingRequest = undefined));
+    if (this.#clockOffsetMs === undefined) await this.#pendingRequest;
   }
 
   /** Call `ready` first. */
   now(): number {
     const { clock } = this.router.environment;
-    return this.#ahead === undefined ? clock.now() : Math.round(clock.monotonic() + this.#ahead);
+    return this.#clockOffsetMs === undefined ? clock.now() : Math.round(clock.monotonic() + this.#clockOffsetMs);
   }
 
   async #ask(): Promise<void> {
     const { clock } = this.router.environment;
     const startedMs = clock.monotonic();
-    this.#askedMs = startedMs;
+    this.#requestedMs = startedMs;
     try {
       const { timeMs } = await this.router.callAnyNode(
         (channel, call) => channel.client(v1.MetadataServiceDefinition).getMetadata(REQUEST, call),
         { timeoutMs: TIMEOUT_MS },
       );
       // Older nodes do not report their time.
-      if (timeMs !== undefined) this.#ahead = timeMs - (startedMs + clock.monotonic()) / 2;
+      if (timeMs !== undefined) this.#clockOffsetMs = timeMs - (startedMs + clock.monotonic()) / 2;
     } catch {
       // Fall back to the local clock. The next record triggers another attempt.
-      this.#askedMs = -Infinity;
+      this.#requestedMs = -Infinity;
     }
   }
 }

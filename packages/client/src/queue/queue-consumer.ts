@@ -30,8 +30,8 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
   readonly #link: ShareLink;
   #records: QueueRecord[] = [];
   /** The buffer may hold a redelivery of a finished record, after a lock expiry or a broken stream. */
-  #mayRepeat = false;
-  #news = deferred<void>();
+  #mayHaveDuplicates = false;
+  #wakeup = deferred<void>();
   #failure: BarnabasError | undefined;
   #closing: Promise<void> | undefined;
 
@@ -46,19 +46,19 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
         for (const shared of records) {
           const record = toQueueRecord(shared);
           if (record === undefined) continue;
-          this.#mayRepeat ||= record.deliveryCount > 1;
+          this.#mayHaveDuplicates ||= record.deliveryCount > 1;
           this.#records.push(record);
         }
         this.#notify();
       },
       onDone: ({ topic, partition, offset }) => {
-        if (!this.#mayRepeat) return;
-        const isIt = (one: QueueRecord): boolean =>
+        if (!this.#mayHaveDuplicates) return;
+        const isMatch = (one: QueueRecord): boolean =>
           one.offset === offset && one.partition === partition && one.topic === topic;
-        if (this.#records.some(isIt)) this.#records = this.#records.filter((one) => !isIt(one));
+        if (this.#records.some(isMatch)) this.#records = this.#records.filter((one) => !isMatch(one));
       },
       onBroken: () => {
-        this.#mayRepeat = true;
+        this.#mayHaveDuplicates = true;
         this.#records = [];
       },
       onFailed: (error) => {
@@ -80,7 +80,7 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
       if (this.#failure !== undefined) throw this.#failure;
       const record = this.#records.shift();
       if (record !== undefined) yield record;
-      else await this.#news.promise;
+      else await this.#wakeup.promise;
     }
   }
 
@@ -105,8 +105,8 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
   }
 
   #notify(): void {
-    const news = this.#news;
-    this.#news = deferred<void>();
-    news.resolve();
+    const wakeup = this.#wakeup;
+    this.#wakeup = deferred<void>();
+    wakeup.resolve();
   }
 }

@@ -25,7 +25,7 @@ export type QueueHandler = (
 export interface QueueWorkerParts {
   readonly consumer: QueueConsumer;
   readonly handler: QueueHandler;
-  readonly reply: (record: QueueRecord, answer: RecordBytes) => Promise<void>;
+  readonly reply: (record: QueueRecord, response: RecordBytes) => Promise<void>;
   readonly timers: Timers;
   readonly logger: Logger;
 }
@@ -78,8 +78,8 @@ export class QueueWorker {
     const { topic, partition, offset } = record;
     try {
       try {
-        const answer = await withTraceContext(record, () => handler(record));
-        if (answer !== undefined) await withTraceContext(record, () => reply(record, answer as RecordBytes));
+        const response = await withTraceContext(record, () => handler(record));
+        if (response !== undefined) await withTraceContext(record, () => reply(record, response as RecordBytes));
       } catch (error) {
         const reason = error instanceof Error ? error.message : String(error);
         await consumer.acknowledge(record, error instanceof RejectRecord ? 'REJECT' : 'RELEASE', reason);
@@ -100,8 +100,8 @@ export class QueueWorker {
 
   #renewLater(): void {
     const { consumer, timers } = this.parts;
-    const everyMs = consumer.lockDurationMs === 0 ? FIRST_RENEWAL_MS : consumer.lockDurationMs / RENEWALS;
-    this.#renewal = timers.after(everyMs, () => {
+    const intervalMs = consumer.lockDurationMs === 0 ? FIRST_RENEWAL_MS : consumer.lockDurationMs / RENEWALS;
+    this.#renewal = timers.after(intervalMs, () => {
       for (const { record } of this.#running.values()) {
         consumer.acknowledge(record, 'RENEW').catch((error: unknown) => {
           if (!(error instanceof BarnabasError)) throw error;

@@ -14,11 +14,11 @@ import type { QueueRecord } from './queue-records.js';
 
 const DEAD_LETTER = '__dlq.errors.';
 /** Headers that have already taken effect and are removed. Otherwise an expired record would expire again. */
-const SPENT: ReadonlySet<string> = new Set(
+const CONSUMED_HEADERS: ReadonlySet<string> = new Set(
   (['deliverAt', 'expiresAt', 'groupId', 'deliveryCount'] as const).map((name) => QUEUE_HEADERS[name]),
 );
-const AT_ONCE = 200;
-const LOOK_MS = 100;
+const BATCH_SIZE = 200;
+const POLL_INTERVAL_MS = 100;
 
 interface RedrivenGroup {
   readonly deadLetterTopic: string;
@@ -43,20 +43,20 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
     throw new BarnabasError('INVALID_REQUEST', `Share group ${groupId} has no dead letter topic`, { groupId });
   }
   const { partitions } = await router.view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: false });
-  const questions = partitions.map(({ partition }) => ({ topic, partition, spec: 'latest' as const }));
-  const ends = await listOffsets(router, questions, { isolationLevel: v1.IsolationLevel.READ_COMMITTED, timeoutMs });
+  const queries = partitions.map(({ partition }) => ({ topic, partition, spec: 'latest' as const }));
+  const ends = await listOffsets(router, queries, { isolationLevel: v1.IsolationLevel.READ_COMMITTED, timeoutMs });
   const own = `${groupId}.redrive`;
   const producer = new Producer(router, { lingerMs: 0 });
   const settings = v1.ShareGroupSettings.create({ order: v1.ShareOrder.NONE, deliveryCountLimit: 10_000 });
   const consumer = new QueueConsumer(router, {
-    start: { groupId: own, topics: [topic], maxRecords: AT_ONCE, settings },
+    start: { groupId: own, topics: [topic], maxRecords: BATCH_SIZE, settings },
     topics: [topic],
     allowAutoTopicCreation: false,
     onClosed: () => undefined,
   });
   let sent = 0;
   const endOf = new Map(ends.map(({ partition, offset }) => [partition, offset]));
-  const sendBack = async (letter: QueueRecord): Promise<void> => {
+  const republish = async (letter: QueueRecord): Promise<void> => {
     // The record was dead-lettered after this call began, possibly for a second time. Leave it for the next call.
     if (letter.offset >= (endOf.get(letter.partition) ?? 0)) return consumer.acknowledge(letter, 'RELEASE');
     if (headerOf(letter, `${DEAD_LETTER}group`) === groupId) {
@@ -74,11 +74,11 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
     const working = (async () => {
       for await (const letter of consumer) {
         // A record that fails is redelivered.
-        sendBack(letter).catch(() => consumer.acknowledge(letter, 'RELEASE').catch(() => undefined));
+        republish(letter).catch(() => consumer.acknowledge(letter, 'RELEASE').catch(() => undefined));
       }
     })();
     const failed = working.then(() => true);
-    while (!(await Promise.race([isDone(), failed]))) await sleep(router.environment.timers, LOOK_MS);
+    while (!(await Promise.race([isDone(), failed]))) await sleep(router.environment.timers, POLL_INTERVAL_MS);
     return sent;
   } finally {
     await consumer.close();
@@ -88,7 +88,9 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
 
 function toOriginal(letter: QueueRecord, groupId: string) {
   const { key, value } = letter;
-  const headers = letter.headers.filter((header) => !header.key.startsWith(DEAD_LETTER) && !SPENT.has(header.key));
+  const headers = letter.headers.filter(
+    (header) => !header.key.startsWith(DEAD_LETTER) && !CONSUMED_HEADERS.has(header.key),
+  );
   return {
     topic: headerOf(letter, `${DEAD_LETTER}topic`) ?? '',
     key,

@@ -161,12 +161,12 @@ export class ShareGroupAdmin {
 }
 
 /** Throws if a coordinator is moving or loading, so that the whole call is retried. */
-function settled<T extends { readonly groups: readonly { readonly error?: v1.Error | undefined }[] }>(answer: T): T {
-  for (const { error } of answer.groups) {
+function settled<T extends { readonly groups: readonly { readonly error?: v1.Error | undefined }[] }>(response: T): T {
+  for (const { error } of response.groups) {
     const thrown = error === undefined ? undefined : errorFromProto(error);
     if (thrown?.retriable === true) throw thrown;
   }
-  return answer;
+  return response;
 }
 
 function toDescription({

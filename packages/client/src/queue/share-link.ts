@@ -44,7 +44,7 @@ export interface LinkAcknowledgement extends TopicPartition {
 
 interface Batch {
   readonly request: v1.ShareAcknowledge;
-  readonly answers: Map<number, Deferred<void>>;
+  readonly pendingResponses: Map<number, Deferred<void>>;
 }
 
 /**
@@ -78,41 +78,43 @@ export class ShareLink {
 
   acknowledge({ topic, partition, offset, type, reason }: LinkAcknowledgement): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed());
-    let batch = this.#waiting.find(({ request, answers }) => {
-      const isSamePlace = request.partition === partition && request.topic === topic;
+    let batch = this.#waiting.find(({ request, pendingResponses }) => {
+      const isSamePartition = request.partition === partition && request.topic === topic;
       const isSameEnd = request.type === type && request.reason === reason;
       // Only one delivery of a record can be accepted, and the coordinator decides which. If two shared a response:
       //   1. The record's lock expires, or the coordinator moves, and the record is redelivered to the same consumer.
       //   2. Both handlers return within a millisecond, or while the stream is broken.
       //   3. The coordinator accepts the record once, but both handlers are told that they succeeded.
-      return isSamePlace && isSameEnd && (type === v1.AcknowledgeType.RENEW || !answers.has(offset));
+      return isSamePartition && isSameEnd && (type === v1.AcknowledgeType.RENEW || !pendingResponses.has(offset));
     });
     if (batch === undefined) {
       const request = { correlationId: this.#nextId++, topic, partition, offsets: [], type, reason };
-      batch = { request, answers: new Map() };
+      batch = { request, pendingResponses: new Map() };
       this.#waiting.push(batch);
     }
-    let answer = batch.answers.get(offset);
-    if (answer === undefined) {
-      answer = deferred<void>();
-      batch.answers.set(offset, answer);
+    let response = batch.pendingResponses.get(offset);
+    if (response === undefined) {
+      response = deferred<void>();
+      batch.pendingResponses.set(offset, response);
       batch.request.offsets.push(offset);
       if (type !== v1.AcknowledgeType.RENEW) this.#held -= 1;
     }
     // If no records are held, send now: the coordinator delivers more as soon as it receives the acknowledgements.
     if (this.#held <= 0) this.#flush();
     else this.#flushSoon();
-    return answer.promise;
+    return response.promise;
   }
 
   /** Waits for pending acknowledgements or the timeout, then returns the remaining records. */
   async close(timeoutMs: number): Promise<void> {
     if (this.#isClosed) return;
-    const answers = [...this.#waiting, ...this.#sent.values()].flatMap((batch) => [...batch.answers.values()]);
-    const answered = Promise.allSettled(answers.map(({ promise }) => promise));
+    const responses = [...this.#waiting, ...this.#sent.values()].flatMap((batch) => [
+      ...batch.pendingResponses.values(),
+    ]);
+    const responded = Promise.allSettled(responses.map(({ promise }) => promise));
     const { timers } = this.router.environment;
     this.#flush();
-    if (answers.length > 0) await Promise.race([answered, sleep(timers, timeoutMs)]);
+    if (responses.length > 0) await Promise.race([responded, sleep(timers, timeoutMs)]);
     this.#isClosed = true;
     this.#drainTimer?.cancel();
     this.#rejectAll(closed());
@@ -203,7 +205,7 @@ export class ShareLink {
           if (this.#drainTimer !== undefined && this.#stream === undefined) return;
           this.#held += response.records.records.length;
           this.options.onRecords(response.records.records);
-        } else if (response?.$case === 'acknowledged') this.#answered(response.acknowledged);
+        } else if (response?.$case === 'acknowledged') this.#onResponse(response.acknowledged);
       },
       onClose: (error) => {
         timer.cancel();
@@ -229,7 +231,7 @@ export class ShareLink {
     this.#sent.clear();
     for (const batch of sent) {
       if (batch.request.type === v1.AcknowledgeType.ACCEPT) this.#waiting.push(batch);
-      else for (const answer of batch.answers.values()) answer.reject(error);
+      else for (const response of batch.pendingResponses.values()) response.reject(error);
     }
   }
 
@@ -266,24 +268,24 @@ export class ShareLink {
     if (this.#held <= 0) end();
   }
 
-  #answered({ correlationId, refusedOffsets, error }: v1.ShareAcknowledged): void {
+  #onResponse({ correlationId, refusedOffsets: rejectedOffsets, error }: v1.ShareAcknowledged): void {
     const batch = this.#sent.get(correlationId);
     this.#sent.delete(correlationId);
     if (batch === undefined) return;
     const { topic, partition, type } = batch.request;
-    for (const [offset, answer] of batch.answers) {
-      if (error !== undefined && refusedOffsets.includes(offset)) {
-        answer.reject(errorFromProto(error));
+    for (const [offset, response] of batch.pendingResponses) {
+      if (error !== undefined && rejectedOffsets.includes(offset)) {
+        response.reject(errorFromProto(error));
         continue;
       }
       if (type !== v1.AcknowledgeType.RENEW) this.options.onDone({ topic, partition, offset });
-      answer.resolve();
+      response.resolve();
     }
   }
 
   #rejectAll(error: BarnabasError): void {
     for (const batch of [...this.#sent.values(), ...this.#waiting]) {
-      for (const answer of batch.answers.values()) answer.reject(error);
+      for (const response of batch.pendingResponses.values()) response.reject(error);
     }
     this.#sent.clear();
     this.#waiting = [];

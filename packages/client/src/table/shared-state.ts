@@ -59,17 +59,17 @@ export class SharedState<S extends StateOfRecords> {
   }
 
   /**
-   * Reads from memory. If `look` throws a BarnabasError, the data may be new, so it is retried once after catching up.
+   * Reads from memory. If `check` throws a BarnabasError, the data may be new, so it is retried once after catching up.
    */
-  async read<T>(look: (state: S) => T): Promise<T> {
+  async read<T>(check: (state: S) => T): Promise<T> {
     const followed = await this.#follow();
-    if (followed === undefined) return look(this.#parts.empty());
+    if (followed === undefined) return check(this.#parts.empty());
     try {
-      return look(followed.state);
+      return check(followed.state);
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
       await followed.current();
-      return look(followed.state);
+      return check(followed.state);
     }
   }
 
@@ -108,7 +108,7 @@ export class SharedState<S extends StateOfRecords> {
   async #change<T>(decide: (state: S) => StateDecision<T>): Promise<T> {
     const { router, topic, empty, makeTopic } = this.#parts;
     // A rejected request must not create the topic.
-    if (!this.#isThere()) {
+    if (!this.#exists()) {
       const { records, answer } = decide(empty());
       if (records.length === 0) return answer;
       await makeTopic();
@@ -137,7 +137,7 @@ export class SharedState<S extends StateOfRecords> {
     }
   }
 
-  #isThere(): boolean {
+  #exists(): boolean {
     return this.#parts.router.view.topic(this.#parts.topic) !== undefined;
   }
 
@@ -145,11 +145,11 @@ export class SharedState<S extends StateOfRecords> {
   async #follow(): Promise<FollowedTopic<S> | undefined> {
     if (this.#isClosed)
       throw new BarnabasError('BROKER_NOT_AVAILABLE', 'This node is shutting down. Retry on another node.');
-    if (this.#followed?.works === false) {
+    if (this.#followed?.isHealthy === false) {
       void this.#followed.close();
       this.#followed = undefined;
     }
-    if (this.#followed !== undefined || !this.#isThere()) return this.#followed;
+    if (this.#followed !== undefined || !this.#exists()) return this.#followed;
     this.#opening ??= this.#open().finally(() => (this.#opening = undefined));
     return this.#opening;
   }
@@ -198,7 +198,7 @@ class FollowedTopic<S extends StateOfRecords> {
     return this.#end;
   }
 
-  get works(): boolean {
+  get isHealthy(): boolean {
     try {
       this.#table.has('');
       return true;

@@ -99,11 +99,11 @@ export class TablePartition {
     // Copy the bytes, because a view would retain its whole batch.
     const key = Buffer.from(given);
     const name = rowName(key);
-    const place = { key, partition: this.#parts.at.partition, offset, timestamp };
+    const location = { key, partition: this.#parts.at.partition, offset, timestamp };
     const value = stored === null ? null : Buffer.from(stored);
     if (value === null) this.rows.delete(name);
-    else this.rows.set(name, { ...place, value });
-    this.#parts.onChange({ ...place, value });
+    else this.rows.set(name, { ...location, value });
+    this.#parts.onChange({ ...location, value });
   }
 
   #advance(position: number): void {

@@ -76,7 +76,7 @@ export class Table {
 
   /** Returns the key's row, including its offset, or undefined if there is none. */
   row(key: RecordBytes): TableRow | undefined {
-    this.#mustWork();
+    this.#checkHealthy();
     const bytes = Buffer.from(key as string);
     return this.#partitions[this.#partitionOf(bytes)]?.rows.get(rowName(bytes));
   }
@@ -95,7 +95,7 @@ export class Table {
 
   /** Yields all rows, in unspecified order. */
   *rows(): Generator<TableRow, void, undefined> {
-    this.#mustWork();
+    this.#checkHealthy();
     for (const { rows } of this.#partitions) yield* rows.values();
   }
 
@@ -115,20 +115,20 @@ export class Table {
     const at = this.#partitions[partition];
     if (at === undefined)
       throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Table ${this.name} has no partition ${partition}`);
-    await this.#inTime(at.reached(offset + 1));
+    await this.#withTimeout(at.reached(offset + 1));
   }
 
   /** Resolves when the table contains every record acknowledged to any producer before the call. */
   async current(): Promise<void> {
-    this.#mustWork();
-    const questions = this.#partitions.map((_, partition) => ({
+    this.#checkHealthy();
+    const queries = this.#partitions.map((_, partition) => ({
       topic: this.name,
       partition,
       spec: 'latest' as const,
     }));
     const options = { isolationLevel: v1.IsolationLevel.READ_COMMITTED, timeoutMs: this.#timeoutMs };
-    const ends = await listOffsets(this.#router, questions, options);
-    await this.#inTime(
+    const ends = await listOffsets(this.#router, queries, options);
+    await this.#withTimeout(
       Promise.all(ends.map(async ({ partition, offset }) => this.#partitions[partition]?.reached(offset))),
     );
   }
@@ -180,7 +180,7 @@ export class Table {
   }
 
   async #write(key: RecordBytes, value: RecordBytes | null, condition?: AppendCondition): Promise<RecordMetadata> {
-    this.#mustWork();
+    this.#checkHealthy();
     const partition = this.#partitionOf(Buffer.from(key as string));
     const written = await this.#producer.send({ topic: this.name, partition, key, value }, condition);
     await this.waitFor(written);
@@ -192,7 +192,7 @@ export class Table {
   }
 
   #begin(partition: number): Promise<void> {
-    const made = new TablePartition({
+    const created = new TablePartition({
       router: this.#router,
       session: this.#session,
       at: { topic: this.name, partition },
@@ -202,8 +202,8 @@ export class Table {
       },
       onFailure: (error) => this.#fail(error),
     });
-    this.#partitions[partition] = made;
-    return made.start();
+    this.#partitions[partition] = created;
+    return created.start();
   }
 
   /** Partitions are only ever added. */
@@ -216,10 +216,10 @@ export class Table {
   }
 
   /** Rejects when the table fails or is closed, or after `timeoutMs`. */
-  async #inTime(waiting: Promise<unknown>): Promise<void> {
-    this.#mustWork();
+  async #withTimeout(waiting: Promise<unknown>): Promise<void> {
+    this.#checkHealthy();
     const { promise, resolve, reject } = deferred<void>();
-    const timer = this.#router.environment.timers.after(this.#timeoutMs, () => reject(this.#late()));
+    const timer = this.#router.environment.timers.after(this.#timeoutMs, () => reject(this.#timeoutError()));
     this.#waiting.add(reject);
     try {
       waiting.then(() => resolve(), reject);
@@ -230,12 +230,12 @@ export class Table {
     }
   }
 
-  #late(): BarnabasError {
-    const why = `Table ${this.name} did not catch up within ${this.#timeoutMs} ms. Check for a partition without a leader, or an open transaction.`;
-    return new BarnabasError('REQUEST_TIMED_OUT', why, { timeoutMs: this.#timeoutMs });
+  #timeoutError(): BarnabasError {
+    const reason = `Table ${this.name} did not catch up within ${this.#timeoutMs} ms. Check for a partition without a leader, or an open transaction.`;
+    return new BarnabasError('REQUEST_TIMED_OUT', reason, { timeoutMs: this.#timeoutMs });
   }
 
-  #mustWork(): void {
+  #checkHealthy(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
 

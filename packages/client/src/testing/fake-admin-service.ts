@@ -1,6 +1,6 @@
 /** AdminService of a fake node. Topics and replica sets are modeled; configurations and the quorum are plain tables. */
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { FakeNode } from './fake-node.js';
 import type { FakeQuorum } from './fake-quorum.js';
@@ -26,7 +26,7 @@ export interface FakeAdminPorts {
 
 export function fakeAdminService(node: FakeNode, ports: FakeAdminPorts): ServiceRegistration {
   return service(v1.AdminServiceDefinition, {
-    ...refuseAll(v1.AdminServiceDefinition),
+    ...rejectAll(v1.AdminServiceDefinition),
     createTopics: (request) => node.unary('CreateTopics', request, () => createTopics(ports, request)),
     deleteTopics: (request) =>
       node.unary('DeleteTopics', request, () => ({

@@ -12,7 +12,7 @@ import {
   toBarnabasError,
   v1,
 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import { FakeGroup } from './fake-group.js';
 import type { FakeTopicPartition } from './fake-group.js';
@@ -86,7 +86,7 @@ export class FakeGroups {
   service(node: FakeNode): ServiceRegistration {
     const { unimplemented } = this;
     return service(v1.GroupServiceDefinition, {
-      ...refuseAll(v1.GroupServiceDefinition),
+      ...rejectAll(v1.GroupServiceDefinition),
       subscribe: (stream) => stream.end(unimplemented()),
       consumerGroupHeartbeat: async (request, { signal }) =>
         await node.unary('ConsumerGroupHeartbeat', request, () => this.#heartbeat(node, request, signal)),

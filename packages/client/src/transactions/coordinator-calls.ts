@@ -11,11 +11,11 @@ import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { coordinatorTopic } from '../cluster/coordinator-topic.js';
 import { callLeaders } from '../cluster/leader-calls.js';
 
-interface Answer {
+interface CallResult {
   readonly error?: v1.Error | undefined;
 }
 
-export function callTransactionCoordinator<T extends Answer>(
+export function callTransactionCoordinator<T extends CallResult>(
   router: ClusterRouter,
   transactionalId: string,
   timeoutMs: number,
@@ -31,7 +31,7 @@ export interface Coordinated {
 }
 
 /** Resolves with the response. Rejects with a non-retriable error, or with the last error on timeout. */
-export async function callCoordinator<T extends Answer>(
+export async function callCoordinator<T extends CallResult>(
   router: ClusterRouter,
   { topic: name, id }: Coordinated,
   timeoutMs: number,
@@ -40,9 +40,9 @@ export async function callCoordinator<T extends Answer>(
   const { view, environment } = router;
   const deadlineMs = environment.clock.monotonic() + timeoutMs;
   if (view.topic(name) === undefined) {
-    const answer = await router.callAnyNode(send, { timeoutMs });
-    if (answer.error === undefined) return answer;
-    const error = errorFromProto(answer.error);
+    const response = await router.callAnyNode(send, { timeoutMs });
+    if (response.error === undefined) return response;
+    const error = errorFromProto(response.error);
     if (!error.retriable) throw error;
   }
   const leftMs = Math.max(1, deadlineMs - environment.clock.monotonic());

@@ -31,7 +31,7 @@ export function sendOffsetsOf(
     const { results } = await new GroupCalls(router, groupId).call((client, options) =>
       client.commitOffsets(v1.CommitOffsetsRequest.create(request), options),
     );
-    const refused = results.find(({ error }) => error !== undefined)?.error;
-    if (refused !== undefined) throw errorFromProto(refused);
+    const rejected = results.find(({ error }) => error !== undefined)?.error;
+    if (rejected !== undefined) throw errorFromProto(rejected);
   });
 }

@@ -92,7 +92,7 @@ export class Transactions {
   #state: State = 'new';
   #identity: ProducerId | undefined;
   /** Something was sent that the coordinator may know about. */
-  #hasParts = false;
+  #hasParticipants = false;
   /** The error that forces the open transaction to abort. */
   #failure: BarnabasError | undefined;
   #offsets: TransactionPart[] = [];
@@ -103,16 +103,16 @@ export class Transactions {
   #beginning: Promise<void> | undefined;
   #ending: Promise<void> = Promise.resolve();
   /** The coordinator supports single-batch transactions. */
-  #knowsDirect = false;
+  #supportsDirect = false;
   /** The coordinator supports transactions that leaders commit with a marker. */
-  #knowsMarkers = false;
+  #supportsMarkers = false;
   /** Every participant in the last transaction has been notified of its outcome. */
-  #isTold = true;
+  #areParticipantsNotified = true;
   /** A leader may commit the open transaction. */
   #mayBeDirect = false;
   #registersPartitions = false;
   /** Only the transaction's marker was rejected. */
-  #isMarkerRefused = false;
+  #isMarkerRejected = false;
   /** When a leader last committed a transaction under this identity. */
   #directMs: number | undefined;
   /** The identity of the previous transaction. */
@@ -129,7 +129,7 @@ export class Transactions {
   }
 
   get transaction(): v1.OffsetTransaction {
-    this.#mustBe('open');
+    this.#requireState('open');
     const { producerId, producerEpoch } = this.#identity as ProducerId;
     return { transactionalId: this.#parts.transactionalId, producerId, producerEpoch };
   }
@@ -156,7 +156,7 @@ export class Transactions {
       if (this.#directMs !== undefined && this.#now() - this.#directMs > DIRECT_PAUSE_MS) await this.#identify();
       return;
     }
-    if (this.#state !== 'new') this.#refuse('new');
+    if (this.#state !== 'new') this.#reject('new');
     try {
       if (!this.#isInDoubt || !(await this.#hasCommitted())) {
         await this.#identify();
@@ -167,7 +167,7 @@ export class Transactions {
       throw error;
     }
     for (const part of this.#offsets) part.committed();
-    if (this.#offsets.length > 0) throw committedAfterAll(this.#parts.transactionalId);
+    if (this.#offsets.length > 0) throw wasCommitted(this.#parts.transactionalId);
     await this.#init();
   }
 
@@ -176,32 +176,33 @@ export class Transactions {
     const { producerId, producerEpoch } = this.#identity ?? {};
     const request = { transactionalId, transactionTimeoutMs, producerId, producerEpoch };
     try {
-      const begun = await callTransactionCoordinator(router, transactionalId, timeoutMs, (channel, options) =>
+      const started = await callTransactionCoordinator(router, transactionalId, timeoutMs, (channel, options) =>
         channel.client(v1.TransactionServiceDefinition).initTransactions(request, options),
       );
-      this.#begins(begun);
-      this.#knowsDirect = begun.directCommits === true;
-      this.#knowsMarkers = begun.leaderCommits === true;
-      this.#isTold = true;
+      this.#onBegin(started);
+      this.#supportsDirect = started.directCommits === true;
+      this.#supportsMarkers = started.leaderCommits === true;
+      this.#areParticipantsNotified = true;
       this.#state = 'ready';
     } catch (thrown) {
       throw this.#ended(toBarnabasError(thrown));
     }
   }
 
-  #begins(identity: ProducerId): void {
+  #onBegin(identity: ProducerId): void {
     this.#identity = identity;
     this.#directMs = undefined;
   }
 
   /** Set `mayBeDirect` only if `init` was awaited first. */
   begin({ mayBeDirect = false } = {}): void {
-    this.#mustBe('ready');
+    this.#requireState('ready');
     this.#state = 'open';
-    this.#mayBeDirect = mayBeDirect && this.#knowsDirect && this.#isTold && this.#lastIdentity !== undefined;
-    this.#registersPartitions = this.#mayBeDirect && this.#knowsMarkers;
-    this.#isMarkerRefused = false;
-    this.#hasParts = false;
+    this.#mayBeDirect =
+      mayBeDirect && this.#supportsDirect && this.#areParticipantsNotified && this.#lastIdentity !== undefined;
+    this.#registersPartitions = this.#mayBeDirect && this.#supportsMarkers;
+    this.#isMarkerRejected = false;
+    this.#hasParticipants = false;
     this.#failure = undefined;
     this.#offsets = [];
     this.#sending = [];
@@ -211,18 +212,18 @@ export class Transactions {
 
   /** Called before a record or offsets are sent. */
   sending(): void {
-    this.#mustBe('open');
-    this.#hasParts = true;
+    this.#requireState('open');
+    this.#hasParticipants = true;
   }
 
   /**
    * Called when a record or offset could not be written, so the transaction can only be aborted. Nothing more is sent
    * in it, and callers stop waiting for batches in flight.
    */
-  failed(error: BarnabasError, isOfMarker = false): void {
+  failed(error: BarnabasError, isMarkerError = false): void {
     if ((this.#state !== 'open' && this.#state !== 'ending') || this.#failure !== undefined) return;
     this.#failure = error;
-    this.#isMarkerRefused = isOfMarker;
+    this.#isMarkerRejected = isMarkerError;
     // Deferred, because the producer may call this while iterating over its batches.
     void Promise.resolve().then(() => {
       if (this.#failure === error) this.#parts.abandon(notCommitted(error));
@@ -261,7 +262,7 @@ export class Transactions {
    * resolves it.
    */
   async commit(requestDigest?: Buffer): Promise<void> {
-    if (this.#state !== 'prepared') this.#mustBe('open');
+    if (this.#state !== 'prepared') this.#requireState('open');
     this.#requestDigest = requestDigest;
     if (requestDigest !== undefined) this.#mayBeDirect = false;
     this.#state = 'ending';
@@ -276,7 +277,7 @@ export class Transactions {
    * be aborted.
    */
   async prepare(): Promise<string> {
-    this.#mustBe('open');
+    this.#requireState('open');
     this.#state = 'ending';
     const preparing = this.#prepare();
     this.#ending = preparing.then(
@@ -290,7 +291,7 @@ export class Transactions {
    * Ends a transaction left open by an earlier producer: commits it if `state` identifies it, and otherwise aborts it.
    */
   async complete(state: string): Promise<boolean | undefined> {
-    if (this.#state !== 'ready') this.#mustBe('new');
+    if (this.#state !== 'ready') this.#requireState('new');
     const { router, transactionalId, timeoutMs } = this.#parts;
     const { committed } = await callTransactionCoordinator(router, transactionalId, timeoutMs, (channel, options) =>
       channel.client(v1.TransactionServiceDefinition).completeTransaction({ transactionalId, state }, options),
@@ -299,7 +300,7 @@ export class Transactions {
   }
 
   async abort(): Promise<void> {
-    if (this.#state !== 'prepared') this.#mustBe('open');
+    if (this.#state !== 'prepared') this.#requireState('open');
     this.#failure ??= new BarnabasError('INVALID_TXN_STATE', 'The transaction was aborted');
     this.#parts.abandon(this.#failure);
     for (const part of this.#offsets) part.aborted();
@@ -319,7 +320,7 @@ export class Transactions {
   async #prepare(): Promise<string> {
     await this.#allWritten();
     const { router, transactionalId, timeoutMs } = this.#parts;
-    const hasWritten = this.#registersPartitions && this.#hasParts;
+    const hasWritten = this.#registersPartitions && this.#hasParticipants;
     const request = { transactionalId, ...(this.#identity as ProducerId), hasWritten };
     try {
       const { state } = await callTransactionCoordinator(router, transactionalId, timeoutMs, (channel, options) =>
@@ -340,9 +341,9 @@ export class Transactions {
     if (this.#failure === undefined) return;
     if (last?.commits === true && last.attempts > 0 && (last.isUncertain || mayHaveBeenAppended(this.#failure))) {
       this.#state = 'new';
-      throw perhapsCommitted(this.#failure);
+      throw commitOutcomeUnknown(this.#failure);
     }
-    if (this.#isMarkerRefused && this.#failure.errorName === 'INVALID_PRODUCER_EPOCH') {
+    if (this.#isMarkerRejected && this.#failure.errorName === 'INVALID_PRODUCER_EPOCH') {
       this.#state = 'new';
       // Rejects if another producer has taken over the transactional id.
       await this.#identify();
@@ -398,7 +399,7 @@ export class Transactions {
 
   async #end(commit: boolean): Promise<void> {
     this.#state = 'ending';
-    if (!this.#hasParts) {
+    if (!this.#hasParticipants) {
       this.#state = 'ready';
       return;
     }
@@ -412,8 +413,8 @@ export class Transactions {
       );
       // An epoch of -1 means that the producer id is exhausted. `init` obtains a new one.
       this.#state = next.producerEpoch < 0 ? 'new' : 'ready';
-      if (next.producerEpoch >= 0) this.#begins(next);
-      this.#isTold = next.isTold !== false;
+      if (next.producerEpoch >= 0) this.#onBegin(next);
+      this.#areParticipantsNotified = next.isTold !== false;
     } catch (thrown) {
       throw this.#ended(toBarnabasError(thrown));
     }
@@ -432,13 +433,13 @@ export class Transactions {
     return this.#parts.router.environment.clock.monotonic();
   }
 
-  #mustBe(state: State): void {
-    if (this.#state !== state) this.#refuse(state);
+  #requireState(state: State): void {
+    if (this.#state !== state) this.#reject(state);
   }
 
-  #refuse(wanted: State): never {
+  #reject(wanted: State): never {
     const { transactionalId } = this.#parts;
-    const why: Record<State, string> = {
+    const reason: Record<State, string> = {
       new: 'the producer is not initialized. Call initTransactions() first.',
       ready: 'no transaction is open. Call beginTransaction() first.',
       open: 'a transaction is already open. Commit or abort it first.',
@@ -447,7 +448,7 @@ export class Transactions {
       over: 'this producer is closed, or was fenced by another with the same transactional id. Create a new producer.',
     };
     const name = this.#state === 'over' ? 'PRODUCER_FENCED' : 'INVALID_TXN_STATE';
-    throw new BarnabasError(name, `${transactionalId}: ${why[this.#state]}`, { wanted });
+    throw new BarnabasError(name, `${transactionalId}: ${reason[this.#state]}`, { wanted });
   }
 }
 
@@ -455,7 +456,7 @@ function isDecided(error: unknown): boolean {
   return DECIDED.has(toBarnabasError(error).errorName);
 }
 
-function committedAfterAll(transactionalId: string): BarnabasError {
+function wasCommitted(transactionalId: string): BarnabasError {
   return new BarnabasError(
     'INVALID_TXN_STATE',
     `The previous transaction of ${transactionalId}, whose commit got no response, was committed. Its consumers resume after it. Discard the records that they have returned since.`,
@@ -472,7 +473,7 @@ function aborted(transactionalId: string, cause: BarnabasError): BarnabasError {
   );
 }
 
-function perhapsCommitted(cause: BarnabasError): BarnabasError {
+function commitOutcomeUnknown(cause: BarnabasError): BarnabasError {
   const { errorName, message, facts } = cause;
   const text = `The transaction may or may not have been committed, because the outcome of writing its records is unknown: ${message}`;
   return new BarnabasError(errorName, text, facts, { cause });

@@ -4,7 +4,7 @@
  */
 import { paceVerdict } from '@barnabas/client';
 import { supportTopicsAmong } from '@barnabas/client/internals';
-import { isMadeByNodes } from '@barnabas/metadata';
+import { isSystemTopic } from '@barnabas/metadata';
 import { CLUSTER_NAME, errorFromProto, v1 } from '@barnabas/protocol';
 import type { CallerView } from '../access.js';
 import { historyOf, newestOf, ratesOf, slopeOf } from '../histories.js';
@@ -131,7 +131,7 @@ async function busiestTopics(view: CallerView, sinceMs: number, now: number) {
   const paces = await topicPaces(view, now);
   const support = await supportTopicsAmong(view.client.admin(), [...paces.keys()]);
   const names = [...paces]
-    .filter(([topic, { bytes, bytesOut }]) => !isMadeByNodes(topic) && !support.has(topic) && bytes + bytesOut > 0)
+    .filter(([topic, { bytes, bytesOut }]) => !isSystemTopic(topic) && !support.has(topic) && bytes + bytesOut > 0)
     .sort(([, one], [, other]) => other.records - one.records || other.bytesOut - one.bytesOut)
     .slice(0, SHOWN)
     .map(([topic]) => topic);

@@ -46,7 +46,7 @@ export class PostgresListener {
       gate: access.gate,
       maxConnections: access.maxConnections,
       logger: environment.logger,
-      isAskedForTls: true,
+      requestsTls: true,
       onConnection: (socket, peer) => void this.#serve(socket, peer),
     });
   }

@@ -39,11 +39,11 @@ export interface ProduceMetrics {
    * Reports the result for `records` of one topic, which were written unless there is an error. `bytes` is the entry's
    * size.
    */
-  entryAnswered(topic: string, error: ErrorName | undefined, bytes: number): void;
+  recordEntryResponse(topic: string, error: ErrorName | undefined, bytes: number): void;
   /** The time from a request's arrival to its response. */
-  requestTook(ms: number): void;
+  recordRequestTime(ms: number): void;
   /** For a successful entry: the time until the local write, and from then until it was replicated. */
-  entryTook?(localMs: number, remoteMs: number): void;
+  recordEntryTime?(localMs: number, remoteMs: number): void;
 }
 
 export class ProduceCall {
@@ -140,7 +140,7 @@ export class EntryReceipt implements Receipt {
   #took(): void {
     const now = this.clock.monotonic();
     const writtenMs = this.#writtenMs ?? now;
-    this.metrics.entryTook?.(writtenMs - this.#startedMs, now - writtenMs);
+    this.metrics.recordEntryTime?.(writtenMs - this.#startedMs, now - writtenMs);
     if (this.span === undefined || this.#writtenMs === undefined) return;
     this.span.part('write', this.#startedMs, writtenMs);
     if (now > writtenMs) this.span.part('replicate', writtenMs, now);
@@ -153,7 +153,7 @@ export class EntryReceipt implements Receipt {
 
   #result(partition: number, outcome: WriteOutcome, recordIndexes: number[]): v1.ProduceResult {
     const error = outcome.kind === 'refused' ? outcome.error : undefined;
-    this.metrics.entryAnswered(this.#topic, error?.errorName, this.bytes);
+    this.metrics.recordEntryResponse(this.#topic, error?.errorName, this.bytes);
     const place = outcome.kind === 'refused' ? NOWHERE : outcome;
     return {
       entry: this.index,

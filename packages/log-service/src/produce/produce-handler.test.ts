@@ -34,7 +34,7 @@ class Rig implements Writer {
     budget: this.budget,
     clock: this.time,
     timers: this.time,
-    metrics: { entryAnswered() {}, requestTook() {} },
+    metrics: { recordEntryResponse() {}, recordRequestTime() {} },
   });
 
   appendBatches(_entry: v1.ProduceEntry, _batches: Buffer, terms: WriteTerms, receipt: Receipt): void {

@@ -142,7 +142,7 @@ export class ProduceHandler {
     const { writer, account, isOurs, startedMs, timeoutMs = timeoutOf(request), done, early, traceparent } = submission;
     const { clock, timers, metrics, tracer } = this.#parts;
     const finished: Answer = (response) => {
-      metrics.requestTook(clock.monotonic() - startedMs);
+      metrics.recordRequestTime(clock.monotonic() - startedMs);
       done(response);
     };
     const whenSlow = (then: () => void): Timer =>

@@ -90,11 +90,11 @@ class Play {
     private readonly config: Partial<LogConfig> & {
       readonly mapKeys: number;
       readonly journalBytes: number;
-      readonly minFiledBytes: number;
+      readonly minValueFileBytes: number;
     },
   ) {
-    const { journalBytes, minFiledBytes } = config;
-    this.world = new World({ limits: { tailCacheBytes: 300, maxWriteBytes: 300, journalBytes, minFiledBytes } });
+    const { journalBytes, minValueFileBytes } = config;
+    this.world = new World({ limits: { tailCacheBytes: 300, maxWriteBytes: 300, journalBytes, minValueFileBytes } });
     this.keys = new KeyMap(24 * config.mapKeys);
   }
 
@@ -276,7 +276,7 @@ class Play {
   }
 
   #logConfig(): Partial<LogConfig> {
-    const { mapKeys: _keys, journalBytes: _bytes, minFiledBytes: _filed, ...config } = this.config;
+    const { mapKeys: _keys, journalBytes: _bytes, minValueFileBytes: _filed, ...config } = this.config;
     return { cleanupPolicy: ['compact'], deleteRetentionMs: DELETE_RETENTION_MS, ...config };
   }
 }
@@ -286,7 +286,7 @@ const settings = fc.record({
   flushMessages: fc.constantFrom(1, 3, UNLIMITED),
   mapKeys: fc.constantFrom(0, 20, 1_000),
   journalBytes: fc.constantFrom(0, 2_000, 1_000_000),
-  minFiledBytes: fc.constantFrom(1, 150, 1_000_000),
+  minValueFileBytes: fc.constantFrom(1, 150, 1_000_000),
 });
 
 test('a compacted log is what is left of an array of records', async () => {

@@ -11,7 +11,7 @@ import { assert } from '@barnabas/common';
 /** Four words of hash and an offset. */
 export const BYTES_PER_KEY = 24;
 /** The maximum load factor. Probing becomes slow above it. */
-const FULL_AT = 0.75;
+const MAX_LOAD_FACTOR = 0.75;
 const WORDS = 4;
 
 export class KeyMap {
@@ -33,7 +33,7 @@ export class KeyMap {
 
   /** Whether another key may not fit. */
   get isFull(): boolean {
-    return this.#size >= this.#slots * FULL_AT;
+    return this.#size >= this.#slots * MAX_LOAD_FACTOR;
   }
 
   /** The offset must be higher than the key's previous offset. */

@@ -17,7 +17,7 @@ import { keptUntilMs } from '@barnabas/protocol';
 import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
 import { tryDecodeRecords } from '../decodable.js';
-import { keyAt, keyBehindSegmentEnd } from '../keys.js';
+import { keyAt, keyAfterSegmentEnd } from '../keys.js';
 import type { LogConfig } from '../log-config.js';
 import type { LogState } from '../log-state.js';
 import { abortedBatches } from '../log-transactions.js';
@@ -32,7 +32,7 @@ import { planCompaction } from './compaction-plan.js';
 import type { KeyMap } from './key-map.js';
 import { mergeSmallSegments, storeSummaries } from './segment-merger.js';
 import { SegmentRewriter } from './segment-rewriter.js';
-import type { Sieve } from './segment-rewriter.js';
+import type { RecordFilter } from './segment-rewriter.js';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './types.js';
 
 export interface CompactionParts {
@@ -44,11 +44,11 @@ export interface CompactionParts {
   /** Syncs everything appended so far. */
   readonly flush: () => Promise<void>;
   /** Runs a job serialized with the other structural changes to the log. */
-  readonly inTurn: <T>(job: () => Promise<T>) => Promise<T>;
+  readonly runSerialized: <T>(job: () => Promise<T>) => Promise<T>;
   /** Runs a rewrite of stored batches, which concurrent readers may see partially done. */
   readonly rewriting: <T>(change: () => Promise<T>) => Promise<T>;
   /** Drops cached batches below the offset. */
-  readonly forgetCached: (endOffset: number) => void;
+  readonly invalidateCache: (endOffset: number) => void;
   /** Aborted transactions with records in the range. */
   readonly abortedIn: (from: number, to: number) => Promise<readonly AbortedTransaction[]>;
   readonly persist: (checkpoint: CleanerCheckpoint) => Promise<void>;
@@ -58,9 +58,9 @@ export interface CompactionParts {
 }
 
 /** Bytes read per step. Hashing their keys blocks the event loop for a few milliseconds. */
-const READ_TURN_BYTES = 512 * 1024;
+const READ_STEP_BYTES = 512 * 1024;
 
-/** One call of `run` or `sieve`. */
+/** One call of `run` or `pruneSegments`. */
 interface Job {
   readonly isOver: () => boolean;
   readonly pace: (bytes: number) => Promise<void>;
@@ -68,14 +68,14 @@ interface Job {
 }
 
 /** Delayed records that a pass had to keep. The checkpoint stays before them, so that a later pass removes them. */
-interface Hold {
+interface DelayedHold {
   /** Everything else below this offset has been compacted. */
-  readonly passedTo: number;
+  readonly compactedTo: number;
   readonly untilMs: number;
 }
 
 /** The lowest offsets of the records that a pass kept only temporarily. */
-interface Kept {
+interface RetainedOffsets {
   tombstoneAt: number;
   delayedAt: number;
   delayedUntilMs: number;
@@ -90,7 +90,7 @@ export class LogCompaction {
   /** Counts truncations: what a pass has read may be gone after one. */
   #truncations = 0;
   #isRunning = false;
-  #hold: Hold | undefined;
+  #hold: DelayedHold | undefined;
   /** `tombstonesExpiredTo` has been raised in memory only. */
   #isUnsaved = false;
   readonly #undecodable = new Set<number>();
@@ -120,7 +120,7 @@ export class LogCompaction {
     const view = {
       closed: this.parts.state().segments.closed,
       startOffset,
-      cleanedTo: isHeld ? hold.passedTo : this.cleanedTo,
+      cleanedTo: isHeld ? hold.compactedTo : this.cleanedTo,
       hasReleasedRecords: hold !== undefined && !isHeld,
       hasExpiredTombstones: Math.max(this.checkpoint.firstTombstone, startOffset) < this.#tombstonesEnd(input),
     };
@@ -149,12 +149,12 @@ export class LogCompaction {
   async run(options: CompactOptions): Promise<CompactionResult> {
     const job = this.#newJob(options);
     const plan = this.plan(options);
-    if (plan !== undefined) await this.#exclusively(() => this.#carryOut(plan, options, job));
+    if (plan !== undefined) await this.#exclusively(() => this.#execute(plan, options, job));
     return { cleanedTo: this.cleanedTo, ...job.totals };
   }
 
   /** Removes all but the delayed records from segments that retention would otherwise delete. False if it did not finish. */
-  async sieve(segments: readonly SegmentSummary[], now: number): Promise<boolean> {
+  async pruneSegments(segments: readonly SegmentSummary[], now: number): Promise<boolean> {
     const job = this.#newJob({ pace: () => Promise.resolve() });
     const retains = (record: StoredRecord): boolean => keptUntilMs(record) > now;
     return (await this.#exclusively(() => this.#rewrite(segments, retains, job))) === true;
@@ -182,7 +182,7 @@ export class LogCompaction {
     }
   }
 
-  async #carryOut(plan: CompactionPlan, options: CompactOptions, job: Job): Promise<void> {
+  async #execute(plan: CompactionPlan, options: CompactOptions, job: Job): Promise<void> {
     if (this.#hold !== undefined && options.now >= this.#hold.untilMs) this.#hold = undefined;
     if (plan.from === plan.to) await this.#expireTombstones(options, job);
     for (let from = plan.from; from < plan.to; job.totals.passes++) {
@@ -190,7 +190,7 @@ export class LogCompaction {
       if (to === undefined || !(await this.#pass(to, options, job))) return;
       from = to;
     }
-    await this.parts.inTurn(async () => {
+    await this.parts.runSerialized(async () => {
       if (job.isOver()) return;
       const { store, state, config, localStartOffset } = this.parts;
       const range = { from: localStartOffset(), to: this.cleanedTo };
@@ -206,13 +206,13 @@ export class LogCompaction {
   ): Promise<number | undefined> {
     keys.clear();
     let at = range.from;
-    const isThere = (): boolean => !isOver() && at >= this.parts.localStartOffset();
-    const isAborted = await this.#abortedIn(range, isThere);
+    const isPresent = (): boolean => !isOver() && at >= this.parts.localStartOffset();
+    const isAborted = await this.#abortedIn(range, isPresent);
     if (isAborted === undefined) return undefined;
     while (at < range.to && !keys.isFull) {
-      const read = await this.parts.inTurn(async () => {
-        if (!isThere()) return undefined;
-        return this.parts.store.use((store) => readTurn(store, { from: at, to: range.to, keys, isAborted }));
+      const read = await this.parts.runSerialized(async () => {
+        if (!isPresent()) return undefined;
+        return this.parts.store.use((store) => readStep(store, { from: at, to: range.to, keys, isAborted }));
       });
       if (read === undefined) return undefined;
       at = read.nextOffset;
@@ -227,11 +227,11 @@ export class LogCompaction {
     const { retains, kept } = this.#filter(to, options, options.keys);
     const segments = this.parts.state().segments.closed.filter(({ baseOffset }) => baseOffset < to);
     if (!(await this.#rewrite(segments, retains, job))) return false;
-    return this.parts.inTurn(async () => {
+    return this.parts.runSerialized(async () => {
       if (job.isOver()) return false;
       const endOffset = this.#hold === undefined ? Math.min(to, kept.delayedAt) : this.cleanedTo;
       const untilMs = Math.min(kept.delayedUntilMs, this.#hold?.untilMs ?? Infinity);
-      if (untilMs !== Infinity) this.#hold = { passedTo: to, untilMs };
+      if (untilMs !== Infinity) this.#hold = { compactedTo: to, untilMs };
       await this.#remember(afterPass(this.checkpoint, { endOffset, atMs: options.now }, kept.tombstoneAt));
       return true;
     });
@@ -244,7 +244,7 @@ export class LogCompaction {
     const segments = closed.filter(({ baseOffset, endOffset }) => endOffset > from && baseOffset < to);
     const { retains, kept } = this.#filter(this.cleanedTo, input);
     if (!(await this.#rewrite(segments, retains, job))) return;
-    await this.parts.inTurn(async () => {
+    await this.parts.runSerialized(async () => {
       if (job.isOver()) return;
       const firstTombstone = Math.min(kept.tombstoneAt, segments.at(-1)?.endOffset ?? to, this.cleanedTo);
       await this.#remember({ ...this.checkpoint, firstTombstone });
@@ -264,8 +264,12 @@ export class LogCompaction {
   }
 
   /** Builds the filter for the records below `to`. */
-  #filter(to: number, input: CompactionInput, keys?: KeyMap): { retains: Sieve['retains']; kept: Kept } {
-    const kept: Kept = { tombstoneAt: Infinity, delayedAt: Infinity, delayedUntilMs: Infinity };
+  #filter(
+    to: number,
+    input: CompactionInput,
+    keys?: KeyMap,
+  ): { retains: RecordFilter['retains']; kept: RetainedOffsets } {
+    const kept: RetainedOffsets = { tombstoneAt: Infinity, delayedAt: Infinity, delayedUntilMs: Infinity };
     const tombstonesEnd = this.#tombstonesEnd(input);
     const expires = (offset: number): boolean => {
       if (offset >= tombstonesEnd) return false;
@@ -296,7 +300,7 @@ export class LogCompaction {
   }
 
   /** Rewrites the segments, frees their disk space, and syncs. False if the job is abandoned. */
-  async #rewrite(segments: readonly SegmentSummary[], retains: Sieve['retains'], job: Job): Promise<boolean> {
+  async #rewrite(segments: readonly SegmentSummary[], retains: RecordFilter['retains'], job: Job): Promise<boolean> {
     const { isOver, totals } = job;
     const changed: SegmentSummary[] = [];
     let unfreed: Rewritten[] = [];
@@ -308,7 +312,7 @@ export class LogCompaction {
       totals.bytesRead += rewriter?.bytesRead ?? 0;
       totals.bytesWritten += rewriter?.bytesWritten ?? 0;
       if (rewriter?.isDone !== true || !rewriter.hasChanged) continue;
-      this.parts.forgetCached(segment.endOffset);
+      this.parts.invalidateCache(segment.endOffset);
       if (unfreed.at(-1)?.before.endOffset !== segment.baseOffset || unfreedBytes >= MAX_SEGMENT_BYTES) {
         await this.#free(unfreed, job);
         [unfreed, unfreedBytes] = [[], 0];
@@ -318,7 +322,7 @@ export class LogCompaction {
       changed.push(segment);
     }
     await this.#free(unfreed, job);
-    return this.parts.inTurn(async () => {
+    return this.parts.runSerialized(async () => {
       if (isOver()) return false;
       await this.parts.store.use(async (store) => {
         await storeSummaries(store, this.parts.state().segments.closed, changed);
@@ -331,24 +335,24 @@ export class LogCompaction {
   /** Stops early, or returns undefined, if the job is abandoned or retention has deleted the segment. */
   async #rewriteSegment(
     segment: SegmentSummary,
-    retains: Sieve['retains'],
+    retains: RecordFilter['retains'],
     { isOver, pace }: Job,
   ): Promise<SegmentRewriter | undefined> {
-    const isThere = (): boolean => !isOver() && this.#has(segment);
-    const isAborted = await this.#abortedIn({ from: segment.baseOffset, to: segment.endOffset }, isThere);
+    const isPresent = (): boolean => !isOver() && this.#has(segment);
+    const isAborted = await this.#abortedIn({ from: segment.baseOffset, to: segment.endOffset }, isPresent);
     if (isAborted === undefined) return undefined;
     const rewriter = new SegmentRewriter(segment, {
       retains,
       isAborted,
-      isProducersLast: (header) => this.#isProducersLast(header),
+      isProducersLastBatch: (header) => this.#isProducersLastBatch(header),
       removed: ({ key, offset }) => (key === null ? undefined : this.parts.removed(key, offset)),
       undecodable: ({ baseOffset }, error) => this.#reportUndecodable(baseOffset, error),
       beforeWrite: async () => (this.#isUnsaved ? this.#remember(this.checkpoint) : undefined),
     });
     while (!rewriter.isDone) {
       const before = rewriter.bytesRead + rewriter.bytesWritten;
-      const hasStepped = await this.parts.inTurn(async () => {
-        if (!isThere()) return false;
+      const hasStepped = await this.parts.runSerialized(async () => {
+        if (!isPresent()) return false;
         await this.parts.rewriting(() => this.parts.store.use((store) => rewriter.step(store)));
         return true;
       });
@@ -359,17 +363,17 @@ export class LogCompaction {
   }
 
   #has({ baseOffset, endOffset }: SegmentSummary): boolean {
-    const isIt = (one: SegmentSummary): boolean => one.baseOffset === baseOffset && one.endOffset === endOffset;
-    return endOffset > this.parts.localStartOffset() && this.parts.state().segments.closed.some(isIt);
+    const isMatch = (one: SegmentSummary): boolean => one.baseOffset === baseOffset && one.endOffset === endOffset;
+    return endOffset > this.parts.localStartOffset() && this.parts.state().segments.closed.some(isMatch);
   }
 
   /** Recognizes the aborted batches of a range; undefined if the range is gone. */
   #abortedIn(
     { from, to }: { readonly from: number; readonly to: number },
-    isThere: () => boolean,
-  ): Promise<Sieve['isAborted'] | undefined> {
-    return this.parts.inTurn(async () =>
-      isThere() ? abortedBatches(await this.parts.abortedIn(from, to)) : undefined,
+    isPresent: () => boolean,
+  ): Promise<RecordFilter['isAborted'] | undefined> {
+    return this.parts.runSerialized(async () =>
+      isPresent() ? abortedBatches(await this.parts.abortedIn(from, to)) : undefined,
     );
   }
 
@@ -380,7 +384,7 @@ export class LogCompaction {
   async #free(segments: readonly Rewritten[], { isOver }: Job): Promise<void> {
     const [first, last] = [segments[0], segments.at(-1)];
     if (first === undefined || last === undefined) return;
-    await this.parts.inTurn(async () => {
+    await this.parts.runSerialized(async () => {
       if (isOver()) return;
       const range = { gte: keyAt(first.before.baseOffset), lt: keyAt(last.before.endOffset) };
       await this.parts.store.use((store) => store.compactRange(range));
@@ -388,7 +392,7 @@ export class LogCompaction {
     });
   }
 
-  #isProducersLast({ producerId, producerEpoch, lastOffset }: BatchHeader): boolean {
+  #isProducersLastBatch({ producerId, producerEpoch, lastOffset }: BatchHeader): boolean {
     const entry = producerId === -1 ? undefined : this.parts.state().producers.entry(producerId);
     return entry?.producerEpoch === producerEpoch && entry.batches.at(-1)?.lastOffset === lastOffset;
   }
@@ -406,22 +410,22 @@ export class LogCompaction {
   }
 }
 
-interface ReadTurn {
+interface ReadStep {
   readonly from: number;
   readonly to: number;
   readonly keys: KeyMap;
-  readonly isAborted: Sieve['isAborted'];
+  readonly isAborted: RecordFilter['isAborted'];
 }
 
 /** Reads keys starting at the offset, for one chunk or until the map is full. */
-async function readTurn(
+async function readStep(
   store: KeyValueStore,
-  { from, to, keys, isAborted }: ReadTurn,
+  { from, to, keys, isAborted }: ReadStep,
 ): Promise<{ readonly nextOffset: number; readonly bytes: number }> {
   let bytes = 0;
   let nextOffset = await batchStart(store, from);
-  const range = { gte: keyBehindSegmentEnd(nextOffset), lt: keyAt(to) };
-  const { entries } = await store.readChunk({ ...range, chunkBytes: READ_TURN_BYTES });
+  const range = { gte: keyAfterSegmentEnd(nextOffset), lt: keyAt(to) };
+  const { entries } = await store.readChunk({ ...range, chunkBytes: READ_STEP_BYTES });
   for (const entry of entries) {
     const { kind, offset: at } = keyOf(entry);
     if (kind === 'segmentEnd') continue;

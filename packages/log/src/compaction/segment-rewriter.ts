@@ -19,19 +19,19 @@ import {
 import type { StoredRecord } from '@barnabas/protocol';
 import type { KeyValueStore, StoreOperation } from '@barnabas/store';
 import { isDecodeError } from '../decodable.js';
-import { keyAt, keyBehindSegmentEnd } from '../keys.js';
+import { keyAt, keyAfterSegmentEnd } from '../keys.js';
 import { ActiveSegment } from '../segments.js';
 import type { SegmentSummary } from '../segments.js';
 import { CorruptEntry, batchOf, keyOf } from '../stored-batches.js';
 
 /** Decides which records to keep. */
-export interface Sieve {
+export interface RecordFilter {
   /** Whether to keep the record. */
   retains(record: StoredRecord): boolean;
   /** Whether the batch belongs to an aborted transaction, in which case all its records are removed. */
   isAborted(header: BatchHeader): boolean;
   /** Whether this is its producer's last batch, which carries the producer's state. */
-  isProducersLast(header: BatchHeader): boolean;
+  isProducersLastBatch(header: BatchHeader): boolean;
   /** Called once a record has been removed from its batch. */
   removed(record: StoredRecord): void;
   /** Called for a batch whose records cannot be decoded. The batch stays unchanged. */
@@ -52,7 +52,7 @@ interface Run {
   /** The keys of the batches after the first. */
   readonly others: Buffer[];
   /** Whether the run is a single existing filler batch, which needs no write. */
-  isAsStored: boolean;
+  isUnchanged: boolean;
 }
 
 export class SegmentRewriter {
@@ -65,7 +65,7 @@ export class SegmentRewriter {
 
   constructor(
     private readonly segment: SegmentSummary,
-    private readonly sieve: Sieve,
+    private readonly recordFilter: RecordFilter,
   ) {
     this.#after = new ActiveSegment(segment.baseOffset);
     this.#position = segment.baseOffset;
@@ -85,9 +85,9 @@ export class SegmentRewriter {
   async step(store: KeyValueStore): Promise<void> {
     // A chunk has at least one entry of any size. It must be a batch, not the end of the previous segment.
     const start = this.#position;
-    const range = { gte: keyBehindSegmentEnd(start), lt: keyAt(this.segment.endOffset) };
+    const range = { gte: keyAfterSegmentEnd(start), lt: keyAt(this.segment.endOffset) };
     const { entries } = await store.readChunk({ ...range, chunkBytes: CHUNK_BYTES });
-    const writes = new Writes(store, this.sieve);
+    const writes = new Writes(store, this.recordFilter);
     let run: Run | undefined;
     const endRun = async (): Promise<void> => {
       if (run !== undefined) await this.#endRun(run, writes);
@@ -133,11 +133,11 @@ export class SegmentRewriter {
   #restOf(header: BatchHeader, bytes: Buffer): Buffer | undefined {
     // Keep markers: a replica that has only the preceding records would otherwise wait for the marker forever.
     if (header.isControl) return bytes;
-    const hasNone = header.recordCount === 0 || this.sieve.isAborted(header);
+    const hasNone = header.recordCount === 0 || this.recordFilter.isAborted(header);
     const rest = hasNone ? undefined : this.#retained(header, bytes);
     this.recordsRemoved += header.recordCount - (rest === undefined ? 0 : readBatchHeader(rest).recordCount);
     if (rest !== undefined) return rest;
-    if (isFiller(header) || !this.sieve.isProducersLast(header)) return undefined;
+    if (isFiller(header) || !this.recordFilter.isProducersLastBatch(header)) return undefined;
     return header.recordCount === 0 ? bytes : emptyBatch(bytes);
   }
 
@@ -145,15 +145,15 @@ export class SegmentRewriter {
     const removed: StoredRecord[] = [];
     try {
       const rest = retainRecords(bytes, (record) => {
-        const stays = this.sieve.retains(record);
+        const stays = this.recordFilter.retains(record);
         if (!stays) removed.push(record);
         return stays;
       });
-      for (const record of removed) this.sieve.removed(record);
+      for (const record of removed) this.recordFilter.removed(record);
       return rest;
     } catch (error) {
       if (!isDecodeError(error)) throw error;
-      this.sieve.undecodable(header, error);
+      this.recordFilter.undecodable(header, error);
       return bytes;
     }
   }
@@ -161,7 +161,7 @@ export class SegmentRewriter {
   async #endRun(run: Run, writes: Writes): Promise<void> {
     const filler = fillerBatch(run);
     this.#count(filler);
-    if (run.isAsStored) return;
+    if (run.isUnchanged) return;
     const deletions = run.others.map((key) => ({ type: 'del', key }) as const);
     await writes.add([{ type: 'put', key: run.key, value: filler }, ...deletions]);
   }
@@ -173,7 +173,7 @@ export class SegmentRewriter {
 
 function runOf(key: Buffer, header: BatchHeader): Run {
   const { partitionLeaderEpoch, baseOffset, lastOffset } = header;
-  return { key, partitionLeaderEpoch, baseOffset, lastOffset, others: [], isAsStored: isFiller(header) };
+  return { key, partitionLeaderEpoch, baseOffset, lastOffset, others: [], isUnchanged: isFiller(header) };
 }
 
 /** Leader epochs are derived from batches, so a filler batch must not span epochs. */
@@ -186,7 +186,7 @@ function continues(run: Run, header: BatchHeader): boolean {
 function extend(run: Run, key: Buffer, header: BatchHeader): void {
   run.lastOffset = header.lastOffset;
   run.others.push(key);
-  run.isAsStored = false;
+  run.isUnchanged = false;
 }
 
 /** Collects operations into writes, without splitting operations that were added together. */
@@ -197,7 +197,7 @@ class Writes {
 
   constructor(
     private readonly store: KeyValueStore,
-    private readonly sieve: Pick<Sieve, 'beforeWrite'>,
+    private readonly recordFilter: Pick<RecordFilter, 'beforeWrite'>,
   ) {}
 
   async add(operations: readonly StoreOperation[]): Promise<void> {
@@ -210,7 +210,7 @@ class Writes {
 
   async flush(): Promise<void> {
     if (this.#operations.length === 0) return;
-    await this.sieve.beforeWrite();
+    await this.recordFilter.beforeWrite();
     await this.store.write(this.#operations, { sync: false });
     this.bytes += this.#pending;
     this.#operations = [];

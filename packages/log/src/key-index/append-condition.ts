@@ -23,8 +23,8 @@ export function checkCondition({ endOffset, keys }: AppendCondition, view: Condi
       throw refusal('LEADER_NOT_AVAILABLE', 'The key lookup for this conditional append is still in progress. Retry.');
     }
     // The record that the client saw may be gone: a tombstone after delete.retention.ms, anything after retention.
-    const isGone = actual < lastOffset && lastOffset < view.prunedBelow;
-    if (actual !== lastOffset && !isGone) throw conflict(lastOffset, actual, keyIndex);
+    const isRemoved = actual < lastOffset && lastOffset < view.prunedBelow;
+    if (actual !== lastOffset && !isRemoved) throw conflict(lastOffset, actual, keyIndex);
   });
 }
 

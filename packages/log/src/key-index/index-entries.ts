@@ -13,7 +13,7 @@
 import { createHash, createHmac } from 'node:crypto';
 import type { KeyRange, KeyValueStore, StoreOperation } from '@barnabas/store';
 
-const STRETCH = 2 ** 22;
+const OFFSETS_PER_BUCKET = 2 ** 22;
 const ENTRY = 0x01;
 const OFFSET_AT = 13;
 const ENTRY_BYTES = 21;
@@ -60,14 +60,14 @@ export function changesIn(store: MaybeSecret, changes: readonly StoreOperation[]
   });
 }
 
-export function stretchOf(offset: number): number {
-  return Math.floor(offset / STRETCH);
+export function bucketOf(offset: number): number {
+  return Math.floor(offset / OFFSETS_PER_BUCKET);
 }
 
 export function entryKey(hash: Buffer, offset: number): Buffer {
   const key = Buffer.allocUnsafe(ENTRY_BYTES);
   key.writeUInt8(ENTRY, 0);
-  key.writeUInt32BE(stretchOf(offset), 1);
+  key.writeUInt32BE(bucketOf(offset), 1);
   hash.copy(key, HASH_AT);
   key.writeBigUInt64BE(BigInt(offset), OFFSET_AT);
   return key;
@@ -78,9 +78,9 @@ export function offsetOf(key: Buffer): number {
 }
 
 /** The key range of a hash's entries within one stretch, for offsets in [from, to). */
-export function entriesOf(hash: Buffer, stretch: number, from: number, to: number): KeyRange {
-  const first = Math.max(from, stretch * STRETCH);
-  const end = Math.min(to, (stretch + 1) * STRETCH);
+export function entriesOf(hash: Buffer, bucket: number, from: number, to: number): KeyRange {
+  const first = Math.max(from, bucket * OFFSETS_PER_BUCKET);
+  const end = Math.min(to, (bucket + 1) * OFFSETS_PER_BUCKET);
   // The end offset may be in the next stretch, but the key must not be.
   const lt = entryKey(hash, Math.max(first, end - 1));
   return {
@@ -90,9 +90,9 @@ export function entriesOf(hash: Buffer, stretch: number, from: number, to: numbe
 }
 
 /** The key range of all stretches before this one. */
-export function entriesBefore(stretch: number): KeyRange {
+export function entriesBefore(bucket: number): KeyRange {
   const lt = Buffer.alloc(5);
   lt.writeUInt8(ENTRY, 0);
-  lt.writeUInt32BE(stretch, 1);
+  lt.writeUInt32BE(bucket, 1);
   return { gte: Buffer.from([ENTRY]), lt };
 }

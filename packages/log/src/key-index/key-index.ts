@@ -26,7 +26,7 @@ import {
   hashIn,
   hashOf,
   offsetOf,
-  stretchOf,
+  bucketOf,
 } from './index-entries.js';
 
 /** The database of an index. */
@@ -44,9 +44,9 @@ export interface KeyIndexParts {
 }
 
 const READ_BYTES = 512 * 1024;
-const OFFSETS_AT_ONCE = 64;
+const OFFSETS_PER_READ = 64;
 /** The mark advances every this many offsets, which bounds the reindexing after a crash. */
-const MARK_EVERY = 10_000;
+const MARK_INTERVAL = 10_000;
 /** The index gives up after this many consecutive failures, until the next call of caughtUp(). */
 const MAX_FAILURES = 3;
 
@@ -62,7 +62,7 @@ export class KeyIndex {
   #mark = 0;
   #life = 0;
   /** Earlier stretches have been deleted. */
-  #firstStretch = 0;
+  #firstBucket = 0;
   #running: Promise<void> | undefined;
   #isOpen = false;
   #isHeld = false;
@@ -85,14 +85,14 @@ export class KeyIndex {
     const { store, log, onFailure } = this.parts;
     try {
       const { logEndOffset } = log();
-      const { mark, isUseless } = await store.use(async (database) => {
+      const { mark, isUseless: isUnusable } = await store.use(async (database) => {
         const found = decodeMark(database, await database.get(MARK_KEY));
         if (found > 0 || database.secret === undefined) return { mark: found, isUseless: false };
         // Any entries predate encryption, or will be rebuilt anyway.
         const { entries } = await database.readChunk({ keysOnly: true, limit: 1, chunkBytes: 1 });
         return { mark: 0, isUseless: entries.length > 0 };
       });
-      if (isUseless) await store.destroy();
+      if (isUnusable) await store.destroy();
       this.#indexedTo = Math.min(mark, logEndOffset);
       this.#mark = mark;
       if (mark > logEndOffset) await this.#writeMark();
@@ -170,9 +170,9 @@ export class KeyIndex {
   async offsetsFrom(key: Uint8Array, from: number, to: number): Promise<readonly number[]> {
     const hash = hashOf(key);
     return this.parts.store.use(async (store) => {
-      for (let stretch = stretchOf(from); stretch <= stretchOf(to); stretch++) {
-        const entriesThere = entriesOf(hashIn(store, hash), stretch, from, to);
-        const range = { ...entriesThere, keysOnly: true, limit: OFFSETS_AT_ONCE };
+      for (let bucket = bucketOf(from); bucket <= bucketOf(to); bucket++) {
+        const stretchEntries = entriesOf(hashIn(store, hash), bucket, from, to);
+        const range = { ...stretchEntries, keysOnly: true, limit: OFFSETS_PER_READ };
         const { entries } = await store.readChunk({ ...range, chunkBytes: 4096 });
         if (entries.length > 0) return entries.map((entry) => offsetOf(entry.key));
       }
@@ -184,9 +184,9 @@ export class KeyIndex {
   async offsetsBefore(key: Uint8Array, to: number, from: number): Promise<readonly number[]> {
     const hash = hashOf(key);
     return this.parts.store.use(async (store) => {
-      for (let stretch = stretchOf(to); stretch >= stretchOf(from); stretch--) {
-        const entriesThere = entriesOf(hashIn(store, hash), stretch, from, to);
-        const range = { ...entriesThere, reverse: true, keysOnly: true, limit: OFFSETS_AT_ONCE };
+      for (let bucket = bucketOf(to); bucket >= bucketOf(from); bucket--) {
+        const stretchEntries = entriesOf(hashIn(store, hash), bucket, from, to);
+        const range = { ...stretchEntries, reverse: true, keysOnly: true, limit: OFFSETS_PER_READ };
         const { entries } = await store.readChunk({ ...range, chunkBytes: 4096 });
         if (entries.length > 0) return entries.map((entry) => offsetOf(entry.key));
       }
@@ -197,7 +197,7 @@ export class KeyIndex {
   #hasWork(): boolean {
     const { logStartOffset, logEndOffset } = this.parts.log();
     if (this.#hasGivenUp) return true;
-    return this.#indexedTo < logEndOffset || this.#removed.length > 0 || stretchOf(logStartOffset) > this.#firstStretch;
+    return this.#indexedTo < logEndOffset || this.#removed.length > 0 || bucketOf(logStartOffset) > this.#firstBucket;
   }
 
   async #run(): Promise<void> {
@@ -232,15 +232,15 @@ export class KeyIndex {
       ({ nextOffset } = result);
       if (nextOffset === offset) throw new Error(`Cannot read a batch at offset ${offset}`);
     }
-    const firstStretch = stretchOf(logStartOffset);
+    const firstBucket = bucketOf(logStartOffset);
     await this.parts.store.use(async (store) => {
       await store.write(changesIn(store, [...removed, ...added]), { sync: false });
-      if (firstStretch > this.#firstStretch) await store.clear(entriesBefore(firstStretch));
+      if (firstBucket > this.#firstBucket) await store.clear(entriesBefore(firstBucket));
     });
-    this.#firstStretch = firstStretch;
+    this.#firstBucket = firstBucket;
     this.#indexedTo = nextOffset;
-    this.#tellWaiters();
-    if (nextOffset - this.#mark >= MARK_EVERY) await this.#moveMark();
+    this.#notifyWaiters();
+    if (nextOffset - this.#mark >= MARK_INTERVAL) await this.#moveMark();
   }
 
   /** If the log was truncated during the read, the next step sees the new state. Other errors restart the index. */
@@ -248,8 +248,8 @@ export class KeyIndex {
     if (error instanceof BarnabasError && error.errorName === 'OFFSET_OUT_OF_RANGE') return;
     this.#failures++;
     this.parts.onFailure(error);
-    const isLogs = error instanceof BarnabasError;
-    if (isLogs || this.#failures >= MAX_FAILURES) {
+    const isLogError = error instanceof BarnabasError;
+    if (isLogError || this.#failures >= MAX_FAILURES) {
       this.#hasGivenUp = true;
       this.#fail(
         new BarnabasError('KAFKA_STORAGE_ERROR', 'Failed to maintain the key index', undefined, { cause: error }),
@@ -262,7 +262,7 @@ export class KeyIndex {
   async #removeEntries(): Promise<void> {
     this.#life++;
     this.#indexedTo = 0;
-    this.#firstStretch = 0;
+    this.#firstBucket = 0;
     await this.parts.store.destroy();
     this.#mark = 0;
   }
@@ -272,7 +272,7 @@ export class KeyIndex {
     for (const { done } of this.#waiters.splice(0)) done(this.#failure);
   }
 
-  #tellWaiters(): void {
+  #notifyWaiters(): void {
     const ready = this.#waiters.filter(({ offset }) => offset <= this.#indexedTo);
     if (ready.length === 0) return;
     this.#waiters = this.#waiters.filter(({ offset }) => offset > this.#indexedTo);

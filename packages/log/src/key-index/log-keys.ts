@@ -74,7 +74,7 @@ export class LogKeys {
     }
   }
 
-  async read({ key, offset, maxOffset, maxRecords, maxBytes, ...how }: KeyReadRequest): Promise<KeyReadResult> {
+  async read({ key, offset, maxOffset, maxRecords, maxBytes, ...options }: KeyReadRequest): Promise<KeyReadResult> {
     const { life } = this.#index;
     await this.#index.caughtUp(maxOffset);
     const records: StoredRecord[] = [];
@@ -85,7 +85,7 @@ export class LogKeys {
       if (offsets.length === 0) at = maxOffset;
       for (const candidate of offsets) {
         if (candidate < at) continue;
-        const found = await this.#recordsAt(key, candidate, maxOffset, how.committedOnly ?? false);
+        const found = await this.#recordsAt(key, candidate, maxOffset, options.committedOnly ?? false);
         for (const record of found.records) {
           if (record.offset < at) continue;
           records.push(record);
@@ -96,7 +96,7 @@ export class LogKeys {
         at = Math.max(at, found.nextOffset);
       }
     }
-    if (life !== this.#index.life) return this.read({ key, offset, maxOffset, maxRecords, maxBytes, ...how });
+    if (life !== this.#index.life) return this.read({ key, offset, maxOffset, maxRecords, maxBytes, ...options });
     return { records, nextOffset: at };
   }
 
@@ -125,8 +125,8 @@ export class LogKeys {
       const records = batches.flatMap((batch) => decodeRecords(batch)).filter((record) => isKey(record, key));
       return { records, nextOffset: Math.max(nextOffset, offset + 1) };
     } catch (error) {
-      const isGone = error instanceof BarnabasError && error.errorName === 'OFFSET_OUT_OF_RANGE';
-      if (isGone && offset < this.parts.log().logStartOffset) return { records: [], nextOffset: offset + 1 };
+      const isRemoved = error instanceof BarnabasError && error.errorName === 'OFFSET_OUT_OF_RANGE';
+      if (isRemoved && offset < this.parts.log().logStartOffset) return { records: [], nextOffset: offset + 1 };
       throw error;
     }
   }

@@ -10,7 +10,7 @@
  */
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
-import { encodeKey, keyAt, keyBehindSegmentEnd } from '../keys.js';
+import { encodeKey, keyAt, keyAfterSegmentEnd } from '../keys.js';
 import type { LogConfig } from '../log-config.js';
 import { LeaderEpochs } from '../log-state.js';
 import type { LogState } from '../log-state.js';
@@ -44,7 +44,7 @@ export interface LogTierParts {
   readonly read: (request: ReadRequest) => Promise<ReadResult>;
   readonly abortedIn: (from: number, to: number) => Promise<readonly AbortedTransaction[]>;
   /** Runs a job serialized with the other structural changes to the log. */
-  readonly inTurn: <T>(job: () => Promise<T>) => Promise<T>;
+  readonly runSerialized: <T>(job: () => Promise<T>) => Promise<T>;
   readonly persist: (localStartOffset: number) => Promise<void>;
   /** The segment end that marks the start of a log. */
   readonly emptySegmentEnd: Buffer;
@@ -94,7 +94,7 @@ export class StoredLogTier implements LogTier {
   }
 
   async copy({ maxOffset, maxBytes = Infinity, pace }: TierCopyOptions): Promise<number> {
-    const remote = this.#mustHaveRemote();
+    const remote = this.#requireRemote();
     let known = await this.#known(remote);
     let copied = 0;
     for (const { endOffset } of [...this.parts.state().segments.closed]) {
@@ -120,7 +120,7 @@ export class StoredLogTier implements LogTier {
   }
 
   async deleteExpired(): Promise<number> {
-    const remote = this.#mustHaveRemote();
+    const remote = this.#requireRemote();
     const known = await this.#known(remote);
     const { logStartOffset } = this.parts.state();
     const expired = known.filter(({ endOffset }) => endOffset <= logStartOffset);
@@ -134,8 +134,8 @@ export class StoredLogTier implements LogTier {
   }
 
   describeRemotePart(): Promise<{ readonly endOffset: number; readonly bytes: Buffer } | undefined> {
-    const { inTurn, state, store, abortedIn } = this.parts;
-    return inTurn(async () => {
+    const { runSerialized, state, store, abortedIn } = this.parts;
+    return runSerialized(async () => {
       if (!this.isUsed) return undefined;
       const endOffset = this.local;
       const stored = await store.use((database) => database.get(keyAt(endOffset)));
@@ -161,7 +161,7 @@ export class StoredLogTier implements LogTier {
     const history = new LeaderEpochs(epochs);
     const wanted = segments.at(-1)?.endOffset ?? logStartOffset;
     let end = logStartOffset;
-    for (const { baseOffset, endOffset, leaderEpoch } of await this.#mustHaveRemote().segments(this.parts.log)) {
+    for (const { baseOffset, endOffset, leaderEpoch } of await this.#requireRemote().segments(this.parts.log)) {
       // An object may reach beyond the remote part, into epochs that the description does not have.
       const isOurs = endOffset > wanted || history.epochAt(endOffset - 1) === leaderEpoch;
       if (baseOffset <= end && endOffset > end && isOurs) end = endOffset;
@@ -185,24 +185,24 @@ export class StoredLogTier implements LogTier {
   }
 
   async applyLocalRetention(input: RetentionInput): Promise<LocalRetentionResult> {
-    const { inTurn, state, config } = this.parts;
+    const { runSerialized, state, config } = this.parts;
     const wanted = (): number =>
       localRetainedFrom(state().segments.closed, this.localSizeInBytes, this.localStartOffset, config(), input);
-    if (this.#clearedTo < this.local) await inTurn(() => this.#clear());
+    if (this.#clearedTo < this.local) await runSerialized(() => this.#clear());
     if (wanted() <= this.localStartOffset) return this.#dropped([]);
-    const remote = this.#mustHaveRemote();
+    const remote = this.#requireRemote();
     // Not from the cache: another broker may have added objects, or deleted them.
     const known = await this.#refreshed(remote);
-    return inTurn(async () => {
+    return runSerialized(async () => {
       const covered = this.#coveredTo(known);
       const end = Math.min(wanted(), covered);
-      const doomed = state().segments.closed.filter(
+      const toDelete = state().segments.closed.filter(
         ({ endOffset }) => endOffset > this.localStartOffset && endOffset <= end,
       );
-      const last = doomed.at(-1);
+      const last = toDelete.at(-1);
       if (last === undefined) return this.#dropped([]);
       await this.#removeBelow(last.endOffset);
-      return this.#dropped(doomed);
+      return this.#dropped(toDelete);
     });
   }
 
@@ -232,7 +232,7 @@ export class StoredLogTier implements LogTier {
     const end = this.local;
     for (const { baseOffset, endOffset } of [...state().segments.closed]) {
       if (endOffset <= this.#clearedTo || endOffset > end) continue;
-      const range = { gte: keyBehindSegmentEnd(baseOffset), lt: keyAt(endOffset) };
+      const range = { gte: keyAfterSegmentEnd(baseOffset), lt: keyAt(endOffset) };
       await store.use(async (database) => {
         await database.clear(range);
         await database.compactRange(range);
@@ -253,7 +253,7 @@ export class StoredLogTier implements LogTier {
   /** Reads at an offset below the local log start. */
   async read(request: ReadRequest): Promise<ReadResult> {
     const { offset, maxBytes, maxOffset, minOneBatch } = request;
-    const remote = this.#mustHaveRemote();
+    const remote = this.#requireRemote();
     const holding = (known: readonly RemoteSegment[]): RemoteSegment | undefined =>
       known.find((segment) => segment.baseOffset <= offset && offset < segment.endOffset && this.#isOurs(segment));
     const segment = holding(await this.#known(remote)) ?? holding(await this.#refreshed(remote));
@@ -302,7 +302,7 @@ export class StoredLogTier implements LogTier {
     return segments;
   }
 
-  #mustHaveRemote(): RemoteSegments {
+  #requireRemote(): RemoteSegments {
     if (this.parts.remote !== undefined) return this.parts.remote;
     throw new BarnabasError(
       'KAFKA_STORAGE_ERROR',

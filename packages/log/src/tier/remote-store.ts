@@ -20,17 +20,17 @@ export interface RemoteStoreOptions {
 
 /** Bytes fetched per request. Reading ahead pays off because a reader of old records usually continues. */
 const FETCH_BYTES = 4 * 1024 * 1024;
-const CACHED_STRETCHES = 16;
+const CACHED_RANGES = 16;
 const CACHED_INDEXES = 4096;
 
-interface Stretch {
+interface CachedRange {
   readonly position: number;
   readonly bytes: Buffer;
 }
 
 export class RemoteStore implements RemoteSegments {
   readonly #indexes = new Map<string, Promise<readonly IndexEntry[]>>();
-  readonly #stretches = new Map<string, Promise<Stretch>>();
+  readonly #ranges = new Map<string, Promise<CachedRange>>();
   readonly #copied;
   readonly #fetched;
   readonly #calls;
@@ -83,14 +83,12 @@ export class RemoteStore implements RemoteSegments {
   }
 
   async read(segment: RemoteSegment, offset: number): Promise<Buffer[]> {
-    const index = await remembered(this.#indexes, segment.name, CACHED_INDEXES, () => this.#index(segment));
+    const index = await cachedOrLoad(this.#indexes, segment.name, CACHED_INDEXES, () => this.#index(segment));
     const entry = index.findLast(({ baseOffset }) => baseOffset <= offset);
     const { position } = entry ?? { position: 0 };
     const key = `${segment.name}@${position}`;
-    const stretch = await remembered(this.#stretches, key, CACHED_STRETCHES, () =>
-      this.#stretch(segment, index, position),
-    );
-    return batchesFrom(segment, stretch, offset);
+    const range = await cachedOrLoad(this.#ranges, key, CACHED_RANGES, () => this.#readRange(segment, index, position));
+    return batchesFrom(segment, range, offset);
   }
 
   async #index({ name, batchBytes }: RemoteSegment): Promise<readonly IndexEntry[]> {
@@ -101,11 +99,11 @@ export class RemoteStore implements RemoteSegments {
   }
 
   /** Fetches a range that ends at a batch boundary. */
-  async #stretch(
+  async #readRange(
     { name, batchBytes }: RemoteSegment,
     index: readonly IndexEntry[],
     position: number,
-  ): Promise<Stretch> {
+  ): Promise<CachedRange> {
     const next = index.find((entry) => entry.position >= position + FETCH_BYTES);
     return { position, bytes: await this.#bytes(name, position, next?.position ?? batchBytes) };
   }
@@ -127,24 +125,29 @@ export class RemoteStore implements RemoteSegments {
       return await work();
     } catch (error) {
       this.#errors.add(1, { call });
-      const why = error instanceof Error ? error.message : String(error);
-      throw new BarnabasError('KAFKA_STORAGE_ERROR', `Remote storage request failed: ${why}`, {}, { cause: error });
+      const reason = error instanceof Error ? error.message : String(error);
+      throw new BarnabasError('KAFKA_STORAGE_ERROR', `Remote storage request failed: ${reason}`, {}, { cause: error });
     }
   }
 }
 
 /** An LRU cache lookup that shares loads in progress and does not cache failures. */
-function remembered<T>(cache: Map<string, Promise<T>>, key: string, most: number, load: () => Promise<T>): Promise<T> {
+function cachedOrLoad<T>(
+  cache: Map<string, Promise<T>>,
+  key: string,
+  capacity: number,
+  load: () => Promise<T>,
+): Promise<T> {
   const value = cache.get(key) ?? load();
   cache.delete(key);
   cache.set(key, value);
   value.catch(() => cache.get(key) === value && cache.delete(key));
   const [oldest] = cache.keys();
-  if (cache.size > most && oldest !== undefined) cache.delete(oldest);
+  if (cache.size > capacity && oldest !== undefined) cache.delete(oldest);
   return value;
 }
 
-function batchesFrom({ name }: RemoteSegment, { bytes }: Stretch, offset: number): Buffer[] {
+function batchesFrom({ name }: RemoteSegment, { bytes }: CachedRange, offset: number): Buffer[] {
   const batches: Buffer[] = [];
   for (let at = 0; at < bytes.length; ) {
     let header;
@@ -161,6 +164,6 @@ function batchesFrom({ name }: RemoteSegment, { bytes }: Stretch, offset: number
   return batches;
 }
 
-function damaged(name: string, why: string, cause?: unknown): BarnabasError {
-  return new BarnabasError('KAFKA_STORAGE_ERROR', `Cannot read ${name} from remote storage: ${why}`, {}, { cause });
+function damaged(name: string, reason: string, cause?: unknown): BarnabasError {
+  return new BarnabasError('KAFKA_STORAGE_ERROR', `Cannot read ${name} from remote storage: ${reason}`, {}, { cause });
 }

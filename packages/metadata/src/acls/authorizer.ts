@@ -27,7 +27,7 @@ export interface AccessSettings {
   /** super.users: principals that may perform any operation. */
   readonly superUsers: ReadonlySet<string>;
   /** allow.everyone.if.no.acl.found: anyone may access a resource that has no ACLs. */
-  readonly openWithoutRules: boolean;
+  readonly allowEveryoneIfNoAclFound: boolean;
 }
 
 export interface AccessDecision {
@@ -44,17 +44,17 @@ export interface Memberships {
 
 /** Parses an ACL. Throws INVALID_CONFIG with the reason if it is invalid. */
 export function parseRule(key: string, effect: string): AccessRule {
-  const refuse = (why: string): never => {
-    throw new BarnabasError('INVALID_CONFIG', `${key} is not a valid ACL: ${why}`);
+  const reject = (reason: string): never => {
+    throw new BarnabasError('INVALID_CONFIG', `${key} is not a valid ACL: ${reason}`);
   };
   let parts: unknown;
   try {
     parts = JSON.parse(key);
   } catch {
-    return refuse('it is not valid JSON');
+    return reject('it is not valid JSON');
   }
   if (!Array.isArray(parts) || parts.length !== 6 || !parts.every((part) => typeof part === 'string' && part !== '')) {
-    return refuse('it must have six strings: resource type, pattern type, name, principal, host, operation');
+    return reject('it must have six strings: resource type, pattern type, name, principal, host, operation');
   }
   const [resourceType, patternType, resourceName, principal, host, operation] = parts as string[] as [
     ResourceType,
@@ -65,20 +65,20 @@ export function parseRule(key: string, effect: string): AccessRule {
     Operation,
   ];
   const isOneOf = (value: string, all: readonly string[]) =>
-    all.includes(value) || refuse(`${value} is not one of ${all.join(', ')}`);
+    all.includes(value) || reject(`${value} is not one of ${all.join(', ')}`);
   isOneOf(resourceType, RESOURCE_TYPES);
   isOneOf(patternType, PATTERN_TYPES);
   isOneOf(operation, OPERATIONS);
   isOneOf(effect, ['ALLOW', 'DENY']);
-  if (!/^[A-Za-z]+:.+$/.test(principal)) return refuse('the principal must be User:name, or User:* for all users');
+  if (!/^[A-Za-z]+:.+$/.test(principal)) return reject('the principal must be User:name, or User:* for all users');
   if (resourceType === 'CLUSTER' && resourceName !== CLUSTER_NAME)
-    return refuse(`the cluster resource must be named ${CLUSTER_NAME}`);
+    return reject(`the cluster resource must be named ${CLUSTER_NAME}`);
   const rule = { resourceType, patternType, resourceName, principal, host, operation, allow: effect === 'ALLOW' };
   // Require the canonical form, so that the same ACL cannot be stored twice.
-  return ruleKey(rule) === key ? rule : refuse('it must be written without spaces');
+  return ruleKey(rule) === key ? rule : reject('it must be written without spaces');
 }
 
-const INCLUDED_IN: Partial<Record<Operation, readonly Operation[]>> = {
+const IMPLIED_BY: Partial<Record<Operation, readonly Operation[]>> = {
   DESCRIBE: ['READ', 'WRITE', 'DELETE', 'ALTER'],
   DESCRIBE_CONFIGS: ['ALTER_CONFIGS'],
 };
@@ -87,13 +87,13 @@ const INCLUDED_IN: Partial<Record<Operation, readonly Operation[]>> = {
  * A cluster's ACLs, indexed by name for literal patterns and by length for prefixed ones. `all` lists the explicit
  * ACLs. Tenants also have implicit ones, derived from their prefixes.
  */
-export class AccessRules {
+export class AclAuthorizer {
   readonly all: readonly AccessRule[];
   readonly #literal = new Map<string, AccessRule[]>();
   readonly #prefixed = new Map<string, AccessRule[]>();
   readonly #lengths = new Set<number>();
   /** Maps a principal to the ACL principals that name the same certificate in Kafka's format. */
-  readonly #kafkaSpellings = new Map<string, Set<string>>();
+  readonly #kafkaPrincipals = new Map<string, Set<string>>();
 
   constructor(
     entries: Iterable<readonly [key: string, effect: string]>,
@@ -105,9 +105,12 @@ export class AccessRules {
       const id = `${rule.resourceType}:${rule.resourceName}`;
       index.set(id, [...(index.get(id) ?? []), rule]);
       if (rule.patternType === 'PREFIXED') this.#lengths.add(rule.resourceName.length);
-      const ours = inOurSpelling(rule.principal);
-      if (ours === rule.principal) continue;
-      this.#kafkaSpellings.set(ours, (this.#kafkaSpellings.get(ours) ?? new Set<string>()).add(rule.principal));
+      const normalized = normalizePrincipal(rule.principal);
+      if (normalized === rule.principal) continue;
+      this.#kafkaPrincipals.set(
+        normalized,
+        (this.#kafkaPrincipals.get(normalized) ?? new Set<string>()).add(rule.principal),
+      );
     }
   }
 
@@ -116,35 +119,35 @@ export class AccessRules {
       return { allowed: true, rule: undefined, reason: `${principal} is in super.users` };
     }
     const { operation, resourceType, resourceName } = access;
-    const rules = this.#about(resourceType, resourceName);
+    const rules = this.#aclsFor(resourceType, resourceName);
     const tenant = this.tenants?.ofUser(principal);
     const principals = [principal, 'User:*', ...(tenant === undefined ? [] : [tenantPrincipal(tenant.name)])];
-    principals.push(...(this.#kafkaSpellings.get(principal) ?? []));
+    principals.push(...(this.#kafkaPrincipals.get(principal) ?? []));
     const matches = (rule: AccessRule) =>
       principals.includes(rule.principal) && (rule.host === host || rule.host === '*');
     const isFor = (rule: AccessRule) => rule.operation === operation || rule.operation === 'ALL';
-    const denial = rules.find((rule) => !rule.allow && matches(rule) && isFor(rule));
-    if (denial !== undefined) return { allowed: false, rule: denial, reason: 'an ACL denies it' };
-    const wider = INCLUDED_IN[operation] ?? [];
-    const allowance = this.#allowing(access, rules).find(
-      (rule) => rule.allow && matches(rule) && (isFor(rule) || wider.includes(rule.operation)),
+    const denyRule = rules.find((rule) => !rule.allow && matches(rule) && isFor(rule));
+    if (denyRule !== undefined) return { allowed: false, rule: denyRule, reason: 'an ACL denies it' };
+    const implying = IMPLIED_BY[operation] ?? [];
+    const allowRule = this.#allowingAcl(access, rules).find(
+      (rule) => rule.allow && matches(rule) && (isFor(rule) || implying.includes(rule.operation)),
     );
-    if (allowance !== undefined) return { allowed: true, rule: allowance, reason: 'an ACL allows it' };
-    if (rules.length === 0 && settings.openWithoutRules) {
+    if (allowRule !== undefined) return { allowed: true, rule: allowRule, reason: 'an ACL allows it' };
+    if (rules.length === 0 && settings.allowEveryoneIfNoAclFound) {
       return { allowed: true, rule: undefined, reason: 'the resource has no ACLs (allow.everyone.if.no.acl.found)' };
     }
     return { allowed: false, rule: undefined, reason: 'no ACL allows it' };
   }
 
   /** The ACLs that can allow an access: those of the resource, and any broader ones. */
-  #allowing({ operation, resourceType, resourceName }: Access, rules: readonly AccessRule[]): readonly AccessRule[] {
+  #allowingAcl({ operation, resourceType, resourceName }: Access, rules: readonly AccessRule[]): readonly AccessRule[] {
     if (operation === 'CREATE' && resourceType === 'TOPIC') {
-      return [...rules, ...this.#about('CLUSTER', CLUSTER_NAME)];
+      return [...rules, ...this.#aclsFor('CLUSTER', CLUSTER_NAME)];
     }
     return resourceName === '*' ? (this.#literal.get(`${resourceType}:*`) ?? []) : rules;
   }
 
-  #about(type: ResourceType, name: string): readonly AccessRule[] {
+  #aclsFor(type: ResourceType, name: string): readonly AccessRule[] {
     if (name === '*') return this.all.filter(({ resourceType }) => resourceType === type);
     const found = [...(this.#literal.get(`${type}:${name}`) ?? []), ...(this.#literal.get(`${type}:*`) ?? [])];
     for (const length of this.#lengths) {
@@ -156,15 +159,15 @@ export class AccessRules {
 
 const USER = 'User:';
 
-function inOurSpelling(principal: string): string {
+function normalizePrincipal(principal: string): string {
   return principal.startsWith(USER) ? USER + fromKafkaSpelling(principal.slice(USER.length)) : principal;
 }
 
-const respelledSuperUsers = new WeakMap<ReadonlySet<string>, ReadonlySet<string>>();
+const normalizedSuperUsers = new WeakMap<ReadonlySet<string>, ReadonlySet<string>>();
 
 function isSuperUser(principal: string, superUsers: ReadonlySet<string>): boolean {
   if (superUsers.has(principal)) return true;
-  const respelled = respelledSuperUsers.get(superUsers) ?? new Set([...superUsers].map(inOurSpelling));
-  respelledSuperUsers.set(superUsers, respelled);
-  return respelled.has(principal);
+  const normalized = normalizedSuperUsers.get(superUsers) ?? new Set([...superUsers].map(normalizePrincipal));
+  normalizedSuperUsers.set(superUsers, normalized);
+  return normalized.has(principal);
 }

@@ -1,5 +1,5 @@
 /** ACLs and super users that name a certificate as Kafka spells its subject. */
-import { AccessRules, ruleKey } from './authorizer.js';
+import { AclAuthorizer, ruleKey } from './authorizer.js';
 
 const OURS = 'User:emailAddress=a@b,CN=ann';
 const KAFKAS = 'User:1.2.840.113549.1.9.1=#1603614062,CN=ann';
@@ -11,8 +11,8 @@ function isAllowed(
   rules: readonly (readonly [string, string])[],
   superUsers: string[] = [],
 ): boolean {
-  const settings = { superUsers: new Set(superUsers), openWithoutRules: false };
-  return new AccessRules(rules).decide(principal, 'here', access, settings).allowed;
+  const settings = { superUsers: new Set(superUsers), allowEveryoneIfNoAclFound: false };
+  return new AclAuthorizer(rules).decide(principal, 'here', access, settings).allowed;
 }
 
 test('they allow and deny that certificate, and no other', () => {

@@ -19,7 +19,7 @@ interface Change {
   readonly wanted: unknown;
 }
 
-interface Answer {
+interface CallResult {
   readonly results: readonly unknown[];
   readonly metadataOffset: number;
 }
@@ -29,23 +29,23 @@ async function change(changes: readonly Change[], admit: Admit, run: (wanted: un
   const admitted = changes.filter((_, index) => waits[index] === 0).map(({ wanted }) => wanted);
   const throttleTimeMs = Math.max(0, ...waits);
   if (throttleTimeMs === 0) return run(admitted);
-  const answer = admitted.length === 0 ? { results: [], metadataOffset: 0 } : ((await run(admitted)) as Answer);
-  const done = answer.results[Symbol.iterator]();
+  const response = admitted.length === 0 ? { results: [], metadataOffset: 0 } : ((await run(admitted)) as CallResult);
+  const done = response.results[Symbol.iterator]();
   const results = changes.map(({ name }, index) => {
     const waitMs = waits[index] ?? 0;
     return waitMs === 0
       ? (done.next().value as unknown)
-      : { ...NOTHING_DONE, name, error: errorToProto(refusal(waitMs)) };
+      : { ...NO_MUTATIONS, name, error: errorToProto(rejection(waitMs)) };
   });
-  return { ...answer, results, throttleTimeMs };
+  return { ...response, results, throttleTimeMs };
 }
 
 /** The fields of a rejected result other than its name and error. */
-const NOTHING_DONE = { topicId: '', partitions: 0, replicationFactor: 0 };
+const NO_MUTATIONS = { topicId: '', partitions: 0, replicationFactor: 0 };
 
-function refusal(waitMs: number): BarnabasError {
-  const why = `The caller has exceeded its quota for creating and deleting partitions (controller_mutation_rate). Retry after ${waitMs} ms.`;
-  return new BarnabasError('THROTTLING_QUOTA_EXCEEDED', why, { throttleTimeMs: waitMs });
+function rejection(waitMs: number): BarnabasError {
+  const reason = `The caller has exceeded its quota for creating and deleting partitions (controller_mutation_rate). Retry after ${waitMs} ms.`;
+  return new BarnabasError('THROTTLING_QUOTA_EXCEEDED', reason, { throttleTimeMs: waitMs });
 }
 
 export const createTopics: Mutation = (request: v1.CreateTopicsRequest, _image, admit, run) => {

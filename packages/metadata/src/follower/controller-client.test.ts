@@ -1,5 +1,5 @@
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { Handlers } from '@barnabas/rpc';
 import { TestNetwork } from '../testing/node.js';
 import { ControllerClient } from './controller-client.js';
@@ -29,14 +29,14 @@ function guard(id: number, what: string): void {
 
 function controllerAt(id: number): void {
   const admin: Handlers<typeof v1.AdminServiceDefinition> = {
-    ...refuseAll(v1.AdminServiceDefinition),
+    ...rejectAll(v1.AdminServiceDefinition),
     createTopics: async () => {
       guard(id, 'create');
       return { results: [], metadataOffset: id };
     },
   };
   const controller: Handlers<typeof internal.ControllerServiceDefinition> = {
-    ...refuseAll(internal.ControllerServiceDefinition),
+    ...rejectAll(internal.ControllerServiceDefinition),
     allocateProducerIds: async () => {
       guard(id, 'allocate');
       return { firstProducerId: id, count: 1 };

@@ -153,9 +153,9 @@ export class ControllerClient {
       const target = this.#target ?? this.options.controllers.at(this.#next++);
       const left = deadline - clock.monotonic();
       try {
-        const answer = await call.send(this.#channel(target), callOptions(left, options.signal, options.onBehalfOf));
+        const response = await call.send(this.#channel(target), callOptions(left, options.signal, options.onBehalfOf));
         this.#target = target;
-        return answer;
+        return response;
       } catch (caught) {
         const error = toBarnabasError(caught);
         const wait = backoff.next();
@@ -175,11 +175,11 @@ export class ControllerClient {
   }
 
   /** Asks a controller for the leader. Returns undefined if it does not know or does not respond. */
-  async #leaderAt(place: ControllerPlace, signal: AbortSignal | undefined): Promise<ControllerPlace | undefined> {
+  async #leaderAt(controller: ControllerPlace, signal: AbortSignal | undefined): Promise<ControllerPlace | undefined> {
     const { controllers } = this.options;
     try {
       const options = callOptions(DESCRIBE_QUORUM_TIMEOUT_MS, signal);
-      const { leaderId, voters } = await controllerOf(this.#channel(place)).describeQuorum({}, options);
+      const { leaderId, voters } = await controllerOf(this.#channel(controller)).describeQuorum({}, options);
       controllers.learn(voters);
       return controllers.withId(leaderId);
     } catch {
@@ -188,8 +188,8 @@ export class ControllerClient {
     }
   }
 
-  #channel(place: ControllerPlace): Channel {
-    return this.options.connector.channel(formatAddress(place));
+  #channel(controller: ControllerPlace): Channel {
+    return this.options.connector.channel(formatAddress(controller));
   }
 }
 

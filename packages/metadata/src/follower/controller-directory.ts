@@ -26,13 +26,13 @@ export interface ControllerSeeds {
 export class ControllerDirectory {
   readonly #seeds: readonly ControllerPlace[];
   #voters: readonly QuorumVoter[];
-  #places: readonly ControllerPlace[];
+  #addresses: readonly ControllerPlace[];
 
   constructor(seeds: readonly ControllerPlace[]) {
     assert(seeds.length > 0, 'at least one controller must be known');
     this.#seeds = seeds;
     this.#voters = seeds.filter((seed): seed is QuorumVoter => seed.id !== undefined);
-    this.#places = distinct(seeds);
+    this.#addresses = distinct(seeds);
   }
 
   static of(config: ControllerSeeds): ControllerDirectory {
@@ -43,7 +43,7 @@ export class ControllerDirectory {
 
   /** All addresses to try, starting with those that the quorum reported. */
   get places(): readonly ControllerPlace[] {
-    return this.#places;
+    return this.#addresses;
   }
 
   /** The voters that the quorum last reported, initially the configured ones. */
@@ -52,14 +52,14 @@ export class ControllerDirectory {
   }
 
   withId(id: number | undefined): ControllerPlace | undefined {
-    return id === undefined ? undefined : this.#places.find((place) => place.id === id);
+    return id === undefined ? undefined : this.#addresses.find((controller) => controller.id === id);
   }
 
   /** Selects an address round-robin. `turn` can start at any number. */
   at(turn: number): ControllerPlace {
-    const place = this.#places[turn % this.#places.length];
-    assert(place !== undefined, 'at least one controller must be known');
-    return place;
+    const controller = this.#addresses[turn % this.#addresses.length];
+    assert(controller !== undefined, 'at least one controller must be known');
+    return controller;
   }
 
   /** Records the voters that the quorum reported. An empty list means that the controller does not know them yet. */
@@ -69,7 +69,7 @@ export class ControllerDirectory {
     this.#voters = reachable.map(({ id, host, port }) => ({ id, host, port }));
     const ids = new Set(reachable.map(({ id }) => id));
     // CD2: a voter that has moved is no longer associated with its configured address.
-    this.#places = distinct([...this.#voters, ...this.#seeds.map((seed) => anonymous(seed, ids))]);
+    this.#addresses = distinct([...this.#voters, ...this.#seeds.map((seed) => anonymous(seed, ids))]);
   }
 }
 
@@ -79,11 +79,11 @@ function anonymous(seed: ControllerPlace, ids: ReadonlySet<number>): ControllerP
 }
 
 /** Removes duplicate addresses, keeping the first. */
-function distinct(places: readonly ControllerPlace[]): readonly ControllerPlace[] {
+function distinct(addresses: readonly ControllerPlace[]): readonly ControllerPlace[] {
   const byAddress = new Map<string, ControllerPlace>();
-  for (const place of places) {
-    const address = formatAddress(place);
-    if (!byAddress.has(address)) byAddress.set(address, place);
+  for (const controller of addresses) {
+    const address = formatAddress(controller);
+    if (!byAddress.has(address)) byAddress.set(address, controller);
   }
   return [...byAddress.values()];
 }

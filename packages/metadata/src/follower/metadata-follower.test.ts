@@ -1,6 +1,6 @@
 import type { internal as messages } from '@barnabas/protocol';
 import { BarnabasError, internal } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { ResponseStream } from '@barnabas/rpc';
 import type { ImageChanges } from '../changes.js';
 import { emptyImage } from '../image.js';
@@ -28,7 +28,7 @@ let controllers: ControllerDirectory;
 
 function controllerAt(id: number): void {
   const registration = service(internal.ControllerServiceDefinition, {
-    ...refuseAll(internal.ControllerServiceDefinition),
+    ...rejectAll(internal.ControllerServiceDefinition),
     followMetadata(request, stream) {
       if (down.has(id)) throw new BarnabasError('NETWORK_EXCEPTION', 'down');
       let closed = false;

@@ -124,8 +124,8 @@ export class MetadataFollower implements MetadataSource {
 
   #connect(): void {
     const { connector, controllers, nodeId } = this.options;
-    const place = controllers.at(this.#next);
-    const client = connector.channel(formatAddress(place)).client(internal.ControllerServiceDefinition);
+    const controller = controllers.at(this.#next);
+    const client = connector.channel(formatAddress(controller)).client(internal.ControllerServiceDefinition);
     const request = { nodeId, fromOffset: this.#image.offset, clusterId: this.#clusterId };
     this.#loading = undefined;
     const stream = client.followMetadata(request);
@@ -135,19 +135,19 @@ export class MetadataFollower implements MetadataSource {
         if (this.#stream === stream) this.#guarded(() => this.#receive(message));
       },
       onClose: (error) => {
-        if (this.#stream === stream) this.#reconnect(place, error);
+        if (this.#stream === stream) this.#reconnect(controller, error);
       },
     });
   }
 
-  #reconnect(place: ControllerPlace, error: BarnabasError | undefined): void {
+  #reconnect(controller: ControllerPlace, error: BarnabasError | undefined): void {
     this.#stream = undefined;
     this.#leaderless?.cancel();
     this.#leaderless = undefined;
     if (error?.errorName === 'INCONSISTENT_CLUSTER_ID') return this.#fail(error);
     const delayMs = this.#backoff.next();
     this.options.logger.debug('Metadata stream ended; following another controller', {
-      controller: place.id ?? formatAddress(place),
+      controller: controller.id ?? formatAddress(controller),
       offset: this.#image.offset,
       delayMs,
       error: error?.message,
@@ -181,9 +181,9 @@ export class MetadataFollower implements MetadataSource {
     }
     this.#leaderless ??= this.options.timers.after(LEADERLESS_MS, () => {
       const stream = this.#stream;
-      const place = this.options.controllers.at(this.#next);
+      const controller = this.options.controllers.at(this.#next);
       this.#reconnect(
-        place,
+        controller,
         new BarnabasError('NOT_CONTROLLER', 'The controller has been without a known leader for too long'),
       );
       stream?.cancel();

@@ -23,7 +23,7 @@ export class PreCandidate implements Role {
 
   enter(): Transition {
     this.node.leaderId = undefined;
-    this.node.resetElectionClock();
+    this.node.resetElectionTimer();
     this.#votes.set(this.node.id, true);
     this.#ask();
     return this.#result();
@@ -74,7 +74,7 @@ export class Candidate implements Role {
   enter(): Transition {
     const { node } = this;
     node.leaderId = undefined;
-    node.resetElectionClock();
+    node.resetElectionTimer();
     node.beginTerm(node.term + 1, node.id);
     // Both the self-vote and the vote requests wait for the disk. A node that forgot its vote could vote again. The
     // requests advertise the end of the log: votes granted for entries that a crash then loses could elect this node,
@@ -97,7 +97,7 @@ export class Candidate implements Role {
     this.#votes.set(message.from, message.granted);
     // A rejection means that another candidate also has votes, so the vote may be split. The first candidate to retry
     // wins. Waiting for a full timeout would leave the quorum leaderless for more than twice the timeout.
-    if (!message.granted) this.node.loseHope();
+    if (!message.granted) this.node.shortenElectionTimeout();
     const outcome = this.node.voters.outcome(this.#votes);
     if (outcome === 'won') return 'leader';
     return outcome === 'lost' ? 'follower' : undefined;

@@ -11,7 +11,7 @@ import type { Configuration, Entry, EntryKind, Member, MembershipChange, NodeId,
 export const NO_MEMBERS: Configuration = { voters: [], learners: [] };
 
 /** The reason that a membership change was rejected. */
-export type ChangeRefusal =
+export type ChangeRejection =
   /** This node is not the leader. */
   | 'notLeader'
   /** A change or a transfer is in progress, or this leader has not yet committed an entry in its term. */
@@ -35,7 +35,7 @@ export function memberOf({ voters, learners }: Configuration, id: NodeId): Membe
 }
 
 /** Returns the configuration that results from a change, or the reason to reject the change. */
-export function changed(from: Configuration, change: MembershipChange): Configuration | ChangeRefusal {
+export function changed(from: Configuration, change: MembershipChange): Configuration | ChangeRejection {
   const { voters, learners } = from;
   const without = (members: readonly Member[], id: NodeId): Member[] => members.filter((one) => one.id !== id);
   switch (change.kind) {
@@ -97,28 +97,28 @@ export function isPlainText(value: string): boolean {
 /** Returns undefined if the bytes are not a valid configuration. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration | undefined {
   let at = 0;
-  let sound = true;
+  let intact = true;
   const u8 = (): number => {
     const value = bytes[at++];
-    sound &&= value !== undefined;
+    intact &&= value !== undefined;
     return value ?? 0;
   };
   const u16 = (): number => u8() * 0x100 + u8();
   const text = (): string => {
     let value = '';
-    for (let left = u16(); left > 0 && sound; left--) value += String.fromCharCode(u8());
+    for (let left = u16(); left > 0 && intact; left--) value += String.fromCharCode(u8());
     return value;
   };
   const members = (): Member[] => {
     const list: Member[] = [];
-    for (let left = u16(); left > 0 && sound; left--) {
+    for (let left = u16(); left > 0 && intact; left--) {
       list.push({ id: u16() * 0x1_0000 + u16(), directoryId: text(), endpoint: text() });
     }
     return list;
   };
   if (u8() !== VERSION) return undefined;
   const configuration = { voters: members(), learners: members() };
-  return sound && at === bytes.length ? configuration : undefined;
+  return intact && at === bytes.length ? configuration : undefined;
 }
 
 /**

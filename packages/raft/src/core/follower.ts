@@ -20,7 +20,7 @@ export class Follower implements Role {
   constructor(readonly node: NodeState) {}
 
   enter(): Transition {
-    this.node.resetElectionClock();
+    this.node.resetElectionTimer();
     return undefined;
   }
 
@@ -28,24 +28,24 @@ export class Follower implements Role {
     const { node } = this;
     node.electionElapsed++;
     if (node.electionElapsed < node.electionTimeout) return undefined;
-    if (node.mayStand) return 'preCandidate';
+    if (node.canCampaign) return 'preCandidate';
     node.leaderId = undefined;
-    node.resetElectionClock();
+    node.resetElectionTimer();
     return undefined;
   }
 
   step(message: Message): Transition {
     if (message.type === 'append') {
-      this.#hear(message.from);
+      this.#onLeaderContact(message.from);
       this.#append(message);
     } else if (message.type === 'heartbeat') {
-      this.#hear(message.from);
+      this.#onLeaderContact(message.from);
       this.#heartbeat(message);
     } else if (message.type === 'installSnapshot') {
-      this.#hear(message.from);
+      this.#onLeaderContact(message.from);
       this.#installSnapshot(message);
     } else if (message.type === 'timeoutNow') {
-      this.#hear(message.from);
+      this.#onLeaderContact(message.from);
       // A node that does not consider itself a voter would campaign in vain.
       if (this.node.isVoter) return 'transferred';
     }
@@ -53,7 +53,7 @@ export class Follower implements Role {
     return undefined;
   }
 
-  #hear(leaderId: number): void {
+  #onLeaderContact(leaderId: number): void {
     const { node } = this;
     assert(node.leaderId === undefined || node.leaderId === leaderId, 'a term must have at most one leader', {
       term: node.term,

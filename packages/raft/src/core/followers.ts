@@ -14,7 +14,7 @@ import { entryBytes } from './raft-log.js';
 import type { Member, NodeId, ReplicaId } from './types.js';
 
 /** The number of quorum checks after which a silent observer is dropped. It rejoins by announcing itself. */
-const FORGET_AFTER_CHECKS = 10;
+const EVICT_AFTER_CHECKS = 10;
 
 export class Followers {
   readonly #all = new Map<NodeId, Progress>();
@@ -72,13 +72,15 @@ export class Followers {
   /** Whether a majority of the voters has responded since the last check. */
   checkQuorum(): boolean {
     const { node } = this;
-    const heard = node.voters.ids.filter((id) => (id === node.id ? node.isVoter : this.#all.get(id)?.active === true));
+    const reachable = node.voters.ids.filter((id) =>
+      id === node.id ? node.isVoter : this.#all.get(id)?.active === true,
+    );
     for (const progress of this.#all.values()) {
       progress.silentChecks = progress.active ? 0 : progress.silentChecks + 1;
       progress.active = false;
     }
-    for (const { id, silentChecks } of this.observers) if (silentChecks >= FORGET_AFTER_CHECKS) this.#all.delete(id);
-    return heard.length >= node.voters.majority;
+    for (const { id, silentChecks } of this.observers) if (silentChecks >= EVICT_AFTER_CHECKS) this.#all.delete(id);
+    return reachable.length >= node.voters.majority;
   }
 
   sendHeartbeats(round: number): void {
@@ -106,7 +108,7 @@ export class Followers {
 
   #sendAppends(follower: Progress): void {
     const { log } = this.node;
-    const nudge = follower.nudge;
+    const force = follower.nudge;
     follower.nudge = false;
     if (follower.state.kind !== 'replicate') {
       if (!follower.isPaused(this.#window)) this.#sendAppend(follower);
@@ -118,8 +120,8 @@ export class Followers {
       this.#sendAppend(follower);
       sent = true;
     }
-    const commitNews = follower.commitSent < Math.min(log.commitIndex, follower.nextIndex - 1);
-    if (!sent && (nudge || commitNews)) this.#sendAppend(follower, 'empty');
+    const hasNewCommit = follower.commitSent < Math.min(log.commitIndex, follower.nextIndex - 1);
+    if (!sent && (force || hasNewCommit)) this.#sendAppend(follower, 'empty');
   }
 
   /** Sends one append starting at nextIndex, or the snapshot if those entries have been compacted. */

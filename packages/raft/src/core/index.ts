@@ -5,13 +5,13 @@
  * checkers catch a bug, pass a subclass that breaks one rule to RaftCore (or as the second argument of `startRaft`).
  * Production code never does this, and no configuration enables it.
  *
- *   counting a minority                        majorityOf, or heldByQuorum
- *   committing by an old term's entry          commitsBy
+ *   counting a minority                        majorityOf, or quorumMatchIndex
+ *   committing by an old term's entry          canCommit
  *   voting twice in a term, or for any log     grantsVote (node.voteFor asserts: respond to the message instead)
  *   ignoring the pre-vote's term check         grantsPreVote
  *   applying a snapshot backwards              takesSnapshot
- *   a membership change without a quorum       heldByQuorum; admitsChange for the known single-server bug
- *   a read that no majority has confirmed      provesRead
+ *   a membership change without a quorum       quorumMatchIndex; admitsChange for the known single-server bug
+ *   a read that no majority has confirmed      confirmsRead
  * To inject acknowledgements of unsynced data, give the driver a faulty store.
  */
 export { EMPTY_STATE } from './node-state.js';
@@ -26,8 +26,8 @@ export {
   memberOf,
   NO_MEMBERS,
 } from './configuration.js';
-export type { ChangeRefusal } from './configuration.js';
-export type { TransferRefusal } from './leader.js';
+export type { ChangeRejection } from './configuration.js';
+export type { TransferRejection } from './leader.js';
 export { entryBytes } from './raft-log.js';
 export type { RaftLog } from './raft-log.js';
 export { RaftCore } from './raft-core.js';

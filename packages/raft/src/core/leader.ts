@@ -14,7 +14,7 @@
  * Protocol: docs/protocols/raft.md, sections 3 to 7.
  */
 import { changed, encodeConfiguration, memberOf } from './configuration.js';
-import type { ChangeRefusal } from './configuration.js';
+import type { ChangeRejection } from './configuration.js';
 import { Followers } from './followers.js';
 import { senderOf } from './node-state.js';
 import type { NodeState } from './node-state.js';
@@ -26,13 +26,13 @@ import type { AppendResponse, EntryKind, MembershipChange, Message, NodeId, Read
 
 const NO_COMMAND = new Uint8Array(0);
 
-export type TransferRefusal = Extract<ChangeRefusal, 'notLeader' | 'busy' | 'unknown'> | 'itself' | 'noOtherVoter';
+export type TransferRejection = Extract<ChangeRejection, 'notLeader' | 'busy' | 'unknown'> | 'itself' | 'noOtherVoter';
 
 export class Leader implements Role {
   readonly name = 'leader';
   readonly followers: Followers;
   readonly #barriers = new ReadBarriers();
-  #proven: Ready['reads'][number][] = [];
+  #confirmed: Ready['reads'][number][] = [];
   #heartbeatElapsed = 0;
   #heartbeatDue = false;
   /** The index of the no-op that starts this leader's term. */
@@ -75,10 +75,10 @@ export class Leader implements Role {
       return this.#onAppendResponse(follower, message.result);
     }
     if (message.type === 'heartbeatResponse') {
-      follower.heard();
+      follower.recordContact();
       follower.nudge = follower.matchIndex < this.node.log.lastIndex;
       follower.confirmedRound = Math.max(follower.confirmedRound, message.round);
-      this.#proveBarriers();
+      this.#confirmBarriers();
       if (message.lacksEntries === true) this.followers.reset(follower);
     }
     return undefined;
@@ -93,7 +93,7 @@ export class Leader implements Role {
   }
 
   /** Appends a membership change, which takes effect immediately. Returns its index. */
-  change(change: MembershipChange): number | ChangeRefusal {
+  change(change: MembershipChange): number | ChangeRejection {
     const { log, rules } = this.node;
     if (this.#transfer !== undefined || !rules.admitsChange(log, this.#termStartIndex)) return 'busy';
     const next = changed(log.configuration, change);
@@ -105,11 +105,11 @@ export class Leader implements Role {
   }
 
   /** Starts a leadership transfer to a voter, by default the most up-to-date one. */
-  transfer(to: NodeId | undefined): NodeId | TransferRefusal {
+  transfer(to: NodeId | undefined): NodeId | TransferRejection {
     const { node } = this;
     if (this.#transfer !== undefined) return 'busy';
     if (to === node.id) return 'itself';
-    const target = to ?? this.#furthestVoter()?.id;
+    const target = to ?? this.#mostUpToDateVoter()?.id;
     if (target === undefined) return 'noOtherVoter';
     if (!node.voters.ids.includes(target)) return 'unknown';
     this.#transfer = new Transfer(target, node.options.electionTicks);
@@ -125,9 +125,9 @@ export class Leader implements Role {
     this.#barriers.add(id);
   }
 
-  takeProven(): Ready['reads'] {
-    const proven = this.#proven;
-    this.#proven = [];
+  takeConfirmed(): Ready['reads'] {
+    const proven = this.#confirmed;
+    this.#confirmed = [];
     return proven;
   }
 
@@ -159,12 +159,12 @@ export class Leader implements Role {
     const begins = this.commitsOwnTerm && this.#barriers.isDue;
     if (begins) {
       this.#barriers.begin(node.log.commitIndex);
-      this.#proveBarriers();
+      this.#confirmBarriers();
     }
     if (begins || this.#heartbeatDue) this.followers.sendHeartbeats(this.#barriers.round);
     this.#heartbeatDue = false;
     this.followers.sendAppends();
-    this.#pursueTransfer();
+    this.#advanceTransfer();
   }
 
   #append(kind: EntryKind, command: Uint8Array): number {
@@ -182,14 +182,14 @@ export class Leader implements Role {
     }
     // The follower's log cannot match beyond the last local entry whose term is at most the hint's.
     const agree = log.lastIndexWithTermUpTo(result.hintIndex, result.hintTerm);
-    follower.refused(result.prevIndex, agree.index);
+    follower.onRejected(result.prevIndex, agree.index);
     return undefined;
   }
 
   #advanceCommit(): Transition {
     const { log, voters, term, rules } = this.node;
-    const index = rules.heldByQuorum(log, voters, (id) => this.matchIndexOf(id));
-    if (index > log.commitIndex && rules.commitsBy(log.termAt(index), term)) log.commitTo(index);
+    const index = rules.quorumMatchIndex(log, voters, (id) => this.matchIndexOf(id));
+    if (index > log.commitIndex && rules.canCommit(log.termAt(index), term)) log.commitTo(index);
     return this.#isRemoved() ? this.#leave() : undefined;
   }
 
@@ -206,18 +206,18 @@ export class Leader implements Role {
     // Before stepping down, send the commit index to everyone, and ask the voter with the longest log to campaign
     // without waiting for its election timeout.
     this.followers.sendAppends();
-    const heir = this.#furthestVoter();
-    if (heir !== undefined && heir.matchIndex === this.node.log.lastIndex) this.#tell(heir);
+    const successor = this.#mostUpToDateVoter();
+    if (successor !== undefined && successor.matchIndex === this.node.log.lastIndex) this.#sendTimeoutNow(successor);
     return 'follower';
   }
 
-  #furthestVoter(): Progress | undefined {
+  #mostUpToDateVoter(): Progress | undefined {
     const { node } = this;
     const others = node.voters.others(node).flatMap(({ id }) => this.followers.get(id) ?? []);
     return others.sort((a, b) => b.matchIndex - a.matchIndex || a.id - b.id)[0];
   }
 
-  #pursueTransfer(): void {
+  #advanceTransfer(): void {
     const { node } = this;
     const transfer = this.#transfer;
     if (transfer === undefined || !transfer.isDue) return;
@@ -227,17 +227,17 @@ export class Leader implements Role {
       this.#transfer = undefined;
     } else if (target.matchIndex === node.log.lastIndex) {
       transfer.isDue = false;
-      this.#tell(target);
+      this.#sendTimeoutNow(target);
     }
   }
 
-  #tell(target: Progress): void {
+  #sendTimeoutNow(target: Progress): void {
     this.node.send(target.member, { type: 'timeoutNow' });
   }
 
-  #proveBarriers(): void {
+  #confirmBarriers(): void {
     const confirmedRound = this.#confirmedRound();
-    this.#proven.push(...this.#barriers.confirm((round) => this.node.rules.provesRead(round, confirmedRound)));
+    this.#confirmed.push(...this.#barriers.confirm((round) => this.node.rules.confirmsRead(round, confirmedRound)));
   }
 
   #confirmedRound(): number {

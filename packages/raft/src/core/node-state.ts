@@ -112,7 +112,7 @@ export class NodeState implements ReplicaId {
    * 4.2.2). For example, with two nodes, leader 1 appends "remove 1" and crashes. Node 2 lacks that entry and cannot
    * win node 1's vote. So node 1 campaigns, although its own vote does not count.
    */
-  get mayStand(): boolean {
+  get canCampaign(): boolean {
     if (this.isVoter) return true;
     const { configurationIndex, commitIndex } = this.log;
     if (configurationIndex <= commitIndex) return false;
@@ -135,14 +135,14 @@ export class NodeState implements ReplicaId {
   }
 
   /** Resets the election timer and picks a new random timeout. */
-  resetElectionClock(): void {
+  resetElectionTimer(): void {
     this.electionElapsed = 0;
     const { electionTicks, random } = this.options;
     this.electionTimeout = electionTicks + random.below(Math.ceil(electionTicks / 2));
   }
 
   /** Shortens the current election timeout, so that a split vote is retried soon. */
-  loseHope(): void {
+  shortenElectionTimeout(): void {
     const { heartbeatTicks, electionTicks, random } = this.options;
     const soon = this.electionElapsed + heartbeatTicks + random.below(Math.ceil(electionTicks / 4));
     this.electionTimeout = Math.min(this.electionTimeout, soon);

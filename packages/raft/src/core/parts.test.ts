@@ -60,9 +60,9 @@ describe('Progress', () => {
     expect(progress.isPaused(WINDOW)).toBe(false);
     progress.sent(12, 50);
     expect([progress.isPaused(WINDOW), progress.nextIndex]).toEqual([true, 10]);
-    progress.heard();
+    progress.recordContact();
     expect(progress.isPaused(WINDOW)).toBe(false);
-    expect(progress.refused(9, 4)).toBe(true);
+    expect(progress.onRejected(9, 4)).toBe(true);
     expect([progress.nextIndex, progress.state.kind]).toEqual([5, 'probe']);
     accept(progress, 4);
     expect([progress.matchIndex, progress.nextIndex, progress.state.kind]).toEqual([4, 5, 'replicate']);
@@ -70,16 +70,16 @@ describe('Progress', () => {
 
   it('ignores refusals that are out of date', () => {
     const probing = new Progress(memberNamed(2), 10);
-    expect(probing.refused(5, 0)).toBe(false);
+    expect(probing.onRejected(5, 0)).toBe(false);
     const progress = replicating(9);
-    expect(progress.refused(9, 3)).toBe(false);
+    expect(progress.onRejected(9, 3)).toBe(false);
     expect([progress.nextIndex, progress.state.kind]).toEqual([10, 'replicate']);
   });
 
   it('goes back to probing from what it knows to agree', () => {
     const progress = replicating(9);
     progress.sent(19, 10);
-    expect(progress.refused(15, 9)).toBe(true);
+    expect(progress.onRejected(15, 9)).toBe(true);
     expect([progress.nextIndex, progress.state.kind]).toEqual([10, 'probe']);
   });
 
@@ -106,7 +106,7 @@ describe('Progress', () => {
     expect(progress.isPaused(WINDOW)).toBe(false);
     // What was in flight is forgotten with the state in which it was sent.
     progress.sent(12, 500);
-    expect(progress.refused(12, 11)).toBe(true);
+    expect(progress.onRejected(12, 11)).toBe(true);
     accept(progress, 11);
     expect(progress.isPaused(WINDOW)).toBe(false);
   });
@@ -116,7 +116,7 @@ describe('Progress', () => {
     progress.awaitSnapshot({ index: 20, term: 2 });
     accept(progress, 3, log(25, 21));
     expect([progress.state.kind, progress.isPaused(WINDOW)]).toEqual(['snapshot', true]);
-    expect(progress.refused(3, 1)).toBe(false);
+    expect(progress.onRejected(3, 1)).toBe(false);
     progress.snapshotEnded();
     expect([progress.state, progress.nextIndex]).toEqual([{ kind: 'probe', sent: true }, 4]);
     progress.awaitSnapshot({ index: 20, term: 2 });
@@ -145,7 +145,7 @@ describe('Progress', () => {
     expect(round(50, 100, 180)).toBe(false);
     expect(round(5, 150, 190)).toBe(false);
     expect(round(5, 180, 200)).toBe(true);
-    progress.refused(190, 180);
+    progress.onRejected(190, 180);
     expect(progress.isCaughtUp).toBe(false);
     // A quorum in which nothing happens: the first round was late, the next has nothing to send.
     expect(round(50, 200, 200)).toBe(true);

@@ -18,10 +18,10 @@ export class Persistence {
   #now: Message[] = [];
   #waiting: Message[] = [];
   /** Messages in the in-flight group that this node sends to itself. */
-  #ownUnderWay: Message[] = [];
+  #selfMessagesInFlight: Message[] = [];
   #hardState: HardState | undefined;
   #snapshot: SnapshotMark | undefined;
-  #underWay: PersistGroup | undefined;
+  #inFlight: PersistGroup | undefined;
 
   constructor(
     readonly id: NodeId,
@@ -62,7 +62,7 @@ export class Persistence {
 
   /** Whether an accepted snapshot has yet to be persisted. Later entries cannot be applied until it is. */
   get snapshotPending(): boolean {
-    return this.#snapshot !== undefined || this.#underWay?.snapshot !== undefined;
+    return this.#snapshot !== undefined || this.#inFlight?.snapshot !== undefined;
   }
 
   takeMessages(): Message[] {
@@ -73,11 +73,11 @@ export class Persistence {
 
   /** Returns the next group, unless one is in flight or there is nothing to write or send. */
   next(): PersistGroup | undefined {
-    if (this.#underWay !== undefined) return undefined;
-    const somethingNew = this.#hardState !== undefined || this.#snapshot !== undefined || this.#waiting.length > 0;
-    if (!somethingNew && this.log.stableIndex === this.log.lastIndex) return undefined;
-    this.#ownUnderWay = this.#waiting.filter((message) => message.to === this.id);
-    this.#underWay = {
+    if (this.#inFlight !== undefined) return undefined;
+    const hasChanges = this.#hardState !== undefined || this.#snapshot !== undefined || this.#waiting.length > 0;
+    if (!hasChanges && this.log.stableIndex === this.log.lastIndex) return undefined;
+    this.#selfMessagesInFlight = this.#waiting.filter((message) => message.to === this.id);
+    this.#inFlight = {
       snapshot: this.#snapshot,
       entries: this.log.takeUnstable(),
       hardState: this.#hardState,
@@ -86,16 +86,16 @@ export class Persistence {
     this.#waiting = [];
     this.#hardState = undefined;
     this.#snapshot = undefined;
-    return this.#underWay;
+    return this.#inFlight;
   }
 
   /** Called when the group is on disk. Returns the node's messages to itself and the snapshot that took effect. */
   stored(): { readonly own: readonly Message[]; readonly snapshot: SnapshotMark | undefined } {
-    const group = this.#underWay;
+    const group = this.#inFlight;
     assert(group !== undefined, 'a write group must be in flight');
-    const own = this.#ownUnderWay;
-    this.#underWay = undefined;
-    this.#ownUnderWay = [];
+    const own = this.#selfMessagesInFlight;
+    this.#inFlight = undefined;
+    this.#selfMessagesInFlight = [];
     this.log.stored();
     return { own, snapshot: group.snapshot };
   }

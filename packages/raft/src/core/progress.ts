@@ -144,7 +144,7 @@ export class Progress {
    * Records that the follower rejected an append after prevIndex and can match at `agreeIndex` at most. Returns false
    * if the rejection is stale.
    */
-  refused(prevIndex: number, agreeIndex: number): boolean {
+  onRejected(prevIndex: number, agreeIndex: number): boolean {
     const { state } = this;
     if (state.kind === 'snapshot') return false;
     if (state.kind === 'replicate') {
@@ -160,7 +160,7 @@ export class Progress {
   }
 
   /** Records a heartbeat response: the follower is reachable, even if earlier messages were lost. */
-  heard(): void {
+  recordContact(): void {
     this.active = true;
     if (this.state.kind === 'probe') this.state.sent = false;
   }

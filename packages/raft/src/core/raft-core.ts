@@ -20,10 +20,10 @@
 import { assert } from '@barnabas/common';
 import { Candidate, PreCandidate } from './candidate.js';
 import { isSame } from './configuration.js';
-import type { ChangeRefusal } from './configuration.js';
+import type { ChangeRejection } from './configuration.js';
 import { Follower } from './follower.js';
 import { Leader } from './leader.js';
-import type { TransferRefusal } from './leader.js';
+import type { TransferRejection } from './leader.js';
 import { NodeState, senderOf } from './node-state.js';
 import type { CoreOptions, RecoveredState } from './node-state.js';
 import type { Transition } from './role.js';
@@ -39,7 +39,7 @@ import type {
   RoleName,
   SnapshotMark,
 } from './types.js';
-import { answerPreVote, answerVote } from './voting.js';
+import { handlePreVoteRequest, handleVoteRequest } from './voting.js';
 
 type AnyRole = Follower | PreCandidate | Candidate | Leader;
 
@@ -112,7 +112,7 @@ export class RaftCore {
   }
 
   /** Appends a membership change, which takes effect immediately. */
-  changeMembership(change: MembershipChange): { index: number; term: number } | ChangeRefusal {
+  changeMembership(change: MembershipChange): { index: number; term: number } | ChangeRejection {
     if (!(this.#role instanceof Leader)) return 'notLeader';
     const index = this.#role.change(change);
     this.#check();
@@ -123,7 +123,7 @@ export class RaftCore {
    * Starts a leadership transfer to a voter, by default the most up-to-date one, and returns the target. `status` shows
    * whether the transfer is still in progress.
    */
-  transferLeadership(to?: NodeId): NodeId | TransferRefusal {
+  transferLeadership(to?: NodeId): NodeId | TransferRejection {
     if (!(this.#role instanceof Leader)) return 'notLeader';
     return this.#role.transfer(to);
   }
@@ -156,7 +156,7 @@ export class RaftCore {
       restore,
       committed: persistence.snapshotPending ? [] : log.takeCommitted(),
       persist: persistence.next(),
-      reads: this.#role instanceof Leader ? this.#role.takeProven() : [],
+      reads: this.#role instanceof Leader ? this.#role.takeConfirmed() : [],
       readsLost,
     };
     this.#check();
@@ -239,16 +239,16 @@ export class RaftCore {
   #step(message: Message): void {
     const node = this.#node;
     if (message.term < node.term) {
-      this.#answerFromLaterTerm(message);
+      this.#replyToStaleTerm(message);
       return;
     }
     if (message.term > node.term && !this.#admitLaterTerm(message)) return;
     if (message.type === 'vote') {
-      answerVote(node, message);
+      handleVoteRequest(node, message);
     } else if (message.type === 'preVote') {
-      answerPreVote(node, message);
+      handlePreVoteRequest(node, message);
     } else {
-      if (isFromLeader(message)) this.#yieldTo(message.from);
+      if (isFromLeader(message)) this.#becomeFollowerOf(message.from);
       this.#follow(this.#role.step(message));
     }
   }
@@ -257,8 +257,8 @@ export class RaftCore {
   #admitLaterTerm(message: Message): boolean {
     // A node that is cut off from the leader must not depose a leader that the others can still hear.
     const isForced = message.type === 'vote' && message.force;
-    const asksForVote = message.type === 'preVote' || message.type === 'vote';
-    if (asksForVote && !isForced && this.#node.trustsLeader) return false;
+    const isVoteRequest = message.type === 'preVote' || message.type === 'vote';
+    if (isVoteRequest && !isForced && this.#node.trustsLeader) return false;
     // A pre-vote refers to a term that has not started.
     if (message.type === 'preVote' || (message.type === 'preVoteResponse' && message.granted)) return true;
     this.#node.beginTerm(message.term, undefined);
@@ -268,7 +268,7 @@ export class RaftCore {
   }
 
   /** Handles a message with a lower term. Sends the current term to a sender that would not otherwise learn it. */
-  #answerFromLaterTerm(message: Message): void {
+  #replyToStaleTerm(message: Message): void {
     const node = this.#node;
     if (isFromLeader(message)) {
       // If a follower returns with a higher term and does not respond, the leader keeps sending, the other nodes reject
@@ -282,7 +282,7 @@ export class RaftCore {
   }
 
   /** Accepts another node as the leader of the current term. */
-  #yieldTo(leaderId: NodeId): void {
+  #becomeFollowerOf(leaderId: NodeId): void {
     assert(this.#role.name !== 'leader', 'a term must have at most one leader', {
       term: this.#node.term,
       other: leaderId,
@@ -305,7 +305,7 @@ export class RaftCore {
     const legal = LEGAL_TRANSITIONS[this.#role.name].includes(name);
     assert(legal, 'the role transition must be legal', { from: this.#role.name, to: name });
     if (this.#role instanceof Leader) {
-      for (const { id } of this.#role.takeProven()) this.#readsLost.push(id);
+      for (const { id } of this.#role.takeConfirmed()) this.#readsLost.push(id);
       this.#readsLost.push(...this.#role.abandonBarriers());
     }
     this.#role = this.#make(name, byTransfer);

@@ -36,9 +36,9 @@ export class ReadBarriers {
   }
 
   /** Removes and returns the barriers of the confirmed rounds, which are always the oldest. */
-  confirm(isProven: (round: number) => boolean): { id: number; index: number }[] {
+  confirm(isConfirmed: (round: number) => boolean): { id: number; index: number }[] {
     const proven: Ready['reads'][number][] = [];
-    for (let first = this.#rounds[0]; first !== undefined && isProven(first.round); first = this.#rounds[0]) {
+    for (let first = this.#rounds[0]; first !== undefined && isConfirmed(first.round); first = this.#rounds[0]) {
       const { index } = first;
       for (const id of first.ids) proven.push({ id, index });
       this.#rounds.shift();

@@ -18,7 +18,7 @@ class CountsAMinority extends Rules {
 }
 
 class CommitsByAnOldTerm extends Rules {
-  override commitsBy(): boolean {
+  override canCommit(): boolean {
     return true;
   }
 }
@@ -45,9 +45,9 @@ class AppliesSnapshotsBackwards extends Rules {
 }
 
 class ChangesWithoutQuorum extends Rules {
-  override heldByQuorum(log: RaftLog, voters: Voters, matchIndexOf: (id: number) => number): number {
+  override quorumMatchIndex(log: RaftLog, voters: Voters, matchIndexOf: (id: number) => number): number {
     const isChanging = log.configurationIndex > log.commitIndex;
-    return isChanging ? log.configurationIndex : super.heldByQuorum(log, voters, matchIndexOf);
+    return isChanging ? log.configurationIndex : super.quorumMatchIndex(log, voters, matchIndexOf);
   }
 }
 
@@ -58,7 +58,7 @@ class ChangesAtAnyTime extends Rules {
 }
 
 class ReadsWithoutProof extends Rules {
-  override provesRead(): boolean {
+  override confirmsRead(): boolean {
     return true;
   }
 }

@@ -25,8 +25,8 @@ export class Rules {
   /** One vote per term, for a log at least as up to date as this one (Raft paper, 5.2 and 5.4.1). */
   grantsVote(node: Elector, request: Vote): boolean {
     const free = node.votedFor === undefined && node.leaderId === undefined;
-    const ours = node.votedFor === request.from;
-    return (ours || free) && node.log.isUpToDate(request.lastIndex, request.lastTerm);
+    const votedForCandidate = node.votedFor === request.from;
+    return (votedForCandidate || free) && node.log.isUpToDate(request.lastIndex, request.lastTerm);
   }
 
   /** Whether the sender would get the vote in a term that has not started on this node (dissertation, 9.6). */
@@ -35,7 +35,7 @@ export class Rules {
   }
 
   /** The highest index that a quorum of voters has on disk. */
-  heldByQuorum(_log: RaftLog, voters: Voters, matchIndexOf: (id: NodeId) => number): number {
+  quorumMatchIndex(_log: RaftLog, voters: Voters, matchIndexOf: (id: NodeId) => number): number {
     return voters.reachedByMajority(matchIndexOf);
   }
 
@@ -43,7 +43,7 @@ export class Rules {
    * An entry of an earlier term can be overwritten even if a majority has it (paper, figure 8). It commits only through
    * a later entry of the leader's own term.
    */
-  commitsBy(entryTerm: number | undefined, ownTerm: number): boolean {
+  canCommit(entryTerm: number | undefined, ownTerm: number): boolean {
     return entryTerm === ownTerm;
   }
 
@@ -67,7 +67,7 @@ export class Rules {
   }
 
   /** Whether a majority responded to the heartbeats of `round`, and so still followed this leader at that time. */
-  provesRead(round: number, confirmedRound: number): boolean {
+  confirmsRead(round: number, confirmedRound: number): boolean {
     return round <= confirmedRound;
   }
 }

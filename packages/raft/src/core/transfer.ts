@@ -12,13 +12,13 @@ export class Transfer {
 
   constructor(
     readonly to: NodeId,
-    readonly patience: number,
+    readonly timeoutTicks: number,
   ) {}
 
   /** Returns false once the transfer has timed out. */
   tick(heartbeatTicks: number): boolean {
     this.#elapsed++;
     if (this.#elapsed % heartbeatTicks === 0) this.isDue = true;
-    return this.#elapsed < this.patience;
+    return this.#elapsed < this.timeoutTicks;
   }
 }

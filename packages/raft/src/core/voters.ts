@@ -34,8 +34,8 @@ export class Voters {
   /** The outcome of an election, given the votes so far. */
   outcome(votes: ReadonlyMap<NodeId, boolean>): Outcome {
     const granted = this.ids.filter((id) => votes.get(id) === true).length;
-    const refused = this.ids.filter((id) => votes.get(id) === false).length;
+    const rejected = this.ids.filter((id) => votes.get(id) === false).length;
     if (granted >= this.majority) return 'won';
-    return this.members.length - refused < this.majority ? 'lost' : 'open';
+    return this.members.length - rejected < this.majority ? 'lost' : 'open';
   }
 }

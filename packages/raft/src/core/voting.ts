@@ -10,7 +10,7 @@ import { senderOf } from './node-state.js';
 import type { NodeState } from './node-state.js';
 import type { PreVote, Vote } from './types.js';
 
-export function answerVote(node: NodeState, request: Vote): void {
+export function handleVoteRequest(node: NodeState, request: Vote): void {
   const granted = node.rules.grantsVote(node, request);
   if (granted) {
     node.voteFor(request.from);
@@ -20,7 +20,7 @@ export function answerVote(node: NodeState, request: Vote): void {
   node.send(senderOf(request), { type: 'voteResponse', granted });
 }
 
-export function answerPreVote(node: NodeState, request: PreVote): void {
+export function handlePreVoteRequest(node: NodeState, request: PreVote): void {
   const granted = node.rules.grantsPreVote(node, request);
   const term = granted ? request.term : node.term;
   node.send(senderOf(request), { type: 'preVoteResponse', granted, term });

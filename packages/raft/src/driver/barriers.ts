@@ -5,25 +5,25 @@ import type { BarnabasError } from '@barnabas/protocol';
 
 export class Barriers {
   #nextId = 1;
-  readonly #unproven = new Map<number, Deferred<number>>();
+  readonly #unconfirmed = new Map<number, Deferred<number>>();
   #unapplied: { readonly index: number; readonly done: Deferred<number> }[] = [];
 
   add(): { readonly id: number; readonly answer: Promise<number> } {
     const id = this.#nextId++;
     const done = deferred<number>();
-    this.#unproven.set(id, done);
+    this.#unconfirmed.set(id, done);
     return { id, answer: done.promise };
   }
 
-  proven(id: number, index: number): void {
-    const done = this.#unproven.get(id);
-    this.#unproven.delete(id);
+  confirmed(id: number, index: number): void {
+    const done = this.#unconfirmed.get(id);
+    this.#unconfirmed.delete(id);
     if (done !== undefined) this.#unapplied.push({ index, done });
   }
 
   lost(id: number, error: BarnabasError): void {
-    this.#unproven.get(id)?.reject(error);
-    this.#unproven.delete(id);
+    this.#unconfirmed.get(id)?.reject(error);
+    this.#unconfirmed.delete(id);
   }
 
   applied(index: number): void {
@@ -34,8 +34,8 @@ export class Barriers {
   }
 
   dropAll(error: BarnabasError): void {
-    for (const done of this.#unproven.values()) done.reject(error);
+    for (const done of this.#unconfirmed.values()) done.reject(error);
     for (const { done } of this.#unapplied.splice(0)) done.reject(error);
-    this.#unproven.clear();
+    this.#unconfirmed.clear();
   }
 }

@@ -31,7 +31,7 @@ const LOST_AFTER_INTERVALS = 10;
 export class Discovery {
   #configuration: Configuration | undefined;
   /** The voters as reported by another node, used while this node's own log lists none. */
-  #told: readonly Member[] = [];
+  #reportedVoters: readonly Member[] = [];
   #targets = '';
   #timer: Timer | undefined;
   #intervalsWithoutLeader = 0;
@@ -41,7 +41,7 @@ export class Discovery {
   /** The voters known to this node. */
   get voters(): readonly Member[] {
     const own = this.#configuration?.voters ?? [];
-    return own.length > 0 ? own : this.#told;
+    return own.length > 0 ? own : this.#reportedVoters;
   }
 
   start(configuration: Configuration): void {
@@ -61,12 +61,12 @@ export class Discovery {
   }
 
   onResponse({ voters }: AnnounceResponse): void {
-    this.#told = voters;
+    this.#reportedVoters = voters;
     this.#connect();
   }
 
   /** Whether this node is a voter in contact with the others. */
-  get #belongs(): boolean {
+  get #isActiveVoter(): boolean {
     if (this.#intervalsWithoutLeader >= LOST_AFTER_INTERVALS) return false;
     return this.#configuration?.voters.some((voter) => isSame(voter, this.ports.self)) === true;
   }
@@ -83,14 +83,15 @@ export class Discovery {
     const { self, bootstrapServers } = this.ports;
     const others = (members: readonly Member[]): Member[] =>
       members.filter(({ id, endpoint }) => id !== self.id && endpoint !== self.endpoint);
-    if (this.#belongs)
+    if (this.#isActiveVoter)
       return others(this.voters)
         .filter(({ id }) => id > self.id)
         .map(target);
     const known = new Map<string, DialTarget>();
     for (const endpoint of bootstrapServers)
       if (endpoint !== self.endpoint) known.set(endpoint, { endpoint, id: undefined });
-    for (const member of [...others(this.voters), ...others(this.#told)]) known.set(member.endpoint, target(member));
+    for (const member of [...others(this.voters), ...others(this.#reportedVoters)])
+      known.set(member.endpoint, target(member));
     return [...known.values()];
   }
 
@@ -99,7 +100,7 @@ export class Discovery {
     this.#timer = timers.after(intervalMs, () => this.#announce());
     this.#intervalsWithoutLeader = knowsLeader() ? 0 : this.#intervalsWithoutLeader + 1;
     this.#connect();
-    if (this.#belongs) return;
+    if (this.#isActiveVoter) return;
     for (const { endpoint: toEndpoint } of this.#wanted()) {
       const sender = { from: self.id, fromDirectory: self.directoryId, endpoint: self.endpoint };
       send({ type: 'announce', ...sender, term: term(), toEndpoint });

@@ -10,7 +10,7 @@ import { deferred } from '@barnabas/common';
 import type { Deferred, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { isPlainText, isSame, memberOf } from '../core/index.js';
-import type { ChangeRefusal, Member, MembershipChange, RaftCore, TransferRefusal } from '../core/index.js';
+import type { ChangeRejection, Member, MembershipChange, RaftCore, TransferRejection } from '../core/index.js';
 import type { MembershipOptions, ReplicaKey } from '../types.js';
 
 export interface MembershipPorts {
@@ -34,17 +34,17 @@ export class Membership {
   #waiting: Waiting[] = [];
   #isBusy = false;
   /** Whether the deadline of the current call has passed. */
-  #isLate = false;
+  #isExpired = false;
 
   constructor(readonly ports: MembershipPorts) {}
 
   add(voter: ReplicaKey & { readonly endpoint?: string }, { timeoutMs }: MembershipOptions): Promise<void> {
-    return this.#alone(timeoutMs, async () => {
+    return this.#runExclusive(timeoutMs, async () => {
       const { term } = await this.#leading();
       const { configuration } = this.ports.core.status;
       const known = memberOf(configuration, voter.id);
       const votes = known !== undefined && configuration.voters.includes(known);
-      if (known !== undefined && (votes || !isMeant(voter, known))) {
+      if (known !== undefined && (votes || !isTarget(voter, known))) {
         await this.#move(voter, known, term);
         return;
       }
@@ -54,20 +54,20 @@ export class Membership {
   }
 
   remove(voter: ReplicaKey, { timeoutMs }: MembershipOptions): Promise<void> {
-    return this.#alone(timeoutMs, async () => {
+    return this.#runExclusive(timeoutMs, async () => {
       const { term } = await this.#leading();
       const known = memberOf(this.ports.core.status.configuration, voter.id);
-      if (known === undefined || !isMeant(voter, known)) throw notFound(voter);
+      if (known === undefined || !isTarget(voter, known)) throw notFound(voter);
       await this.#carryOut({ kind: 'remove', id: voter.id }, term);
     });
   }
 
   transfer(to: number | undefined, { timeoutMs }: MembershipOptions): Promise<number> {
-    return this.#alone(timeoutMs, async () => {
+    return this.#runExclusive(timeoutMs, async () => {
       const { core, self, wake } = this.ports;
       if (to === self.id && core.status.role === 'leader') return self.id;
       const target = core.transferLeadership(to);
-      if (typeof target === 'string') throw this.#refused(target);
+      if (typeof target === 'string') throw this.#rejected(target);
       const { term } = core.status;
       wake();
       return this.#until(() => {
@@ -102,15 +102,15 @@ export class Membership {
 
   /** Rejects all waiters, when the deadline passes or the node stops. */
   end(): void {
-    this.#isLate = true;
+    this.#isExpired = true;
     for (const { done } of this.#waiting.splice(0)) done.reject(unknownOutcome());
   }
 
   /** Runs a call exclusively, with a deadline. */
-  async #alone<T>(timeoutMs: number, run: () => Promise<T>): Promise<T> {
-    if (this.#isBusy) throw this.#refused('busy');
+  async #runExclusive<T>(timeoutMs: number, run: () => Promise<T>): Promise<T> {
+    if (this.#isBusy) throw this.#rejected('busy');
     this.#isBusy = true;
-    this.#isLate = false;
+    this.#isExpired = false;
     const timer = this.ports.timers.after(timeoutMs, () => this.end());
     try {
       return await run();
@@ -137,7 +137,7 @@ export class Membership {
     const { core, wake } = this.ports;
     if (core.status.term !== term) throw this.ports.notController();
     const placed = core.changeMembership(change);
-    if (typeof placed === 'string') throw this.#refused(placed);
+    if (typeof placed === 'string') throw this.#rejected(placed);
     wake();
     await this.#committed(placed);
   }
@@ -169,14 +169,14 @@ export class Membership {
         return;
       }
       // On 'behind', the learner has just fallen behind again, so retry.
-      if (placed !== 'behind') throw this.#refused(placed);
+      if (placed !== 'behind') throw this.#rejected(placed);
     }
   }
 
   /** Handles a node that is already a member: only its endpoint can change. */
   async #move(voter: ReplicaKey & { readonly endpoint?: string }, known: Member, term: number): Promise<void> {
     const { endpoint } = voter;
-    if (!isMeant(voter, known) || endpoint === undefined || endpoint === known.endpoint) {
+    if (!isTarget(voter, known) || endpoint === undefined || endpoint === known.endpoint) {
       throw new BarnabasError(
         'DUPLICATE_VOTER',
         `Node ${voter.id} is already a voter, with directory id ${known.directoryId}. If that disk is lost, remove the voter first.`,
@@ -188,7 +188,7 @@ export class Membership {
   }
 
   #observer(voter: ReplicaKey & { readonly endpoint?: string }): Member {
-    const found = this.ports.observers().find((observer) => observer.id === voter.id && isMeant(voter, observer));
+    const found = this.ports.observers().find((observer) => observer.id === voter.id && isTarget(voter, observer));
     if (found === undefined) throw notFound(voter);
     const endpoint = voter.endpoint ?? found.endpoint;
     checkEndpoint(endpoint);
@@ -196,15 +196,15 @@ export class Membership {
   }
 
   #until<T>(look: () => T | undefined): Promise<T> {
-    if (this.#isLate) return Promise.reject(unknownOutcome());
+    if (this.#isExpired) return Promise.reject(unknownOutcome());
     const done = deferred<unknown>();
     this.#waiting.push({ look, done });
     this.ports.wake();
     return done.promise as Promise<T>;
   }
 
-  #refused(refusal: ChangeRefusal | TransferRefusal): BarnabasError {
-    switch (refusal) {
+  #rejected(rejection: ChangeRejection | TransferRejection): BarnabasError {
+    switch (rejection) {
       case 'notLeader':
         return this.ports.notController();
       case 'busy':
@@ -225,7 +225,7 @@ export class Membership {
   }
 }
 
-function isMeant({ id, directoryId }: ReplicaKey, member: Member): boolean {
+function isTarget({ id, directoryId }: ReplicaKey, member: Member): boolean {
   return directoryId === undefined ? member.id === id : isSame(member, { id, directoryId });
 }
 

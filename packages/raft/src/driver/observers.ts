@@ -6,7 +6,7 @@ import type { Clock } from '@barnabas/common';
 import type { Member, ReplicaId } from '../core/index.js';
 
 export class Observers {
-  readonly #lastHeard = new Map<string, number>();
+  readonly #lastContact = new Map<string, number>();
   readonly #announced = new Map<string, Member>();
 
   constructor(
@@ -15,8 +15,8 @@ export class Observers {
     readonly sessionMs: number,
   ) {}
 
-  heard(replica: ReplicaId): void {
-    this.#lastHeard.set(keyOf(replica), this.clock.monotonic());
+  recordContact(replica: ReplicaId): void {
+    this.#lastContact.set(keyOf(replica), this.clock.monotonic());
   }
 
   add(member: Member): void {
@@ -25,7 +25,7 @@ export class Observers {
 
   /** Milliseconds since the last contact, rounded, or -1 if there was none. */
   lastContactMs(replica: ReplicaId): number {
-    const heard = this.#lastHeard.get(keyOf(replica));
+    const heard = this.#lastContact.get(keyOf(replica));
     return heard === undefined ? -1 : Math.max(0, Math.round(this.clock.monotonic() - heard));
   }
 
@@ -33,7 +33,7 @@ export class Observers {
     for (const [key, member] of this.#announced) {
       if (this.lastContactMs(member) <= this.sessionMs) continue;
       this.#announced.delete(key);
-      this.#lastHeard.delete(key);
+      this.#lastContact.delete(key);
     }
     return [...this.#announced.values()];
   }

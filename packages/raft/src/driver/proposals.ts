@@ -33,8 +33,8 @@ export class Proposals {
 
   /** Settles the proposals up to an applied index. `termAt` returns the terms of applied entries. */
   applied(index: number, termAt: (index: number) => number | undefined): void {
-    const behind = this.#waiting.findIndex(({ placed }) => placed.lastIndex > index);
-    for (const one of this.#waiting.splice(0, behind === -1 ? this.#waiting.length : behind)) {
+    const firstPending = this.#waiting.findIndex(({ placed }) => placed.lastIndex > index);
+    for (const one of this.#waiting.splice(0, firstPending === -1 ? this.#waiting.length : firstPending)) {
       this.#bytes -= one.bytes;
       if (termAt(one.placed.lastIndex) === one.placed.term) one.done.resolve(one.placed);
       else one.done.reject(unknownOutcome(one.placed));

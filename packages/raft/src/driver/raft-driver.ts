@@ -35,7 +35,7 @@ import { HeldProposals } from './held-proposals.js';
 import { Membership } from './membership.js';
 import { Observers } from './observers.js';
 import { Proposals } from './proposals.js';
-import { SnapshotMaker } from './snapshot-maker.js';
+import { Snapshotter } from './snapshotter.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 
@@ -64,7 +64,7 @@ export class RaftDriver implements RaftNode {
   readonly #proposals = new Proposals();
   readonly #barriers = new Barriers();
   readonly #applier: Applier;
-  readonly #maker: SnapshotMaker;
+  readonly #snapshotter: Snapshotter;
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
   readonly #discovery: Discovery;
@@ -94,7 +94,7 @@ export class RaftDriver implements RaftNode {
       onFault,
     );
     const onMade = this.#input((mark: SnapshotMark) => core.compact(mark));
-    this.#maker = new SnapshotMaker(storage, this.#writeQueue, config, onMade, onFault);
+    this.#snapshotter = new Snapshotter(storage, this.#writeQueue, config, onMade, onFault);
     this.#sender = new SnapshotSender({
       storage,
       timers,
@@ -158,8 +158,8 @@ export class RaftDriver implements RaftNode {
 
   propose(commands: readonly Uint8Array[], options: ProposeOptions = {}): Promise<Committed> {
     const bytes = commands.reduce((sum, command) => sum + command.length, 0);
-    const refusal = this.#refusal(commands, bytes, options);
-    if (refusal !== undefined) return Promise.reject(refusal);
+    const rejection = this.#proposalError(commands, bytes, options);
+    if (rejection !== undefined) return Promise.reject(rejection);
     const { term, transferringTo } = this.parts.core.status;
     // Hold proposals during a leadership transfer. They are appended if the transfer fails.
     if (transferringTo !== undefined) return this.#held.add(commands, bytes, term);
@@ -169,8 +169,8 @@ export class RaftDriver implements RaftNode {
   readBarrier(): Promise<number> {
     if (this.#state !== 'running') return Promise.reject(this.#notController());
     const { id, answer } = this.#barriers.add();
-    const asked = this.parts.core.read(id);
-    if (!asked) this.#barriers.lost(id, this.#notController());
+    const requested = this.parts.core.read(id);
+    if (!requested) this.#barriers.lost(id, this.#notController());
     this.#wake();
     return answer;
   }
@@ -224,7 +224,7 @@ export class RaftDriver implements RaftNode {
       this.#end();
       this.#announce(undefined);
     }
-    await Promise.all([this.#writeQueue.close(), this.#maker.stop()]);
+    await Promise.all([this.#writeQueue.close(), this.#snapshotter.stop()]);
   }
 
   #append(commands: readonly Uint8Array[], bytes: number): Promise<Committed> {
@@ -247,14 +247,14 @@ export class RaftDriver implements RaftNode {
     return { id, directoryId, endpoint, matchIndex: core.matchIndexOf({ id, directoryId }) ?? -1, lastContactMs };
   }
 
-  #refusal(commands: readonly Uint8Array[], bytes: number, options: ProposeOptions): BarnabasError | undefined {
+  #proposalError(commands: readonly Uint8Array[], bytes: number, options: ProposeOptions): BarnabasError | undefined {
     const { core, config } = this.parts;
     if (this.#state !== 'running') return this.#notController();
     if (options.term !== undefined && options.term !== core.status.term) return this.#notController();
     if (core.status.role !== 'leader') return this.#notController();
     if (commands.length === 0)
       return new BarnabasError('INVALID_REQUEST', 'A proposal must contain at least one command');
-    const largest = commands.reduce((most, { length }) => Math.max(most, length), 0);
+    const largest = commands.reduce((max, { length }) => Math.max(max, length), 0);
     if (largest > config.maxCommandBytes) {
       return new BarnabasError(
         'MESSAGE_TOO_LARGE',
@@ -282,7 +282,7 @@ export class RaftDriver implements RaftNode {
 
   #receive(message: PeerMessage): void {
     const { core, self } = this.parts;
-    this.#observers.heard({ id: message.from, directoryId: message.fromDirectory });
+    this.#observers.recordContact({ id: message.from, directoryId: message.fromDirectory });
     if (message.type === 'announce') {
       this.#onAnnounce(message);
       return;
@@ -372,8 +372,8 @@ export class RaftDriver implements RaftNode {
     const { applied } = this.#applier;
     // Take no snapshot while the leader's snapshot is about to replace the applied state. The log already starts at
     // that snapshot and no longer has the earlier configurations.
-    if (this.#maker.due && this.#applier.idle && applied.index >= core.status.snapshot.index) {
-      this.#maker.begin(applied, core.configurationAt(applied.index), this.parts.stateMachine.snapshot());
+    if (this.#snapshotter.due && this.#applier.idle && applied.index >= core.status.snapshot.index) {
+      this.#snapshotter.begin(applied, core.configurationAt(applied.index), this.parts.stateMachine.snapshot());
     }
     this.#discovery.follow(core.status.configuration);
     this.#releaseHeld();
@@ -416,11 +416,11 @@ export class RaftDriver implements RaftNode {
     if (ready.restore !== undefined) this.#applier.restore(ready.restore);
     this.#applier.apply(ready.committed);
     this.#applier.run();
-    this.#maker.applied(ready.committed);
+    this.#snapshotter.applied(ready.committed);
     const applied = this.#applier.applied.index;
     this.#proposals.applied(applied, (index) => core.termAt(index));
     this.#proposals.dropOthers(leads);
-    for (const { id, index } of ready.reads) this.#barriers.proven(id, index);
+    for (const { id, index } of ready.reads) this.#barriers.confirmed(id, index);
     for (const id of ready.readsLost) this.#barriers.lost(id, this.#notController());
     this.#barriers.applied(applied);
     if (leads !== undefined && termStartIndex !== undefined && applied >= termStartIndex) this.#announce(leads);

@@ -10,7 +10,7 @@ import type { SnapshotPointer } from '../storage/layout.js';
 import type { RaftStorage } from '../storage/raft-storage.js';
 import type { SnapshotWriter } from '../storage/snapshot-writer.js';
 
-interface Receiving {
+interface IncomingTransfer {
   readonly first: SnapshotChunk;
   readonly writer: SnapshotWriter;
   /** All chunks before this one are written. */
@@ -30,7 +30,7 @@ export interface SnapshotReceiverPorts {
 }
 
 export class SnapshotReceiver {
-  #receiving: Receiving | undefined;
+  #receiving: IncomingTransfer | undefined;
   /** Received snapshots that are not yet in effect, by index. */
   readonly #complete = new Map<number, SnapshotPointer>();
 
@@ -40,13 +40,13 @@ export class SnapshotReceiver {
     if (this.#receiving === undefined || !isSameTransfer(chunk, this.#receiving.first)) this.#begin(chunk);
     const receiving = this.#receiving;
     if (receiving === undefined || !isSameTransfer(chunk, receiving.first)) {
-      this.#answer(chunk, 0);
+      this.#respond(chunk, 0);
       return;
     }
     const { nextSequence, waiting } = receiving;
     const isNew = chunk.sequence >= nextSequence && chunk.sequence < nextSequence + this.ports.windowChunks;
     if (isNew) waiting.set(chunk.sequence, chunk);
-    if (!waiting.has(nextSequence)) this.#answer(chunk, nextSequence);
+    if (!waiting.has(nextSequence)) this.#respond(chunk, nextSequence);
     else if (!receiving.isWriting) this.#write(receiving).catch(this.ports.onFault);
   }
 
@@ -75,7 +75,7 @@ export class SnapshotReceiver {
     this.#receiving = { first: chunk, writer, nextSequence: 0, waiting: new Map(), isWriting: false };
   }
 
-  async #write(receiving: Receiving): Promise<void> {
+  async #write(receiving: IncomingTransfer): Promise<void> {
     receiving.isWriting = true;
     const next = (): SnapshotChunk | undefined => receiving.waiting.get(receiving.nextSequence);
     for (let chunk = next(); chunk !== undefined; chunk = next()) {
@@ -85,7 +85,7 @@ export class SnapshotReceiver {
       if (this.#receiving !== receiving) return;
       receiving.waiting.delete(receiving.nextSequence);
       receiving.nextSequence++;
-      this.#answer(chunk, receiving.nextSequence);
+      this.#respond(chunk, receiving.nextSequence);
       if (pointer !== undefined) this.#completed(chunk, pointer);
     }
     receiving.isWriting = false;
@@ -105,7 +105,7 @@ export class SnapshotReceiver {
     this.ports.onComplete({ type: 'installSnapshot', ...envelope, snapshot, configuration });
   }
 
-  #answer(chunk: SnapshotChunk, nextSequence: number): void {
+  #respond(chunk: SnapshotChunk, nextSequence: number): void {
     const { term, snapshot } = chunk;
     const back = { from: chunk.to, fromDirectory: chunk.toDirectory, to: chunk.from, toDirectory: chunk.fromDirectory };
     this.ports.send({ type: 'snapshotChunkResponse', ...back, term, snapshot, nextSequence });

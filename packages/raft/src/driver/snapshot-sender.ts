@@ -11,19 +11,19 @@ import type { InstallSnapshot, NodeId } from '../core/index.js';
 import type { SnapshotChunk, SnapshotChunkResponse } from '../peer-message.js';
 import type { RaftStorage } from '../storage/raft-storage.js';
 
-interface Sending {
+interface OutgoingTransfer {
   readonly install: InstallSnapshot;
   readonly pieces: AsyncIterator<readonly Buffer[]>;
   /** Unacknowledged chunks, in order. */
-  out: SnapshotChunk[];
+  unacknowledged: SnapshotChunk[];
   /** The sequence number of the next chunk to read. */
   next: number;
   /** The follower has all chunks before this one, possibly from an abandoned transfer. */
   acknowledged: number;
   /** One chunk of read-ahead, to detect the last chunk. */
-  ahead: readonly Buffer[] | undefined;
+  readAhead: readonly Buffer[] | undefined;
   /** Whether the last chunk has been sent. */
-  isAllOut: boolean;
+  isLastSent: boolean;
   isReading: boolean;
   /** The last chunk that was resent because of a gap in the acknowledgements. */
   repeated: number;
@@ -44,10 +44,10 @@ export interface SnapshotSenderPorts {
 }
 
 /** The number of times that the oldest chunk is resent within the silence timeout. */
-const REPETITIONS = 4;
+const MAX_RESENDS = 4;
 
 export class SnapshotSender {
-  readonly #sending = new Map<NodeId, Sending>();
+  readonly #sending = new Map<NodeId, OutgoingTransfer>();
 
   constructor(readonly ports: SnapshotSenderPorts) {}
 
@@ -59,43 +59,43 @@ export class SnapshotSender {
       this.ports.onEnd(install.to);
       return;
     }
-    const sending: Sending = {
+    const sending: OutgoingTransfer = {
       install,
       pieces: stored.records[Symbol.asyncIterator](),
-      out: [],
+      unacknowledged: [],
       next: 0,
       acknowledged: 0,
-      ahead: undefined,
-      isAllOut: false,
+      readAhead: undefined,
+      isLastSent: false,
       isReading: false,
       repeated: -1,
       silence: undefined,
       repeat: undefined,
     };
     this.#sending.set(install.to, sending);
-    this.#heard(sending);
+    this.#onProgress(sending);
     this.#fill(sending).catch(this.ports.onFault);
   }
 
   onResponse(response: SnapshotChunkResponse): void {
     const sending = this.#sending.get(response.from);
-    if (sending === undefined || !isAnswerTo(response, sending.install)) return;
+    if (sending === undefined || !isResponseTo(response, sending.install)) return;
     const { nextSequence } = response;
     const first = sending.acknowledged;
     if (this.ports.awaitedBy(response.from) !== response.snapshot.index) {
       this.#end(response.from);
     } else if (nextSequence > first) {
       sending.acknowledged = nextSequence;
-      sending.out = sending.out.filter(({ sequence }) => sequence >= nextSequence);
-      this.#heard(sending);
+      sending.unacknowledged = sending.unacknowledged.filter(({ sequence }) => sequence >= nextSequence);
+      this.#onProgress(sending);
       this.#fill(sending).catch(this.ports.onFault);
     } else if (nextSequence === 0 && first > 0) {
       // The follower lost chunks that it had acknowledged: it restarted, or is receiving another snapshot.
-      this.#giveUp(response.from);
+      this.#abort(response.from);
     } else if (nextSequence === first && sending.repeated < first) {
       // The follower received a later chunk but not this one.
       sending.repeated = first;
-      this.#repeat(sending);
+      this.#resend(sending);
     }
   }
 
@@ -104,52 +104,52 @@ export class SnapshotSender {
   }
 
   /** Reads and sends until the window is full. One at a time for each follower. */
-  async #fill(sending: Sending): Promise<void> {
+  async #fill(sending: OutgoingTransfer): Promise<void> {
     if (sending.isReading) return;
     sending.isReading = true;
-    while (!sending.isAllOut && sending.out.length < this.ports.windowChunks) {
-      const records = sending.ahead ?? (await this.#read(sending)) ?? [];
-      sending.ahead = await this.#read(sending);
+    while (!sending.isLastSent && sending.unacknowledged.length < this.ports.windowChunks) {
+      const records = sending.readAhead ?? (await this.#read(sending)) ?? [];
+      sending.readAhead = await this.#read(sending);
       if (this.#sending.get(sending.install.to) !== sending) return;
-      sending.isAllOut = sending.ahead === undefined;
+      sending.isLastSent = sending.readAhead === undefined;
       const { from, fromDirectory, to, toDirectory, term, snapshot, configuration } = sending.install;
       const envelope = { from, fromDirectory, to, toDirectory, term };
-      const piece = { snapshot, configuration, sequence: sending.next++, last: sending.isAllOut, records };
-      const chunk: SnapshotChunk = { type: 'snapshotChunk', ...envelope, ...piece };
+      const nextChunk = { snapshot, configuration, sequence: sending.next++, last: sending.isLastSent, records };
+      const chunk: SnapshotChunk = { type: 'snapshotChunk', ...envelope, ...nextChunk };
       if (chunk.sequence < sending.acknowledged) continue;
-      sending.out.push(chunk);
+      sending.unacknowledged.push(chunk);
       this.ports.send(chunk);
     }
     sending.isReading = false;
-    if (sending.isAllOut && sending.out.length === 0) this.#giveUp(sending.install.to);
+    if (sending.isLastSent && sending.unacknowledged.length === 0) this.#abort(sending.install.to);
   }
 
-  async #read(sending: Sending): Promise<readonly Buffer[] | undefined> {
+  async #read(sending: OutgoingTransfer): Promise<readonly Buffer[] | undefined> {
     const result = await sending.pieces.next();
     return result.done === true ? undefined : result.value;
   }
 
   /** Resets the silence timer after the follower has made progress. */
-  #heard(sending: Sending): void {
+  #onProgress(sending: OutgoingTransfer): void {
     const { timers, silenceMs } = this.ports;
     sending.silence?.cancel();
-    sending.silence = timers.after(silenceMs, () => this.#giveUp(sending.install.to));
-    this.#repeatLater(sending);
+    sending.silence = timers.after(silenceMs, () => this.#abort(sending.install.to));
+    this.#scheduleResend(sending);
   }
 
-  #repeatLater(sending: Sending): void {
+  #scheduleResend(sending: OutgoingTransfer): void {
     const { timers, silenceMs } = this.ports;
     sending.repeat?.cancel();
-    sending.repeat = timers.after(Math.ceil(silenceMs / REPETITIONS), () => this.#repeat(sending));
+    sending.repeat = timers.after(Math.ceil(silenceMs / MAX_RESENDS), () => this.#resend(sending));
   }
 
-  #repeat(sending: Sending): void {
-    const first = sending.out[0];
+  #resend(sending: OutgoingTransfer): void {
+    const first = sending.unacknowledged[0];
     if (first !== undefined) this.ports.send(first);
-    this.#repeatLater(sending);
+    this.#scheduleResend(sending);
   }
 
-  #giveUp(follower: NodeId): void {
+  #abort(follower: NodeId): void {
     this.#end(follower);
     this.ports.onEnd(follower);
   }
@@ -164,7 +164,7 @@ export class SnapshotSender {
   }
 }
 
-function isAnswerTo(response: SnapshotChunkResponse, install: InstallSnapshot): boolean {
+function isResponseTo(response: SnapshotChunkResponse, install: InstallSnapshot): boolean {
   return (
     response.fromDirectory === install.toDirectory &&
     response.term === install.term &&

@@ -8,7 +8,7 @@ import type { KeyValueStore } from '@barnabas/store';
 import { decodeConfiguration, isMembershipChange } from '../core/index.js';
 import type { Entry, SnapshotMark } from '../core/index.js';
 import * as layout from './layout.js';
-import { damaged, readIdentity, sound } from './recovery.js';
+import { damaged, readIdentity, intact } from './recovery.js';
 
 export interface AcceptedLoss {
   /** The last remaining entry. */
@@ -26,7 +26,7 @@ export async function acceptLoss(store: KeyValueStore): Promise<AcceptedLoss> {
   if (identity === undefined) throw damaged('the node identity is missing');
   const snapshot = await store.get(layout.SNAPSHOT_KEY);
   if (snapshot === undefined) throw damaged('the snapshot pointer is missing');
-  const { mark, configuration } = sound(layout.decodeSnapshotPointer(snapshot), 'the snapshot');
+  const { mark, configuration } = intact(layout.decodeSnapshotPointer(snapshot), 'the snapshot');
   const { kept, unusable } = await readEntries(store, mark);
   const last = kept.findLast(({ kind }) => isMembershipChange(kind));
   const { voters } = (last === undefined ? undefined : decodeConfiguration(last.command)) ?? configuration;

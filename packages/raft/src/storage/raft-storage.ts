@@ -16,7 +16,7 @@ import type { Configuration, PersistGroup, RecoveredState, SnapshotMark } from '
 import type { StoredSnapshot } from '../types.js';
 import * as layout from './layout.js';
 import type { Identity, SnapshotPointer } from './layout.js';
-import { damaged, recover, sound } from './recovery.js';
+import { damaged, recover, intact } from './recovery.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 
 const READ_BYTES = 1 << 18;
@@ -30,7 +30,7 @@ export class RaftStorage {
   #nextSnapshotId: number;
   /** The number of readers of each snapshot, by its id; and the snapshots to remove after their last reader. */
   readonly #readers = new Map<number, number>();
-  readonly #doomed = new Set<number>();
+  readonly #pendingDeletion = new Set<number>();
 
   private constructor(
     readonly store: KeyValueStore,
@@ -76,8 +76,8 @@ export class RaftStorage {
     let lastIndex = this.#lastIndex;
     if (group.snapshot !== undefined) {
       const { index, term } = group.snapshot;
-      const isIt = received?.mark.index === index && received.mark.term === term;
-      assert(isIt, "the content of a write group's snapshot must be on disk", { index, term });
+      const isMatch = received?.mark.index === index && received.mark.term === term;
+      assert(isMatch, "the content of a write group's snapshot must be on disk", { index, term });
       operations.push(putPointer(received));
       // Remove the old log's entries after the snapshot, so they do not become part of the new log.
       for (let index = received.mark.index + 1; index <= lastIndex; index++) operations.push(removeEntry(index));
@@ -102,13 +102,13 @@ export class RaftStorage {
   }
 
   /** Makes a local snapshot the current one. Returns false if one at least as new has arrived meanwhile. */
-  async adopt(made: SnapshotPointer): Promise<boolean> {
-    if (made.mark.index <= this.#pointer.mark.index) {
-      await this.remove(made);
+  async adopt(created: SnapshotPointer): Promise<boolean> {
+    if (created.mark.index <= this.#pointer.mark.index) {
+      await this.remove(created);
       return false;
     }
-    await this.store.write([putPointer(made)], { sync: true });
-    await this.#switchTo(made);
+    await this.store.write([putPointer(created)], { sync: true });
+    await this.#switchTo(created);
     return true;
   }
 
@@ -126,7 +126,7 @@ export class RaftStorage {
 
   /** Removes the content of a snapshot other than the current one. */
   async remove({ id }: { readonly id: number }): Promise<void> {
-    if (this.#readers.has(id)) this.#doomed.add(id);
+    if (this.#readers.has(id)) this.#pendingDeletion.add(id);
     else await this.store.clear({ gte: layout.chunkKey(id, 0), lt: layout.chunkKey(id + 1, 0) });
   }
 
@@ -139,23 +139,23 @@ export class RaftStorage {
         for (const { key, value } of entries) {
           if (!key.equals(layout.chunkKey(pointer.id, chunks))) break;
           chunks++;
-          yield sound(layout.decodeChunk(value), `chunk ${chunks} of the snapshot at ${pointer.mark.index}`);
+          yield intact(layout.decodeChunk(value), `chunk ${chunks} of the snapshot at ${pointer.mark.index}`);
         }
       }
       if (chunks !== pointer.chunks) throw damaged(`the snapshot at ${pointer.mark.index} is incomplete`);
     } finally {
-      await this.#readNoMore(pointer.id);
+      await this.#releaseReader(pointer.id);
     }
   }
 
-  async #readNoMore(id: number): Promise<void> {
+  async #releaseReader(id: number): Promise<void> {
     const left = (this.#readers.get(id) ?? 1) - 1;
     if (left > 0) {
       this.#readers.set(id, left);
       return;
     }
     this.#readers.delete(id);
-    if (this.#doomed.delete(id)) await this.remove({ id });
+    if (this.#pendingDeletion.delete(id)) await this.remove({ id });
   }
 
   async #switchTo(pointer: SnapshotPointer): Promise<void> {

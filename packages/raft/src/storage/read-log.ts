@@ -41,10 +41,10 @@ async function* readContent(store: KeyValueStore, pointer: SnapshotPointer): Asy
   const range = { gte: layout.chunkKey(pointer.id, 0), lt: layout.chunkKey(pointer.id + 1, 0) };
   for await (const chunks of store.read({ ...range, chunkBytes: READ_BYTES })) {
     for (const { key, value } of chunks) {
-      const pieces = key.equals(layout.chunkKey(pointer.id, count)) ? layout.decodeChunk(value) : 'missing';
+      const records = key.equals(layout.chunkKey(pointer.id, count)) ? layout.decodeChunk(value) : 'missing';
       count += 1;
-      if (typeof pieces !== 'string') yield { kind: 'pieces', pieces };
-      else yield { kind: 'damage', index: undefined, why: `chunk ${count} of the snapshot is ${pieces}` };
+      if (typeof records !== 'string') yield { kind: 'pieces', pieces: records };
+      else yield { kind: 'damage', index: undefined, why: `chunk ${count} of the snapshot is ${records}` };
     }
   }
   if (count < pointer.chunks) {

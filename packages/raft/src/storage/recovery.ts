@@ -34,7 +34,7 @@ const AFTER_ENTRIES = Buffer.from('f');
 export async function readIdentity(store: KeyValueStore): Promise<Identity | undefined> {
   const value = await store.get(layout.IDENTITY_KEY);
   if (value === undefined) return undefined;
-  const identity = sound(layout.decodeIdentity(value), 'the node identity');
+  const identity = intact(layout.decodeIdentity(value), 'the node identity');
   if ('formatVersion' in identity) {
     throw new BarnabasError(
       'UNSUPPORTED_VERSION',
@@ -103,7 +103,7 @@ async function readEntries(store: KeyValueStore, snapshot: SnapshotMark, logger:
       if (torn !== undefined) throw damaged(`entry ${index - 1} of the log is truncated, and more entries follow`);
       const decoded = layout.decodeEntry(value);
       if (decoded === 'torn') torn = key;
-      else entries.push(follows(sound(decoded, `entry ${index} of the log`), index, entries.at(-1) ?? snapshot));
+      else entries.push(follows(intact(decoded, `entry ${index} of the log`), index, entries.at(-1) ?? snapshot));
     }
   }
   if (torn !== undefined) {
@@ -130,23 +130,23 @@ async function readValue<T extends object>(
   what: string,
 ): Promise<T | undefined> {
   const value = await store.get(key);
-  return value === undefined ? undefined : sound(decode(value), what);
+  return value === undefined ? undefined : intact(decode(value), what);
 }
 
 /** Returns the value, or throws if it is corrupt. */
-export function sound<T extends object>(value: T | Damage, what: string): T {
+export function intact<T extends object>(value: T | Damage, what: string): T {
   if (typeof value === 'string') throw damaged(`${what} fails its checksum`);
   return value;
 }
 
 /** Advice to the operator, for errors about a damaged metadata log. */
-export const WHAT_TO_DO =
+export const REMEDY =
   'Check the disk, then restore the data directory or replace the node in the quorum (docs/operations.md, "Damaged disks"). ' +
   'If it is the only controller, "barnabas storage accept-loss" lets it continue without the lost entries.';
 
 export function damaged(what: string): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `The metadata log on disk is damaged: ${what}. Do not start this node from it. ${WHAT_TO_DO}`,
+    `The metadata log on disk is damaged: ${what}. Do not start this node from it. ${REMEDY}`,
   );
 }

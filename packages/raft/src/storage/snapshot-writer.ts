@@ -9,8 +9,8 @@ import type { SnapshotPointer } from './layout.js';
 
 export class SnapshotWriter {
   #chunks = 0;
-  #gathered: Uint8Array[] = [];
-  #gatheredBytes = 0;
+  #buffered: Uint8Array[] = [];
+  #bufferedBytes = 0;
 
   constructor(
     readonly store: KeyValueStore,
@@ -23,14 +23,14 @@ export class SnapshotWriter {
 
   /** Adds a record. If this returns a promise, the caller must await it before continuing. */
   add(record: Uint8Array): Promise<void> | undefined {
-    this.#gathered.push(record);
-    this.#gatheredBytes += record.length;
-    return this.#gatheredBytes >= this.chunkBytes ? this.#write() : undefined;
+    this.#buffered.push(record);
+    this.#bufferedBytes += record.length;
+    return this.#bufferedBytes >= this.chunkBytes ? this.#write() : undefined;
   }
 
   /** Flushes and syncs the content, after which the snapshot can be referenced. */
   async finish(): Promise<SnapshotPointer> {
-    if (this.#gathered.length > 0) await this.#write();
+    if (this.#buffered.length > 0) await this.#write();
     await this.store.sync();
     const { id, mark, configuration } = this;
     return { id, mark, configuration, chunks: this.#chunks };
@@ -40,10 +40,10 @@ export class SnapshotWriter {
     const operation = {
       type: 'put',
       key: chunkKey(this.id, this.#chunks++),
-      value: encodeChunk(this.#gathered),
+      value: encodeChunk(this.#buffered),
     } as const;
-    this.#gathered = [];
-    this.#gatheredBytes = 0;
+    this.#buffered = [];
+    this.#bufferedBytes = 0;
     await this.store.write([operation], { sync: false });
   }
 }

@@ -23,7 +23,7 @@ export interface GrpcTransportOptions {
   readonly logger: Logger;
 }
 
-const PAUSE = { minMs: 50, maxMs: 1_000 };
+const BACKOFF = { minMs: 50, maxMs: 1_000 };
 /** The receiver's id in a hello to an address of which only `host:port` is known. */
 const ANY_NODE = -1;
 
@@ -46,7 +46,7 @@ interface Dial {
   link: Link | undefined;
   redial: Timer | undefined;
   /** The last warning, so that a persistent problem is logged only once. */
-  complaint: string | undefined;
+  lastWarning: string | undefined;
 }
 
 class GrpcTransport implements RaftTransport {
@@ -82,7 +82,7 @@ class GrpcTransport implements RaftTransport {
         known.target = target;
         continue;
       }
-      const dial: Dial = { target, link: undefined, redial: undefined, complaint: undefined };
+      const dial: Dial = { target, link: undefined, redial: undefined, lastWarning: undefined };
       this.#dials.set(endpoint, dial);
       this.#dial(dial, 0);
     }
@@ -119,7 +119,7 @@ class GrpcTransport implements RaftTransport {
             stream.cancel();
             return;
           }
-          dial.complaint = undefined;
+          dial.lastWarning = undefined;
           link = this.#linkTo({ id: part.hello.from, directoryId: part.hello.fromDirectory });
           link?.attach(end);
           dial.link = link;
@@ -138,7 +138,7 @@ class GrpcTransport implements RaftTransport {
   #redial(dial: Dial, failures: number): void {
     if (this.#stopped || this.#dials.get(dial.target.endpoint) !== dial) return;
     // Add jitter, so that nodes that restarted together do not reconnect in lockstep.
-    const delayMs = Math.ceil(growingPauseMs(PAUSE, failures) * (0.5 + this.options.random.float() / 2));
+    const delayMs = Math.ceil(growingPauseMs(BACKOFF, failures) * (0.5 + this.options.random.float() / 2));
     dial.redial = this.options.timers.after(delayMs, () => this.#dial(dial, failures));
   }
 
@@ -217,8 +217,8 @@ class GrpcTransport implements RaftTransport {
   }
 
   #warn(dial: Dial, error: BarnabasError): void {
-    if (this.#stopped || dial.complaint === error.message) return;
-    dial.complaint = error.message;
+    if (this.#stopped || dial.lastWarning === error.message) return;
+    dial.lastWarning = error.message;
     this.options.logger.warn('Failed to reach another controller', {
       endpoint: dial.target.endpoint,
       ...(dial.target.id === undefined ? {} : { voter: dial.target.id }),

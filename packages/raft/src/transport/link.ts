@@ -31,7 +31,7 @@ export class Link {
   /** Ordered from oldest to newest. */
   readonly #streams: LinkStream[] = [];
   /** The time of the first send on the newest stream since the last message was received. */
-  #unansweredSince: number | undefined;
+  #awaitingResponseSince: number | undefined;
 
   constructor(
     readonly self: ReplicaId,
@@ -48,7 +48,7 @@ export class Link {
   /** Starts using a new stream. */
   attach(stream: LinkStream): void {
     this.#streams.push(stream);
-    this.#unansweredSince = undefined;
+    this.#awaitingResponseSince = undefined;
     if (this.#streams.length > MAX_STREAMS) this.#streams.shift()?.cancel();
   }
 
@@ -57,15 +57,15 @@ export class Link {
     const at = this.#streams.indexOf(stream);
     if (at === -1) return;
     this.#streams.splice(at, 1);
-    this.#unansweredSince = undefined;
+    this.#awaitingResponseSince = undefined;
   }
 
   send(message: CarriedMessage): void {
     const stream = this.#streams.at(-1);
     if (stream === undefined || stream.bufferedBytes > MAX_BUFFERED_BYTES) return;
     const now = this.clock.monotonic();
-    this.#unansweredSince ??= now;
-    if (now - this.#unansweredSince > MAX_SILENCE_MS) {
+    this.#awaitingResponseSince ??= now;
+    if (now - this.#awaitingResponseSince > MAX_SILENCE_MS) {
       // If the peer's machine has died, the connection can take minutes to detect it.
       this.detach(stream);
       stream.cancel();
@@ -76,7 +76,7 @@ export class Link {
 
   onMessage(stream: LinkStream, received: internal.RaftMessage): void {
     if (!this.#streams.includes(stream)) return;
-    this.#unansweredSince = undefined;
+    this.#awaitingResponseSince = undefined;
     const message = fromProto(received, this.peer, this.self);
     if (message !== undefined) this.receive(message);
   }

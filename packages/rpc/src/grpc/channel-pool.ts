@@ -15,7 +15,7 @@ import type { ClientTls } from './channel.js';
 
 export class GrpcChannelPool {
   readonly #first: GrpcChannel;
-  readonly #further: GrpcChannel[] = [];
+  readonly #extraChannels: GrpcChannel[] = [];
 
   constructor(
     private readonly address: string,
@@ -26,7 +26,7 @@ export class GrpcChannelPool {
   }
 
   close(): void {
-    for (const channel of [this.#first, ...this.#further.splice(0)]) channel.close();
+    for (const channel of [this.#first, ...this.#extraChannels.splice(0)]) channel.close();
   }
 
   unary(call: OutgoingCall, request: unknown): Promise<unknown> {
@@ -35,15 +35,15 @@ export class GrpcChannelPool {
 
   /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot start. */
   stream(call: OutgoingCall, request: unknown): StreamEnd<unknown, unknown> {
-    return this.#withRoom().stream(call, request);
+    return this.#withCapacity().stream(call, request);
   }
 
-  #withRoom(): GrpcChannel {
+  #withCapacity(): GrpcChannel {
     const { maxStreamsPerConnection: limit } = this.limits;
-    const known = [this.#first, ...this.#further].find(({ openStreams }) => openStreams < limit);
+    const known = [this.#first, ...this.#extraChannels].find(({ openStreams }) => openStreams < limit);
     if (known !== undefined) return known;
     const channel = this.#connection();
-    this.#further.push(channel);
+    this.#extraChannels.push(channel);
     return channel;
   }
 
@@ -52,9 +52,9 @@ export class GrpcChannelPool {
    */
   #closeSpare(): void {
     const isFirstBusy = this.#first.openStreams > this.limits.maxStreamsPerConnection / 2;
-    const empty = this.#further.filter(({ openStreams }) => openStreams === 0);
+    const empty = this.#extraChannels.filter(({ openStreams }) => openStreams === 0);
     for (const channel of isFirstBusy ? empty.slice(1) : empty) {
-      this.#further.splice(this.#further.indexOf(channel), 1);
+      this.#extraChannels.splice(this.#extraChannels.indexOf(channel), 1);
       channel.close();
     }
   }

@@ -7,7 +7,7 @@ import { systemTimers } from '@barnabas/common/system';
 import { BarnabasError } from '@barnabas/protocol';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import type { ChannelCredentials, ClientOptions, ServiceError } from '@grpc/grpc-js';
-import { cancelledHere } from '../call-errors.js';
+import { cancelledByCaller } from '../call-errors.js';
 import { asBytes, decodeResponse, encodeMessage } from '../codec.js';
 import type { ClientLimits } from '../limits.js';
 import type { OutgoingCall } from '../outgoing-call.js';
@@ -18,7 +18,7 @@ import type { ChannelTls } from '../tls/credentials.js';
 import { GrpcClientStream } from './client-stream.js';
 import { hasHeartbeats, HEARTBEAT_HEADER } from './heartbeats.js';
 import { Hedging } from './hedging.js';
-import { CONNECT_TIMEOUT_OPTION, isRefusedUnseen, tuneClients } from './insides.js';
+import { CONNECT_TIMEOUT_OPTION, isRefusedStream, tuneClients } from './grpc-internals.js';
 import './quiet.js';
 import { ServerProfile } from './server-profile.js';
 
@@ -44,7 +44,7 @@ export class GrpcChannel {
     address: string,
     tls: ClientTls | ChannelTls | undefined,
     private readonly limits: ClientLimits,
-    private readonly onStreamOver: () => void = () => {},
+    private readonly onStreamClosed: () => void = () => {},
   ) {
     tuneClients();
     this.#client = new Client(address, channelCredentials(tls), channelOptions(limits, tls));
@@ -81,29 +81,29 @@ export class GrpcChannel {
 
   #unary(call: OutgoingCall, request: unknown, deadline: SentCall['deadline']): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      if (call.signal?.aborted === true || this.#isClosed) throw cancelledHere();
+      if (call.signal?.aborted === true || this.#isClosed) throw cancelledByCaller();
       const bytes = encodeMessage(call.method.requestType, request, this.limits.maxMessageBytes);
       const sent = { bytes, metadata: metadataOf(call), deadline };
-      this.#send(call, sent, RESENDS, (error, answer) => {
+      this.#send(call, sent, RESENDS, (error, response) => {
         if (error !== undefined) reject(error);
-        else settle(resolve, reject, () => decodeResponse(call.method.responseType, answer ?? NOTHING, call.name));
+        else settle(resolve, reject, () => decodeResponse(call.method.responseType, response ?? NOTHING, call.name));
       });
     });
   }
 
-  #send(call: OutgoingCall, sent: SentCall, resends: number, done: (error?: BarnabasError, answer?: Buffer) => void) {
+  #send(call: OutgoingCall, sent: SentCall, resends: number, done: (error?: BarnabasError, response?: Buffer) => void) {
     let cancelled = false;
     const onAbort = () => {
       cancelled = true;
       grpcCall.cancel();
     };
     const { bytes, metadata, deadline } = sent;
-    const onAnswer = (error: ServiceError | null, answer?: Buffer) => {
+    const onAnswer = (error: ServiceError | null, response?: Buffer) => {
       call.signal?.removeEventListener('abort', onAbort);
-      if (error === null) done(undefined, answer);
-      else if (cancelled) done(cancelledHere());
+      if (error === null) done(undefined, response);
+      else if (cancelled) done(cancelledByCaller());
       // grpc-js throws if a closed channel is used, and nothing would catch that here.
-      else if (resends > 0 && !this.#isClosed && isRefusedUnseen(error)) this.#send(call, sent, resends - 1, done);
+      else if (resends > 0 && !this.#isClosed && isRefusedStream(error)) this.#send(call, sent, resends - 1, done);
       else done(fromWireStatus(error));
     };
     const path = `/${call.name}`;
@@ -132,7 +132,7 @@ export class GrpcChannel {
     this.#openStreams += 1;
     grpcCall.once('status', () => {
       this.#openStreams -= 1;
-      this.onStreamOver();
+      this.onStreamClosed();
     });
     const onAbort = () => stream.cancel();
     const stream = new GrpcClientStream(

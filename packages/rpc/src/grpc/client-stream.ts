@@ -5,7 +5,7 @@
 import type { BarnabasError } from '@barnabas/protocol';
 import { status as Status } from '@grpc/grpc-js';
 import type { ClientDuplexStream, ClientReadableStream, Metadata, StatusObject } from '@grpc/grpc-js';
-import { cancelledHere, resetByProxy } from '../call-errors.js';
+import { cancelledByCaller, resetByProxy } from '../call-errors.js';
 import { decodeResponse, encodeMessage } from '../codec.js';
 import type { ClientLimits } from '../limits.js';
 import type { Classify } from '../stream-end.js';
@@ -35,7 +35,7 @@ export class GrpcClientStream extends GrpcStream {
     classify: Classify,
     private readonly server: ServerProfile,
     private readonly hedging: Hedging | undefined,
-    private readonly onOver: () => void,
+    private readonly onClosed: () => void,
   ) {
     super(
       {
@@ -98,7 +98,7 @@ export class GrpcClientStream extends GrpcStream {
 
   cancel(): void {
     if (this.over) return;
-    this.breakOff(cancelledHere());
+    this.breakOff(cancelledByCaller());
   }
 
   protected breakOff(error: BarnabasError): void {
@@ -125,6 +125,6 @@ export class GrpcClientStream extends GrpcStream {
   #close(error: BarnabasError | undefined): void {
     if (this.over) return;
     this.finish(error);
-    this.onOver();
+    this.onClosed();
   }
 }

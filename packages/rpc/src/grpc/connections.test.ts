@@ -9,18 +9,18 @@ import { VirtualTime } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
-import { ListenerAdmission, REVIEW_MS } from '../admission.js';
+import { ListenerAdmission, REAUTH_INTERVAL_MS } from '../admission.js';
 import type { Authenticator, ListenerIdentity } from '../admission.js';
 import { NODE_HEADERS } from '../caller.js';
 import type { Caller } from '../caller.js';
 import { createConnector } from '../connector.js';
 import type { ConnectorOptions } from '../connector.js';
 import type { ConnectionAge } from '../limits.js';
-import { refuseAll, service } from '../role.js';
+import { rejectAll, service } from '../role.js';
 import { Ear, record, TestDefinition, text } from '../test-kit/index.js';
 import type { StreamEnd } from '../stream-end.js';
 import type { Connector, MessageStream, RunningServer } from '../types.js';
-import { ConnectionLife } from './connection-life.js';
+import { ConnectionLifetime } from './connection-lifetime.js';
 import { serve } from './server.js';
 import type { ServeOptions } from './server.js';
 
@@ -122,7 +122,7 @@ test('pings are answered during the grace period, so keepalive does not end its 
         ),
       onClose() {},
     });
-  const services = [service(TestDefinition, { ...refuseAll(TestDefinition), chat: echoAfterPing })];
+  const services = [service(TestDefinition, { ...rejectAll(TestDefinition), chat: echoAfterPing })];
   const connected = jest.spyOn(http2, 'connect');
   const chat = new Ear((await start({ services, connectionAge: { maxAgeMs: 500, maxAgeGraceMs: 600_000 } })).chat());
   chat.stream.write(record('before'));
@@ -142,7 +142,7 @@ describe('the life of a connection', () => {
   const fakeSession = () =>
     Object.assign(new EventEmitter(), { destroyed: false, close: jest.fn(), destroy: jest.fn() });
   const live = (session: ReturnType<typeof fakeSession>, age: ConnectionAge) =>
-    new ConnectionLife(session as unknown as ServerHttp2Session, age);
+    new ConnectionLifetime(session as unknown as ServerHttp2Session, age);
 
   beforeEach(() => void jest.useFakeTimers());
   afterEach(() => void jest.useRealTimers());
@@ -261,10 +261,10 @@ test('a stream ends soon after the credentials that opened it', () => {
   const stream = { isOver: false, end: (error?: BarnabasError) => ends.push(error?.errorName) };
   void admission.admit(() => undefined);
   admission.opened(stream as unknown as StreamEnd<unknown, unknown>);
-  time.advance(REVIEW_MS);
+  time.advance(REAUTH_INTERVAL_MS);
   expect(ends).toEqual([]);
   isValid = false;
-  time.advance(REVIEW_MS);
+  time.advance(REAUTH_INTERVAL_MS);
   expect(ends).toEqual(['NETWORK_EXCEPTION']);
   expect(time.nextDeadline()).toBeUndefined();
 });

@@ -13,7 +13,7 @@
 import { systemTimers } from '@barnabas/common/system';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Duplex, Readable, Writable } from 'node:stream';
-import { peerSilent, readsTooSlowly } from '../call-errors.js';
+import { heartbeatTimeout, sendBufferOverflow } from '../call-errors.js';
 import type { Limits } from '../limits.js';
 import { StreamEnd } from '../stream-end.js';
 import type { Classify } from '../stream-end.js';
@@ -31,7 +31,7 @@ export interface GrpcStreamParts {
 }
 
 /** Long enough that yielding costs almost nothing, and short compared with a client's latency. */
-const TURN_MS = 5;
+const TIME_SLICE_MS = 5;
 /** A compression flag and a length. */
 const MESSAGE_PREFIX_BYTES = 5;
 
@@ -42,26 +42,26 @@ const MESSAGE_PREFIX_BYTES = 5;
  *
  * There is one instance per process, because there is one event loop. It uses real time, not virtual time.
  */
-class Turn {
-  #begunAt: number | undefined;
+class TimeSlice {
+  #startedAt: number | undefined;
 
   /** Whether the current turn has used up its time. The first check in a turn starts the clock. */
   get isOver(): boolean {
     const now = performance.now();
-    if (this.#begunAt === undefined) {
-      this.#begunAt = now;
-      setImmediate(() => (this.#begunAt = undefined));
+    if (this.#startedAt === undefined) {
+      this.#startedAt = now;
+      setImmediate(() => (this.#startedAt = undefined));
     }
-    return now - this.#begunAt >= TURN_MS;
+    return now - this.#startedAt >= TIME_SLICE_MS;
   }
 }
 
-const turn = new Turn();
+const turn = new TimeSlice();
 
 export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   #buffered = 0;
   /** `write` has returned false and `onDrain` is owed. */
-  #refused = false;
+  #rejected = false;
   #ended = false;
   #paused = false;
   /** Paused until the next event loop turn. */
@@ -76,7 +76,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     classify: Classify,
   ) {
     super(classify);
-    if (parts.readable !== undefined) this.#readOnlyWhenWanted(parts.readable);
+    if (parts.readable !== undefined) this.#enableBackpressure(parts.readable);
   }
 
   get bufferedBytes(): number {
@@ -115,7 +115,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
         if (bytes !== undefined) this.send(bytes);
       },
       isListening: () => this.handled && !this.#paused && this.parts.readable?.readableEnded === false,
-      onSilent: (silentMs) => this.giveUp(peerSilent(silentMs)),
+      onSilent: (silentMs) => this.giveUp(heartbeatTimeout(silentMs)),
     });
   }
 
@@ -159,11 +159,11 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     this.heartbeats?.sent();
     this.parts.writable?.write(bytes, () => this.#written(size));
     if (this.#buffered > this.limits.maxBufferedBytes && this.#buffered > size) {
-      this.abandon(readsTooSlowly(this.#buffered, this.limits.maxBufferedBytes));
+      this.abandon(sendBufferOverflow(this.#buffered, this.limits.maxBufferedBytes));
       return true;
     }
-    this.#refused ||= this.#buffered >= this.limits.writeHighWaterBytes;
-    return !this.#refused;
+    this.#rejected ||= this.#buffered >= this.limits.writeHighWaterBytes;
+    return !this.#rejected;
   }
 
   end(error?: BarnabasError): void {
@@ -217,8 +217,8 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
 
   #written(size: number): void {
     this.#buffered -= size;
-    if (!this.#refused || this.#buffered > this.limits.writeHighWaterBytes / 2) return;
-    this.#refused = false;
+    if (!this.#rejected || this.#buffered > this.limits.writeHighWaterBytes / 2) return;
+    this.#rejected = false;
     this.receiveDrain();
   }
 
@@ -226,7 +226,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
    * Stops Node from reading 16 messages of any size ahead of a paused reader. The first read must still go through,
    * because until then the grpc-js client buffers incoming data without limit.
    */
-  #readOnlyWhenWanted(readable: Readable | Duplex): void {
+  #enableBackpressure(readable: Readable | Duplex): void {
     const read = readable._read.bind(readable);
     let first = true;
     readable._read = (size) => {

@@ -5,7 +5,7 @@ import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
 import { VirtualTime } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { createConnector } from '../connector.js';
-import { refuseAll, service } from '../role.js';
+import { rejectAll, service } from '../role.js';
 import { Ear } from '../test-kit/index.js';
 import type { RunningServer, ServiceDefinition } from '../types.js';
 import {
@@ -113,7 +113,7 @@ describe('on the wire', () => {
 
   beforeEach(async () => {
     received = [];
-    const handlers = refuseAll(v1.LogServiceDefinition);
+    const handlers = rejectAll(v1.LogServiceDefinition);
     server = await serve({
       listen: { host: '127.0.0.1', port: 0 },
       services: [

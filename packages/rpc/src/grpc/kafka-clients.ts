@@ -14,7 +14,7 @@ import type { Http2Server } from 'node:http2';
 import type { Socket } from 'node:net';
 
 /** Clients retry several times per second, so log at most one line per host in this interval. */
-const QUIET_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 const MAX_REMEMBERED_HOSTS = 1_000;
 /** Larger than any first request on a connection. */
 const MAX_FIRST_REQUEST_BYTES = 1024 * 1024;
@@ -28,24 +28,24 @@ const FIRST_BYTES_MS = 30_000;
 const isTls = (first: Buffer): boolean => first[0] === 22 && (first.length === 1 || first[1] === 3);
 
 /** Call before the server listens. */
-export function refuseKafkaClients(server: Http2Server, logger: Logger, serveTls?: (socket: Socket) => void): void {
+export function rejectKafkaClients(server: Http2Server, logger: Logger, serveTls?: (socket: Socket) => void): void {
   const [serveHttp2] = server.listeners('connection') as ((socket: Socket) => void)[];
   if (serveHttp2 === undefined || 'setSecureContext' in server) return;
-  const toldAt = new Map<string, number>();
+  const lastLoggedAt = new Map<string, number>();
   const silent = new Set<Socket>();
 
-  const isToldNow = (host: string): boolean => {
+  const shouldLog = (host: string): boolean => {
     const now = performance.now();
-    if (now - (toldAt.get(host) ?? -QUIET_MS) < QUIET_MS) return false;
-    if (toldAt.size >= MAX_REMEMBERED_HOSTS) toldAt.clear();
-    toldAt.set(host, now);
+    if (now - (lastLoggedAt.get(host) ?? -LOG_INTERVAL_MS) < LOG_INTERVAL_MS) return false;
+    if (lastLoggedAt.size >= MAX_REMEMBERED_HOSTS) lastLoggedAt.clear();
+    lastLoggedAt.set(host, now);
     return true;
   };
 
-  const refuse = (socket: Socket, first: Buffer): void => {
+  const reject = (socket: Socket, first: Buffer): void => {
     const host = socket.remoteAddress ?? '';
     socket.destroy();
-    if (!isToldNow(host)) return;
+    if (!shouldLog(host)) return;
     logger.warn("Closed a Kafka client's connection because this port serves gRPC, not the Kafka protocol", {
       host,
       apiKey: first.readInt16BE(4),
@@ -58,14 +58,14 @@ export function refuseKafkaClients(server: Http2Server, logger: Logger, serveTls
   server.on('connection', (socket: Socket) => {
     const ignore = (): void => {};
     const giveUp = (): void => void socket.destroy();
-    const look = (): void => {
+    const check = (): void => {
       const first = socket.read() as Buffer | null;
       if (first === null) return;
-      socket.off('readable', look).off('end', giveUp).off('timeout', giveUp).off('error', ignore);
+      socket.off('readable', check).off('end', giveUp).off('timeout', giveUp).off('error', ignore);
       socket.setTimeout(0);
       silent.delete(socket);
       if (isKafkaRequest(first)) {
-        refuse(socket, first);
+        reject(socket, first);
         return;
       }
       socket.unshift(first);
@@ -75,12 +75,12 @@ export function refuseKafkaClients(server: Http2Server, logger: Logger, serveTls
       }
       const host = socket.remoteAddress ?? '';
       // During a migration to TLS, this shows which hosts still use plaintext.
-      if (serveTls !== undefined && isToldNow(host)) logger.info('Accepted a connection without TLS', { host });
+      if (serveTls !== undefined && shouldLog(host)) logger.info('Accepted a connection without TLS', { host });
       serveHttp2.call(server, socket);
     };
     silent.add(socket);
     socket.once('close', () => silent.delete(socket));
-    socket.on('error', ignore).on('end', giveUp).on('timeout', giveUp).on('readable', look);
+    socket.on('error', ignore).on('end', giveUp).on('timeout', giveUp).on('readable', check);
     socket.setTimeout(FIRST_BYTES_MS);
   });
 

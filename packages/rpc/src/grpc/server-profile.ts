@@ -11,7 +11,7 @@ const DEFAULT_BODY_BYTES = MiB;
 /** How far a client's writes can be ahead of the proxy's count. */
 const IN_FLIGHT_BYTES = 20 * MiB;
 /** An inferred limit expires, because the reset may have had another cause and short streams cost throughput. */
-const FORGET_AFTER_MS = 600_000;
+const EXPIRY_MS = 600_000;
 
 export class ServerProfile {
   /** The server has agreed to heartbeats before, so a new stream without response headers means that it is frozen. */
@@ -41,7 +41,7 @@ export class ServerProfile {
   wasReset(writtenBytes: number): boolean {
     if (writtenBytes <= DEFAULT_BODY_BYTES) return false;
     const bytes = Math.max(DEFAULT_BODY_BYTES, Math.floor((writtenBytes - IN_FLIGHT_BYTES) / 2));
-    this.#inferred = { bytes, untilMs: this.nowMs() + FORGET_AFTER_MS };
+    this.#inferred = { bytes, untilMs: this.nowMs() + EXPIRY_MS };
     return true;
   }
 }

@@ -8,7 +8,7 @@ import type { Deferred } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import { Metadata } from '@grpc/grpc-js';
 import type { ServerDuplexStream, ServerWritableStream } from '@grpc/grpc-js';
-import { brokenOffHere, callerGone, deadlinePassed } from '../call-errors.js';
+import { abortedByServer, callerDisconnected, deadlineExceeded } from '../call-errors.js';
 import type { Cancellation } from '../call-context.js';
 import { decodeRequest, encodeMessage } from '../codec.js';
 import type { Route } from '../dispatch.js';
@@ -23,7 +23,7 @@ import {
   planHeartbeats,
 } from './heartbeats.js';
 import type { HeartbeatPlan } from './heartbeats.js';
-import { isHalfClosed, pingPeer, resetStream } from './insides.js';
+import { isHalfClosed, pingPeer, resetStream } from './grpc-internals.js';
 
 type ServerCall = ServerDuplexStream<Buffer, Buffer> | ServerWritableStream<Buffer, Buffer>;
 
@@ -54,7 +54,7 @@ export class GrpcServerStream extends GrpcStream {
     call.once('finish', () => {
       this.#flushed = true;
     });
-    call.once('cancelled', () => this.#onOver());
+    call.once('cancelled', () => this.#onTerminated());
   }
 
   /** Call before the handler runs. Throws INVALID_REQUEST for a malformed heartbeat header. */
@@ -88,7 +88,7 @@ export class GrpcServerStream extends GrpcStream {
 
   /** A proxy responds to HTTP/2 pings itself, so a client that has missed a heartbeat must send a message instead. */
   ping(): Promise<void> {
-    if (this.over) return Promise.reject(callerGone());
+    if (this.over) return Promise.reject(callerDisconnected());
     if (this.heartbeats?.isOverdue !== true) return pingPeer(this.call);
     this.#nextArrival ??= deferred<void>();
     return this.#nextArrival.promise;
@@ -109,15 +109,15 @@ export class GrpcServerStream extends GrpcStream {
 
   cancel(): void {
     if (this.over) return;
-    this.#failure ??= brokenOffHere();
+    this.#failure ??= abortedByServer();
     this.mute();
     resetStream(this.call, 'cancelled');
   }
 
   protected override onReadEnd(): void {
     if (this.over || this.muted) return;
-    void isHalfClosed(this.call).then((isSo) => {
-      if (isSo) this.receiveEnd();
+    void isHalfClosed(this.call).then((halfClosed) => {
+      if (halfClosed) this.receiveEnd();
     });
   }
 
@@ -142,15 +142,15 @@ export class GrpcServerStream extends GrpcStream {
     this.call.emit('error', toWireStatus(error));
   }
 
-  #onOver(): void {
-    const error = this.#failure ?? (this.#flushed ? undefined : whyOver(this.call));
+  #onTerminated(): void {
+    const error = this.#failure ?? (this.#flushed ? undefined : terminationError(this.call));
     if (error !== undefined) this.cancellation.abort(error);
-    this.#nextArrival?.reject(callerGone());
+    this.#nextArrival?.reject(callerDisconnected());
     this.finish(error);
   }
 }
 
 /** Returns the reason why a call ended before its handler ended it. */
-export function whyOver(call: { getDeadline(): Date | number }): BarnabasError {
-  return Date.now() >= Number(call.getDeadline()) ? deadlinePassed() : callerGone();
+export function terminationError(call: { getDeadline(): Date | number }): BarnabasError {
+  return Date.now() >= Number(call.getDeadline()) ? deadlineExceeded() : callerDisconnected();
 }

@@ -30,11 +30,11 @@ import type { ListenerTls } from '../tls/credentials.js';
 import { toWireStatus } from '../wire-status.js';
 import { gateConnections } from './connection-gate.js';
 import type { ConnectionGate } from './connection-gate.js';
-import { connectionOf, metadataEntries, peerFacts, tuneServer } from './insides.js';
-import { refuseKafkaClients } from './kafka-clients.js';
+import { connectionOf, metadataEntries, peerFacts, tuneServer } from './grpc-internals.js';
+import { rejectKafkaClients } from './kafka-clients.js';
 import './quiet.js';
-import type { Sessions } from './insides.js';
-import { GrpcServerStream, whyOver } from './server-stream.js';
+import type { Sessions } from './grpc-internals.js';
+import { GrpcServerStream, terminationError } from './server-stream.js';
 
 /** TLS settings of a server, as PEM contents. */
 export interface ServerTls {
@@ -79,16 +79,16 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
     'grpc.enable_channelz': 0,
   });
   const { connectionAge, connectionGate, tls } = options;
-  const takesBoth = tls !== undefined && 'certificates' in tls && tls.acceptsPlaintext === true;
+  const acceptsPlaintext = tls !== undefined && 'certificates' in tls && tls.acceptsPlaintext === true;
   // If both are accepted, the plaintext server listens and hands over connections that begin with TLS.
   let secure: ConnectionInjector | undefined;
-  const serveTls = takesBoth ? (socket: Socket) => secure?.injectConnection(socket) : undefined;
+  const serveTls = acceptsPlaintext ? (socket: Socket) => secure?.injectConnection(socket) : undefined;
   const sessions = tuneServer(server, limits, connectionAge, (http2Server) => {
-    refuseKafkaClients(http2Server, logger, serveTls);
-    const isGated = takesBoth && 'setSecureContext' in http2Server;
+    rejectKafkaClients(http2Server, logger, serveTls);
+    const isGated = acceptsPlaintext && 'setSecureContext' in http2Server;
     if (connectionGate !== undefined && !isGated) gateConnections(http2Server, connectionGate);
   });
-  if (takesBoth) secure = server.createConnectionInjector(serverCredentials(tls));
+  if (acceptsPlaintext) secure = server.createConnectionInjector(serverCredentials(tls));
 
   const names = options.services.map((service) => service.definition.fullName);
   const health = new Health(names);
@@ -101,7 +101,7 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   const admission = new ListenerAdmission(options.identity ?? { name: '' }, systemTimers);
   for (const route of routes) register(server, route, { limits, admission });
 
-  const port = await bind(server, options.listen, serverCredentials(takesBoth ? undefined : tls));
+  const port = await bind(server, options.listen, serverCredentials(acceptsPlaintext ? undefined : tls));
   return {
     port,
     setServing: (service, serving) => health.set(service, serving),
@@ -147,14 +147,14 @@ function serverCredentials(tls: ServerTls | ListenerTls | undefined): ServerCred
 async function stop(server: Server, sessions: Sessions, graceMs: number): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const closed = new Promise<void>((resolve) => server.tryShutdown(() => resolve()));
-  const brokenOff = new Promise<void>((resolve) => {
+  const aborted = new Promise<void>((resolve) => {
     timer = setTimeout(() => {
       for (const session of sessions) session.destroy();
       server.forceShutdown();
       timer = setTimeout(resolve, CLOSING_MS);
     }, graceMs);
   });
-  await Promise.race([closed, brokenOff]);
+  await Promise.race([closed, aborted]);
   clearTimeout(timer);
 }
 
@@ -180,9 +180,9 @@ function register(server: Server, route: Route, parts: RouteParts): void {
 function unaryHandler(route: Route, { limits, admission }: RouteParts) {
   return (call: ServerUnaryCall<Buffer, Buffer>, respond: sendUnaryData<Buffer>): void => {
     const cancellation = new Cancellation();
-    let answered = false;
+    let responded = false;
     call.once('cancelled', () => {
-      if (!answered) cancellation.abort(whyOver(call));
+      if (!responded) cancellation.abort(terminationError(call));
     });
     const request = () => decodeRequest(route.method.requestType, call.request, route.name);
     const admitted = admissionOf(call, admission);
@@ -191,11 +191,11 @@ function unaryHandler(route: Route, { limits, admission }: RouteParts) {
       .then((response) => encodeMessage(route.method.responseType, response, limits.maxMessageBytes))
       .then(
         (bytes) => {
-          answered = true;
+          responded = true;
           respond(null, bytes);
         },
         (error: unknown) => {
-          answered = true;
+          responded = true;
           respond(toWireStatus(route.classify(error)));
         },
       );

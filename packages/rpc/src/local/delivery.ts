@@ -1,7 +1,7 @@
 /** Schedules message delivery between roles in one process, and estimates message sizes. */
 
 /** The number of deliveries before yielding to the event loop. */
-const RUN = 256;
+const DELIVERIES_PER_TURN = 256;
 const OVERHEAD_BYTES = 64;
 
 /**
@@ -9,7 +9,7 @@ const OVERHEAD_BYTES = 64;
  * the event loop, because two roles that respond to each other immediately would otherwise starve timers and sockets.
  */
 export class Courier {
-  #left = RUN;
+  #left = DELIVERIES_PER_TURN;
   #refill: NodeJS.Immediate | undefined;
 
   post(delivery: () => void): void {
@@ -19,7 +19,7 @@ export class Courier {
     }
     this.#left -= 1;
     this.#refill ??= setImmediate(() => {
-      this.#left = RUN;
+      this.#left = DELIVERIES_PER_TURN;
       this.#refill = undefined;
     }).unref();
     queueMicrotask(delivery);
@@ -32,10 +32,10 @@ export class Courier {
  * too.
  */
 export function estimateBytes(message: unknown): number {
-  return OVERHEAD_BYTES + weigh(message);
+  return OVERHEAD_BYTES + estimateSize(message);
 }
 
-function weigh(value: unknown): number {
+function estimateSize(value: unknown): number {
   switch (typeof value) {
     case 'string':
       return value.length;
@@ -43,8 +43,8 @@ function weigh(value: unknown): number {
       if (value === null) return 0;
       if (value instanceof Uint8Array) return value.byteLength;
       let sum = 0;
-      if (Array.isArray(value)) for (const item of value) sum += weigh(item);
-      else for (const key in value) sum += weigh(value[key as keyof typeof value]);
+      if (Array.isArray(value)) for (const item of value) sum += estimateSize(item);
+      else for (const key in value) sum += estimateSize(value[key as keyof typeof value]);
       return sum;
     }
     case 'undefined':

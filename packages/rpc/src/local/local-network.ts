@@ -9,7 +9,7 @@ import { assert, silentLogger } from '@barnabas/common';
 import type { Logger, Timers } from '@barnabas/common';
 import { systemTimers } from '@barnabas/common/system';
 import { BarnabasError } from '@barnabas/protocol';
-import { cancelledHere, deadlinePassed, notServed, tooLarge } from '../call-errors.js';
+import { cancelledByCaller, deadlineExceeded, unimplementedMethod, tooLarge } from '../call-errors.js';
 import { ANONYMOUS_PRINCIPAL, ConnectionCallers } from '../caller.js';
 import { callContext, Cancellation } from '../call-context.js';
 import type { CallFacts } from '../call-context.js';
@@ -88,7 +88,7 @@ export class LocalEndpoint {
   }
 
   close(): void {
-    for (const sever of [...this.#running]) sever(roleGone());
+    for (const sever of [...this.#running]) sever(roleStopped());
   }
 
   unary(call: OutgoingCall, request: unknown): Promise<unknown> {
@@ -119,7 +119,7 @@ export class LocalEndpoint {
     const cancellation = new Cancellation();
     const release = this.#watch(call, (error) => {
       release();
-      pair.sever(error);
+      pair.abort(error);
     });
     const classify = { client: call.classify, server: route.classify };
     const pair = localPair(this.courier, this.#limits, classify, cancellation, () => release());
@@ -130,9 +130,9 @@ export class LocalEndpoint {
   }
 
   #admissible(call: OutgoingCall, request: unknown): Route {
-    if (call.signal?.aborted === true) throw cancelledHere();
+    if (call.signal?.aborted === true) throw cancelledByCaller();
     const route = this.#routes.get(call.name);
-    if (route === undefined) throw notServed(call.name);
+    if (route === undefined) throw unimplementedMethod(call.name);
     this.#checkSize(request);
     return route;
   }
@@ -143,23 +143,23 @@ export class LocalEndpoint {
   }
 
   /**
-   * Calls `over` if the deadline passes, the caller aborts or the role stops. Returns a function that ends the watch.
+   * Calls `onEnd` if the deadline passes, the caller aborts or the role stops. Returns a function that ends the watch.
    */
-  #watch(call: OutgoingCall, over: (error: BarnabasError) => void): () => void {
-    const onAbort = () => over(cancelledHere());
+  #watch(call: OutgoingCall, onEnd: (error: BarnabasError) => void): () => void {
+    const onAbort = () => onEnd(cancelledByCaller());
     const { timeoutMs } = call;
-    const timer = timeoutMs === undefined ? undefined : this.timers.after(timeoutMs, () => over(deadlinePassed()));
+    const timer = timeoutMs === undefined ? undefined : this.timers.after(timeoutMs, () => onEnd(deadlineExceeded()));
     call.signal?.addEventListener('abort', onAbort, { once: true });
-    this.#running.add(over);
+    this.#running.add(onEnd);
     return () => {
       timer?.cancel();
       call.signal?.removeEventListener('abort', onAbort);
-      this.#running.delete(over);
+      this.#running.delete(onEnd);
     };
   }
 }
 
-function roleGone(): BarnabasError {
+function roleStopped(): BarnabasError {
   return new BarnabasError('NETWORK_EXCEPTION', 'The role at this address has stopped');
 }
 

@@ -8,14 +8,20 @@
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Cancellation } from '../call-context.js';
-import { brokenOffHere, callerGone, cancelledHere, readsTooSlowly, tooLarge } from '../call-errors.js';
+import {
+  abortedByServer,
+  callerDisconnected,
+  cancelledByCaller,
+  sendBufferOverflow,
+  tooLarge,
+} from '../call-errors.js';
 import type { Limits } from '../limits.js';
 import { StreamEnd } from '../stream-end.js';
 import type { Classify } from '../stream-end.js';
 import { estimateBytes } from './delivery.js';
 import type { Courier } from './delivery.js';
 
-interface Letter {
+interface Envelope {
   readonly message: unknown;
   readonly bytes: number;
 }
@@ -24,13 +30,13 @@ interface Letter {
 type Closing = { readonly kind: 'half' } | { readonly kind: 'whole'; readonly error: BarnabasError | undefined };
 
 abstract class LocalEnd extends StreamEnd<unknown, unknown> {
-  #inbox: Letter[] = [];
+  #inbox: Envelope[] = [];
   #inboxBytes = 0;
   #closing: Closing | undefined;
   #paused = false;
-  #emptying = false;
+  #isDraining = false;
   /** The peer's `write` returned false, and it is waiting for a drain. */
-  #owesDrain = false;
+  #isDrainPending = false;
   #ended = false;
   /** The inbox accepts no more messages. */
   #shut = false;
@@ -65,11 +71,11 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
 
   resume(): void {
     this.#paused = false;
-    this.#emptySoon();
+    this.#scheduleDrain();
   }
 
   protected begin(): void {
-    this.#emptySoon();
+    this.#scheduleDrain();
   }
 
   /** Marks this end as finished writing. */
@@ -82,7 +88,7 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
   /** Queues a close event after this end's inbox. */
   protected announce(closing: Closing): void {
     this.#closing = closing;
-    this.#emptySoon();
+    this.#scheduleDrain();
   }
 
   /** Stops accepting and delivering messages. */
@@ -102,54 +108,54 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
   /** Called once all messages before the close event have been delivered. */
   protected abstract onClosing(closing: Closing): void;
 
-  #accept(letter: Letter): boolean {
+  #accept(letter: Envelope): boolean {
     if (this.over || this.#shut) return true;
     this.#inbox.push(letter);
     this.#inboxBytes += letter.bytes;
-    this.#emptySoon();
+    this.#scheduleDrain();
     if (this.#inboxBytes > this.limits.maxBufferedBytes && this.#inbox.length > 1) {
-      this.breakBoth(readsTooSlowly(this.#inboxBytes, this.limits.maxBufferedBytes));
+      this.abortBoth(sendBufferOverflow(this.#inboxBytes, this.limits.maxBufferedBytes));
       return true;
     }
-    this.#owesDrain ||= this.#inboxBytes >= this.limits.writeHighWaterBytes;
-    return !this.#owesDrain;
+    this.#isDrainPending ||= this.#inboxBytes >= this.limits.writeHighWaterBytes;
+    return !this.#isDrainPending;
   }
 
   /** Closes both ends immediately. */
-  protected breakBoth(error: BarnabasError): void {
+  protected abortBoth(error: BarnabasError): void {
     this.drop(error);
     this.peer.drop(error);
   }
 
-  #emptySoon(): void {
-    if (this.#emptying || this.#paused || this.#shut || !this.handled) return;
-    this.#emptying = true;
+  #scheduleDrain(): void {
+    if (this.#isDraining || this.#paused || this.#shut || !this.handled) return;
+    this.#isDraining = true;
     this.courier.post(() => this.#empty());
   }
 
   #empty(): void {
-    this.#emptying = false;
+    this.#isDraining = false;
     // Detach the inbox first, because a listener may pause, write or abort the stream.
-    const letters = this.#inbox;
+    const envelopes = this.#inbox;
     this.#inbox = [];
     let delivered = 0;
-    for (const letter of letters) {
+    for (const letter of envelopes) {
       if (this.#paused || this.#shut) break;
       delivered += 1;
       this.#inboxBytes -= letter.bytes;
       this.receive(letter.message);
     }
     if (this.#shut) return;
-    if (delivered < letters.length) this.#inbox = [...letters.slice(delivered), ...this.#inbox];
-    this.#payDrain();
+    if (delivered < envelopes.length) this.#inbox = [...envelopes.slice(delivered), ...this.#inbox];
+    this.#emitDrain();
     if (this.#paused) return;
-    if (this.#inbox.length > 0) this.#emptySoon();
+    if (this.#inbox.length > 0) this.#scheduleDrain();
     else this.#close();
   }
 
-  #payDrain(): void {
-    if (!this.#owesDrain || this.#inboxBytes > this.limits.writeHighWaterBytes / 2) return;
-    this.#owesDrain = false;
+  #emitDrain(): void {
+    if (!this.#isDrainPending || this.#inboxBytes > this.limits.writeHighWaterBytes / 2) return;
+    this.#isDrainPending = false;
     this.peer.receiveDrain();
   }
 
@@ -167,7 +173,7 @@ class LocalClientEnd extends LocalEnd {
     courier: Courier,
     limits: Limits,
     classify: Classify,
-    private readonly onOver: () => void,
+    private readonly onClosed: () => void,
   ) {
     super(courier, limits, classify);
   }
@@ -180,13 +186,13 @@ class LocalClientEnd extends LocalEnd {
 
   cancel(): void {
     if (this.over) return;
-    this.breakOff(cancelledHere());
+    this.breakOff(cancelledByCaller());
   }
 
   breakOff(error: BarnabasError): void {
     if (this.over) return;
     this.drop(error);
-    this.peer.callerLost(callerGone());
+    this.peer.onCallerLost(callerDisconnected());
   }
 
   /** Queues the server's status after the messages that it wrote. */
@@ -194,10 +200,10 @@ class LocalClientEnd extends LocalEnd {
     this.announce({ kind: 'whole', error });
   }
 
-  sever(error: BarnabasError): void {
+  abort(error: BarnabasError): void {
     if (this.over) return;
     this.drop(error);
-    this.peer.callerLost(error);
+    this.peer.onCallerLost(error);
   }
 
   protected onClosing(closing: Closing): void {
@@ -210,7 +216,7 @@ class LocalClientEnd extends LocalEnd {
   protected override finish(error: BarnabasError | undefined): void {
     if (this.over) return;
     super.finish(error);
-    this.onOver();
+    this.onClosed();
   }
 }
 
@@ -234,7 +240,7 @@ class LocalServerEnd extends LocalEnd {
 
   cancel(): void {
     if (this.over) return;
-    this.breakBoth(brokenOffHere());
+    this.abortBoth(abortedByServer());
   }
 
   breakOff(error: BarnabasError): void {
@@ -245,7 +251,7 @@ class LocalServerEnd extends LocalEnd {
     this.announce({ kind: 'half' });
   }
 
-  callerLost(error: BarnabasError): void {
+  onCallerLost(error: BarnabasError): void {
     if (this.over) return;
     this.cancellation.abort(error);
     this.drop(error);
@@ -270,7 +276,7 @@ export interface LocalPair {
   readonly client: StreamEnd<unknown, unknown>;
   readonly server: StreamEnd<unknown, unknown>;
   /** Closes both ends immediately, because the deadline has passed or the serving role has stopped. */
-  sever(error: BarnabasError): void;
+  abort(error: BarnabasError): void;
 }
 
 export function localPair(
@@ -284,5 +290,5 @@ export function localPair(
   const server = new LocalServerEnd(courier, limits, classify.server, cancellation);
   client.peer = server;
   server.peer = client;
-  return { client, server, sever: (error) => client.sever(error) };
+  return { client, server, abort: (error) => client.abort(error) };
 }

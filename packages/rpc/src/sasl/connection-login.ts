@@ -6,7 +6,7 @@
 import type { Identity } from '../admission.js';
 import { notAuthenticated } from './errors.js';
 
-export interface SaslAnswer {
+export interface SaslResponse {
   readonly message: Buffer;
   /** The client has authenticated, or is allowed in without authentication. */
   readonly isDone: boolean;
@@ -16,7 +16,7 @@ export interface SaslAnswer {
 
 export interface SaslExchange {
   /** Rejects with SASL_AUTHENTICATION_FAILED, which ends the exchange. */
-  answer(message: Buffer): Promise<SaslAnswer>;
+  answer(message: Buffer): Promise<SaslResponse>;
 }
 
 /** A SASL authentication mechanism. */
@@ -33,7 +33,7 @@ const NOTHING = Buffer.alloc(0);
 export function plainLogin(
   authenticate: (value: string) => Identity | Promise<Identity> | undefined | Promise<undefined>,
 ): SaslMechanism {
-  const answer = async (message: Buffer): Promise<SaslAnswer> => {
+  const answer = async (message: Buffer): Promise<SaslResponse> => {
     const [authorizationId = '', user = '', password, ...rest] = message.toString('utf8').split('\0');
     const isForOther = authorizationId !== '' && authorizationId !== user;
     // A colon in the user name would be read as the separator in the Basic value.
@@ -48,7 +48,7 @@ const BEARER = /^n,(?:a=([^,]*))?,\x01(?:[^\x01]*\x01)*?auth=Bearer +([^\x01]+)\
 
 /** `n,,^Aauth=Bearer TOKEN^A^A` (RFC 7628). `authenticate` takes the token. */
 export function bearerLogin(authenticate: (token: string) => Promise<Identity>): SaslMechanism {
-  const answer = async (message: Buffer): Promise<SaslAnswer> => {
+  const answer = async (message: Buffer): Promise<SaslResponse> => {
     const [, user = '', token] = BEARER.exec(message.toString('utf8')) ?? [];
     if (token === undefined) throw notAuthenticated();
     const identity = await authenticate(token);

@@ -22,7 +22,7 @@ const MAX_REMEMBERED = 10_000;
 const MAX_CHECKS = 64;
 
 export class CredentialsAuthenticator implements Authenticator {
-  readonly #proved = new Map<string, Identity>();
+  readonly #verified = new Map<string, Identity>();
   readonly #checking = new Map<string, Promise<Identity>>();
 
   /**
@@ -40,9 +40,9 @@ export class CredentialsAuthenticator implements Authenticator {
       throw noCredentials();
     }
     const key = createHash('sha256').update(authorization).digest('base64');
-    const known = this.#proved.get(key);
+    const known = this.#verified.get(key);
     if (known?.isValid() === true) return known;
-    this.#proved.delete(key);
+    this.#verified.delete(key);
     const running = this.#checking.get(key);
     if (running !== undefined) return running;
     if (this.#checking.size >= MAX_CHECKS) return this.#whenFree(authorization);
@@ -74,8 +74,8 @@ export class CredentialsAuthenticator implements Authenticator {
     const mechanism = this.mechanisms.find((one) => one.scheme === scheme && one.takes?.(value) !== false);
     if (mechanism === undefined) throw notAuthenticated();
     const identity = await mechanism.authenticate(value);
-    if (this.#proved.size >= MAX_REMEMBERED) this.#proved.clear();
-    this.#proved.set(key, identity);
+    if (this.#verified.size >= MAX_REMEMBERED) this.#verified.clear();
+    this.#verified.set(key, identity);
     return identity;
   }
 }

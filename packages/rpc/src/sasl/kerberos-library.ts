@@ -21,10 +21,10 @@ export function loadKerberos(): KerberosLibrary {
   try {
     return require(name) as KerberosLibrary;
   } catch (error) {
-    const why = error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error);
+    const reason = error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error);
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `GSSAPI requires the npm package kerberos to be installed alongside Barnabas (npm install kerberos): ${why}`,
+      `GSSAPI requires the npm package kerberos to be installed alongside Barnabas (npm install kerberos): ${reason}`,
     );
   }
 }

@@ -30,12 +30,12 @@ export function clientCredentialsLogin(credentials: ClientCredentials): TokenLog
       throw new BarnabasError('NETWORK_EXCEPTION', `Cannot get a token from ${url}: ${String(cause)}`);
     }
     const text = await response.text();
-    const { access_token: token, expires_in: lifetime, ...said } = fieldsOf(text);
+    const { access_token: token, expires_in: lifetime, ...fields } = fieldsOf(text);
     if (response.ok && typeof token === 'string' && /^[\w.~+/=-]+$/.test(token)) {
-      return { token, lifetimeMs: 1000 * (Number(lifetime) || leftOf(token) || DEFAULT_LIFETIME_S) };
+      return { token, lifetimeMs: 1000 * (Number(lifetime) || remainingLifetimeOf(token) || DEFAULT_LIFETIME_S) };
     }
-    const why = said['error_description'] ?? said['error'] ?? (response.ok ? 'the response has no token' : '');
-    const message = `Cannot get a token from ${url}: HTTP ${response.status} ${String(why)}`.trimEnd();
+    const reason = fields['error_description'] ?? fields['error'] ?? (response.ok ? 'the response has no token' : '');
+    const message = `Cannot get a token from ${url}: HTTP ${response.status} ${String(reason)}`.trimEnd();
     // A server error may be transient, but a rejection is permanent.
     throw new BarnabasError(response.status >= 500 ? 'NETWORK_EXCEPTION' : 'SASL_AUTHENTICATION_FAILED', message);
   });
@@ -60,7 +60,7 @@ function fieldsOf(text: string): Readonly<Record<string, unknown>> {
 }
 
 /** Returns the seconds until a JWT expires, or 0 for any other token. */
-function leftOf(token: string): number {
+function remainingLifetimeOf(token: string): number {
   const { exp } = fieldsOf(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString());
   return typeof exp === 'number' ? Math.max(1, exp - Date.now() / 1000) : 0;
 }

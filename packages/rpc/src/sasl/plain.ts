@@ -20,7 +20,7 @@ export interface ScramUsers {
 }
 
 /** Returns the principal that a user's credentials in the metadata log authenticate. */
-export function provedBy(users: ScramUsers, user: string): Pick<Identity, 'principal' | 'isByToken'> {
+export function authenticatedBy(users: ScramUsers, user: string): Pick<Identity, 'principal' | 'isByToken'> {
   const owner = users.ownerOf?.(user);
   return owner === undefined ? { principal: `User:${user}` } : { principal: owner, isByToken: true };
 }
@@ -49,7 +49,7 @@ export class PlainMechanism {
     const { users } = this;
     if (stored === undefined || users === undefined) throw notAuthenticated();
     return {
-      ...provedBy(users, user),
+      ...authenticatedBy(users, user),
       isValid: () => users.credentialsOf(user).some((one) => one.storedKey.equals(stored.storedKey)),
     };
   }

@@ -78,9 +78,9 @@ export function serverFinal(
     const signature = hmac(mechanism, storedKey, signed);
     return proof.length === signature.length && timingSafeEqual(hash(mechanism, xor(proof, signature)), storedKey);
   };
-  const proved = [credential, credential.normalized ?? credential].filter(isProof)[0];
-  if (proved === undefined) throw notAuthenticated();
-  return `v=${hmac(mechanism, proved.serverKey, signed).toString('base64')}`;
+  const authenticated = [credential, credential.normalized ?? credential].filter(isProof)[0];
+  if (authenticated === undefined) throw notAuthenticated();
+  return `v=${hmac(mechanism, authenticated.serverKey, signed).toString('base64')}`;
 }
 
 /** The client's side of one exchange. */
@@ -99,26 +99,27 @@ export class ScramClient {
     this.first = `n,,${this.#bare}`;
   }
 
-  async final(answer: string): Promise<string> {
-    const [, nonce, salt, iterationsText] = SERVER_FIRST.exec(answer) ?? [];
+  async final(response: string): Promise<string> {
+    const [, nonce, salt, iterationsText] = SERVER_FIRST.exec(response) ?? [];
     const iterations = Number(iterationsText);
     // A rogue server must not choose the whole nonce, or an iteration count that weakens the password or stalls the
     // client.
-    const isFair = iterations >= MIN_ITERATIONS && iterations <= MAX_ITERATIONS;
-    if (nonce === undefined || salt === undefined || !nonce.startsWith(this.nonce) || !isFair) throw notAuthenticated();
+    const isInRange = iterations >= MIN_ITERATIONS && iterations <= MAX_ITERATIONS;
+    if (nonce === undefined || salt === undefined || !nonce.startsWith(this.nonce) || !isInRange)
+      throw notAuthenticated();
     const { mechanism } = this;
     const salted = await saltedPassword({ mechanism, salt: Buffer.from(salt, 'base64'), iterations }, this.password);
     const clientKey = hmac(mechanism, salted, 'Client Key');
     const withoutProof = `c=biws,r=${nonce}`;
-    const signed = `${this.#bare},${answer},${withoutProof}`;
+    const signed = `${this.#bare},${response},${withoutProof}`;
     const proof = xor(clientKey, hmac(mechanism, hash(mechanism, clientKey), signed));
     this.#serverSignature = hmac(mechanism, hmac(mechanism, salted, 'Server Key'), signed).toString('base64');
     return `${withoutProof},p=${proof.toString('base64')}`;
   }
 
   /** Throws unless the server has proved that it also knows the credential. */
-  check(answer: string): void {
-    const [signature] = answer.split(',', 1);
+  check(response: string): void {
+    const [signature] = response.split(',', 1);
     if (this.#serverSignature === undefined || signature !== `v=${this.#serverSignature}`) throw notAuthenticated();
   }
 }

@@ -15,10 +15,10 @@ import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Identity } from '../admission.js';
 import { service } from '../role.js';
 import type { ServiceRegistration } from '../role.js';
-import type { SaslAnswer, SaslExchange, SaslMechanism } from './connection-login.js';
+import type { SaslResponse, SaslExchange, SaslMechanism } from './connection-login.js';
 import type { Mechanism } from './credentials-authenticator.js';
 import { notAuthenticated } from './errors.js';
-import { provedBy } from './plain.js';
+import { authenticatedBy } from './plain.js';
 import type { ScramUsers } from './plain.js';
 import { MIN_ITERATIONS, SCRAM_MECHANISMS } from './scram-credential.js';
 import type { ScramCredential, ScramMechanism } from './scram-credential.js';
@@ -42,8 +42,8 @@ export interface ScramServiceOptions {
   readonly onRefused?: (user?: string) => void;
 }
 
-const STEP_MS = 30_000;
-const TOKEN_MS = 3_600_000;
+const STEP_TIMEOUT_MS = 30_000;
+const TOKEN_LIFETIME_MS = 3_600_000;
 const PREFIX = 'scram.';
 
 /** The time of the first step, at the end of the nonce in the server-first-message. */
@@ -97,7 +97,7 @@ export class ScramService implements Mechanism {
     const isValid = () =>
       this.#now() < until && this.#credential(user, mechanism)?.storedKey.equals(credential.storedKey) === true;
     if (!isValid()) throw notAuthenticated();
-    return { ...provedBy(this.options.users, user), isValid };
+    return { ...authenticatedBy(this.options.users, user), isValid };
   }
 
   /** SCRAM for a connection, which keeps the exchange's state on the server. */
@@ -105,7 +105,7 @@ export class ScramService implements Mechanism {
     const { users } = this.options;
     const begin = (knownUser?: string): SaslExchange => {
       let step: Step | undefined;
-      const answer = async (bytes: Buffer): Promise<SaslAnswer> => {
+      const answer = async (bytes: Buffer): Promise<SaslResponse> => {
         const message = bytes.toString('utf8');
         if (step === undefined) {
           step = this.#begin(mechanism, message, knownUser);
@@ -114,7 +114,7 @@ export class ScramService implements Mechanism {
         const { text, credential } = this.#finish(step, message);
         const { user } = step;
         const isValid = () => this.#credential(user, mechanism)?.storedKey.equals(credential.storedKey) === true;
-        return { message: Buffer.from(text), isDone: true, identity: { ...provedBy(users, user), isValid } };
+        return { message: Buffer.from(text), isDone: true, identity: { ...authenticatedBy(users, user), isValid } };
       };
       return { answer };
     };
@@ -146,19 +146,23 @@ export class ScramService implements Mechanism {
   #begin(mechanism: ScramMechanism, message: string, knownUser?: string): Step {
     const client = readClientFirst(message, knownUser);
     const nonce = `${randomBytes(18).toString('base64')}~${Math.floor(this.#now())}`;
-    const answer = serverFirst(client, this.#credential(client.user, mechanism) ?? this.#imagined(client.user), nonce);
+    const response = serverFirst(
+      client,
+      this.#credential(client.user, mechanism) ?? this.#fakeCredential(client.user),
+      nonce,
+    );
     const { user, header, bare } = client;
-    return { mechanism, user, header, clientFirstBare: bare, serverFirst: answer };
+    return { mechanism, user, header, clientFirstBare: bare, serverFirst: response };
   }
 
   #finish(step: Step, message: string): { readonly text: string; readonly credential: ScramCredential } {
     const credential = this.#credential(step.user, step.mechanism);
     const ageMs = this.#now() - Number(ISSUED_AT.exec(step.serverFirst)?.[1]);
     if (Number.isNaN(ageMs)) throw notAuthenticated();
-    if (Math.abs(ageMs) > STEP_MS) {
+    if (Math.abs(ageMs) > STEP_TIMEOUT_MS) {
       throw new BarnabasError(
         'SASL_AUTHENTICATION_FAILED',
-        `The SCRAM exchange has expired: its first step was ${ageMs} ms ago, and the limit is ${STEP_MS} ms. Start again, and check that the clocks of the nodes agree.`,
+        `The SCRAM exchange has expired: its first step was ${ageMs} ms ago, and the limit is ${STEP_TIMEOUT_MS} ms. Start again, and check that the clocks of the nodes agree.`,
       );
     }
     // Check the proof even for an unknown user, to keep the timing constant.
@@ -175,21 +179,21 @@ export class ScramService implements Mechanism {
 
   #second(mechanism: ScramMechanism, message: string, state: string): v1.AuthenticateResponse {
     const step = { ...readState(state), mechanism };
-    const { text: answer, credential } = this.#finish(step, message);
-    const token: Token = { user: step.user, mechanism, until: this.#now() + TOKEN_MS };
+    const { text: response, credential } = this.#finish(step, message);
+    const token: Token = { user: step.user, mechanism, until: this.#now() + TOKEN_LIFETIME_MS };
     const text = write(token);
     return {
-      message: answer,
+      message: response,
       state: '',
       token: `${PREFIX}${text}.${sign(text, tokenKey(credential))}`,
-      lifetimeMs: TOKEN_MS,
+      lifetimeMs: TOKEN_LIFETIME_MS,
     };
   }
 
   #describe(names: readonly string[]): v1.User[] {
     const { users } = this.options;
-    const asked = names.length > 0 ? [...new Set(names)] : [...users.users()];
-    return asked
+    const requested = names.length > 0 ? [...new Set(names)] : [...users.users()];
+    return requested
       .filter((name) => users.ownerOf?.(name) === undefined)
       .map((name) => ({
         name,
@@ -207,7 +211,7 @@ export class ScramService implements Mechanism {
   }
 
   /** Gives an unknown user a stable salt, just as a real user has. */
-  #imagined(user: string): Pick<ScramCredential, 'salt' | 'iterations'> {
+  #fakeCredential(user: string): Pick<ScramCredential, 'salt' | 'iterations'> {
     return {
       salt: createHmac('sha256', this.#secret).update(user).digest().subarray(0, 16),
       iterations: MIN_ITERATIONS,

@@ -86,15 +86,15 @@ export function kerberosLogin(service: string, library: KerberosLibrary = loadKe
   return new TokenLogin(async (authentication) => {
     const context = await library.initializeClient(name);
     const message = await context.step('').catch((error: unknown) => {
-      const why = error instanceof Error ? error.message : String(error);
+      const reason = error instanceof Error ? error.message : String(error);
       throw new BarnabasError(
         'SASL_AUTHENTICATION_FAILED',
-        `Cannot get a Kerberos ticket for ${service} (run kinit): ${why}`,
+        `Cannot get a Kerberos ticket for ${service} (run kinit): ${reason}`,
       );
     });
-    const answer = await authentication.authenticate({ mechanism: 'GSSAPI', message: message ?? '', state: '' });
+    const response = await authentication.authenticate({ mechanism: 'GSSAPI', message: message ?? '', state: '' });
     // The server proves that it has the keytab.
-    if (!context.contextComplete) await context.step(answer.message);
-    return answer;
+    if (!context.contextComplete) await context.step(response.message);
+    return response;
   });
 }

@@ -69,7 +69,7 @@ interface Loaded {
 export class CertificateStore {
   #loaded: Loaded;
   /** The last load error, kept so that it is reported only once. */
-  #refused: string | undefined;
+  #rejected: string | undefined;
   #timer: Timer | undefined;
   #closed = false;
   #warnedOfExpiry = false;
@@ -86,7 +86,7 @@ export class CertificateStore {
       help: 'Days until the certificate in use expires.',
       labels: ['listener'],
     });
-    this.#tellDaysLeft();
+    this.#reportDaysLeft();
     this.#schedule();
   }
 
@@ -107,27 +107,27 @@ export class CertificateStore {
 
   /** Reloads the files immediately. */
   refresh(): void {
-    this.#tellDaysLeft();
+    this.#reportDaysLeft();
     let loaded: Loaded;
     try {
       loaded = load(this.options.sources);
     } catch (error) {
       const text = error instanceof Error ? error.message : String(error);
-      if (this.#refused !== text) {
+      if (this.#rejected !== text) {
         this.#logger.warn('Failed to load renewed certificates; the previous ones remain in use', {
           action: 'fix the files; they are reloaded automatically',
           listener: this.options.name,
           reason: text,
         });
       }
-      this.#refused = text;
+      this.#rejected = text;
       return;
     }
-    this.#refused = undefined;
+    this.#rejected = undefined;
     if (loaded.digest === this.#loaded.digest) return;
     this.#loaded = loaded;
     this.#warnedOfExpiry = false;
-    this.#tellDaysLeft();
+    this.#reportDaysLeft();
     this.#logger.info('Loaded renewed certificates', {
       listener: this.options.name,
       expires: loaded.expiresAt === undefined ? undefined : new Date(loaded.expiresAt).toISOString(),
@@ -150,7 +150,7 @@ export class CertificateStore {
     });
   }
 
-  #tellDaysLeft(): void {
+  #reportDaysLeft(): void {
     const { expiresAt } = this.#loaded;
     if (expiresAt === undefined) return;
     const days = (expiresAt - Date.now()) / DAY_MS;
@@ -175,14 +175,15 @@ function load(sources: CertificateSources): Loaded {
     (sources.truststoreLocation === undefined
       ? undefined
       : read(sources.truststoreLocation, 'ssl.truststore.location'));
-  const authorities = pemsIn(trusted ?? '', 'certificate').join('\n') || undefined;
-  if (trusted !== undefined && authorities === undefined) throw unusable('the truststore contains no PEM certificate');
+  const caCertificates = pemsIn(trusted ?? '', 'certificate').join('\n') || undefined;
+  if (trusted !== undefined && caCertificates === undefined)
+    throw unusable('the truststore contains no PEM certificate');
   const hasKeystore =
     sources.keystoreLocation !== undefined || sources.certificateChain !== undefined || sources.key !== undefined;
   if (hasKeystore && chain === undefined) throw unusable('the keystore contains no PEM certificate');
   if (hasKeystore && key === undefined) throw unusable('the keystore contains no PEM private key');
   const material: TlsMaterial = {
-    ...(authorities === undefined ? {} : { ca: Buffer.from(authorities) }),
+    ...(caCertificates === undefined ? {} : { ca: Buffer.from(caCertificates) }),
     ...(chain === undefined || key === undefined ? {} : { cert: Buffer.from(chain), key: Buffer.from(key) }),
     ...(sources.keyPassword === undefined ? {} : { passphrase: sources.keyPassword }),
   };

@@ -22,7 +22,7 @@ const SUITES = {
 export type CipherSuite = keyof typeof SUITES;
 export const CIPHER_SUITES = Object.keys(SUITES) as [CipherSuite, ...CipherSuite[]];
 
-export interface TlsChoice {
+export interface TlsSelection {
   /** Default: TLS 1.2 and 1.3. */
   readonly versions?: readonly TlsVersion[] | undefined;
   /** Defaults to Node.js's default suites. */
@@ -37,7 +37,7 @@ export interface TlsRange {
 }
 
 /** Disables any TLS version for which no suite is listed. Throws INVALID_CONFIG if no version remains. */
-export function tlsRange({ versions = TLS_VERSIONS, cipherSuites = [] }: TlsChoice): TlsRange {
+export function tlsRange({ versions = TLS_VERSIONS, cipherSuites = [] }: TlsSelection): TlsRange {
   const isUsed = (version: TlsVersion): boolean =>
     versions.includes(version) &&
     (cipherSuites.length === 0 || cipherSuites.some((suite) => versionOf(suite) === version));

@@ -28,7 +28,7 @@ export interface ConnectionServerOptions {
   /**
    * Clients request TLS within their protocol. Each connection is handed over as plaintext, and `secure` upgrades it.
    */
-  readonly isAskedForTls?: boolean | undefined;
+  readonly requestsTls?: boolean | undefined;
   readonly logger: Logger;
   readonly onConnection: (socket: Socket, peer: PeerFacts) => void;
 }
@@ -36,7 +36,7 @@ export interface ConnectionServerOptions {
 /** The timeout for a TLS handshake, and for the first byte if that decides whether TLS is used. */
 const HANDSHAKE_MS = 30_000;
 /** Clients retry several times per second, so log at most one line per host in this interval. */
-const QUIET_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 const MAX_REMEMBERED_HOSTS = 1_000;
 /** The type of a TLS handshake record (RFC 8446, 5.1). No other supported protocol begins with this byte. */
 const TLS_HANDSHAKE = 22;
@@ -45,7 +45,7 @@ export class ConnectionServer {
   readonly #server: Server;
   readonly #tls: TlsServer | undefined;
   readonly #sockets = new Set<Socket>();
-  readonly #toldAt = new Map<string, number>();
+  readonly #lastLoggedAt = new Map<string, number>();
   #stopRenewing: (() => void) | undefined;
 
   constructor(private readonly options: ConnectionServerOptions) {
@@ -92,8 +92,8 @@ export class ConnectionServer {
   #accept(socket: Socket): void {
     this.#follow(socket);
     const secure = this.#tls;
-    if (secure === undefined || this.options.isAskedForTls === true) {
-      this.#handOver(socket);
+    if (secure === undefined || this.options.requestsTls === true) {
+      this.#handOff(socket);
       return;
     }
     if (this.options.tls?.acceptsPlaintext !== true) {
@@ -113,8 +113,8 @@ export class ConnectionServer {
       }
       // During a migration to TLS, this shows which hosts still use plaintext.
       const { address } = peerOf(socket);
-      if (this.#isToldNow(address)) this.options.logger.info('Accepted a connection without TLS', { host: address });
-      this.#handOver(socket);
+      if (this.#shouldLog(address)) this.options.logger.info('Accepted a connection without TLS', { host: address });
+      this.#handOff(socket);
     });
   }
 
@@ -129,13 +129,13 @@ export class ConnectionServer {
     this.#stopRenewing = certificates.onChange(() => server.setSecureContext(contextOptions(tls)));
     server.on('secureConnection', (socket) => {
       this.#follow(socket);
-      this.#handOver(socket);
+      this.#handOff(socket);
     });
     server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
       const { address } = peerOf(socket);
       // Load balancer probes connect and disconnect immediately.
       const hasLeft = error.code === 'ECONNRESET';
-      if (!hasLeft && this.#isToldNow(address)) {
+      if (!hasLeft && this.#shouldLog(address)) {
         this.options.logger.warn('Failed to complete a TLS handshake with a client', {
           action:
             "check that the client uses TLS, trusts this listener's CA, and presents a certificate if one is required",
@@ -148,7 +148,7 @@ export class ConnectionServer {
     return server;
   }
 
-  #handOver(socket: Socket): void {
+  #handOff(socket: Socket): void {
     this.options.onConnection(socket, peerOf(socket));
   }
 
@@ -158,11 +158,11 @@ export class ConnectionServer {
     socket.on('error', () => undefined).once('close', () => this.#sockets.delete(socket));
   }
 
-  #isToldNow(host: string): boolean {
+  #shouldLog(host: string): boolean {
     const now = performance.now();
-    if (now - (this.#toldAt.get(host) ?? -QUIET_MS) < QUIET_MS) return false;
-    if (this.#toldAt.size >= MAX_REMEMBERED_HOSTS) this.#toldAt.clear();
-    this.#toldAt.set(host, now);
+    if (now - (this.#lastLoggedAt.get(host) ?? -LOG_INTERVAL_MS) < LOG_INTERVAL_MS) return false;
+    if (this.#lastLoggedAt.size >= MAX_REMEMBERED_HOSTS) this.#lastLoggedAt.clear();
+    this.#lastLoggedAt.set(host, now);
     return true;
   }
 }

@@ -12,7 +12,7 @@ import { CallCredentials, ChannelCredentials, ServerCredentials } from '@grpc/gr
 import type { experimental } from '@grpc/grpc-js';
 import type { TlsMaterial } from './certificate-store.js';
 import { tlsRange } from './cipher-suites.js';
-import type { TlsChoice } from './cipher-suites.js';
+import type { TlsSelection } from './cipher-suites.js';
 
 /** The part of CertificateStore that credentials use. */
 export interface CertificateSource {
@@ -25,7 +25,7 @@ export interface CertificateSource {
 export type ClientAuth = 'none' | 'requested' | 'required';
 
 /** A server's TLS settings. */
-export interface ListenerTls extends TlsChoice {
+export interface ListenerTls extends TlsSelection {
   readonly certificates: CertificateSource;
   /** Default `none`. */
   readonly clientAuth?: ClientAuth | undefined;
@@ -34,7 +34,7 @@ export interface ListenerTls extends TlsChoice {
 }
 
 /** A client's TLS settings. */
-export interface ChannelTls extends TlsChoice {
+export interface ChannelTls extends TlsSelection {
   readonly certificates: CertificateSource;
   /** The name expected in the server's certificate, if it differs from the address. */
   readonly serverName?: string | undefined;
@@ -43,7 +43,7 @@ export interface ChannelTls extends TlsChoice {
 }
 
 /** Returns the secure context options for the current certificates. */
-export function contextOptions(tls: TlsChoice & { readonly certificates: CertificateSource }): SecureContextOptions {
+export function contextOptions(tls: TlsSelection & { readonly certificates: CertificateSource }): SecureContextOptions {
   return { ...tls.certificates.current, ...tlsRange(tls) };
 }
 

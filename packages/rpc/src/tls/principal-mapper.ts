@@ -10,7 +10,7 @@ interface Rule {
   /** Undefined for DEFAULT, which accepts every subject unchanged. */
   readonly pattern: RegExp | undefined;
   readonly replacement: string;
-  readonly letters: '' | 'L' | 'U';
+  readonly letterCase: '' | 'L' | 'U';
 }
 
 const RULE = /\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))\s*(?:,|$)/y;
@@ -25,12 +25,12 @@ export class PrincipalMapper {
 
   /** Returns `User:name` for a certificate's subject. Throws SASL_AUTHENTICATION_FAILED if no rule matches. */
   principalOf(subject: string): string {
-    for (const { pattern, replacement, letters } of this.#rules) {
+    for (const { pattern, replacement, letterCase } of this.#rules) {
       const match = pattern?.exec(subject) ?? pattern?.exec(toKafkaSpelling(subject));
       if (pattern !== undefined && match === null) continue;
       const name = match === null || match === undefined ? subject : expand(replacement, match);
-      if (letters === 'L') return `User:${name.toLowerCase()}`;
-      return `User:${letters === 'U' ? name.toUpperCase() : name}`;
+      if (letterCase === 'L') return `User:${name.toLowerCase()}`;
+      return `User:${letterCase === 'U' ? name.toUpperCase() : name}`;
     }
     throw new BarnabasError(
       'SASL_AUTHENTICATION_FAILED',
@@ -51,7 +51,7 @@ function parseRules(text: string): readonly Rule[] {
       rules.push({
         pattern: isDefault === undefined ? new RegExp(`^(?:${pattern})$`) : undefined,
         replacement,
-        letters: letters as Rule['letters'],
+        letterCase: letters as Rule['letterCase'],
       });
     } catch {
       throw malformed(text.slice(at));

@@ -134,7 +134,7 @@ export class BrokerProcess {
       controller: { createInternalTopic: () => Promise.reject(notServing()) },
       // Nor are there groups.
       assignors: [],
-      whenSure: () => undefined,
+      confirmLeadership: () => undefined,
       onFault: (fault) => this.world.fail(fault),
     });
     await this.#node.begin();
@@ -218,8 +218,8 @@ export class BrokerProcess {
     // Some logs then turn between the journal and syncs of their own.
     const minJournaledWrites = 1 + (idleCloseMs % 3);
     // One life of the broker writes files, and the next may only read them.
-    const minFiledBytes = hasValueFiles(idleCloseMs) ? 300 : Infinity;
-    const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minFiledBytes };
+    const minValueFileBytes = hasValueFiles(idleCloseMs) ? 300 : Infinity;
+    const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minValueFileBytes };
     const opening = openLogManager({ ...options, factory, limits, mayUseValueFiles: () => true });
     return opening.then((logs) => this.plant.logs?.(logs, this.world) ?? logs);
   }

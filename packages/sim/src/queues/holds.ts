@@ -56,7 +56,13 @@ export class Holds {
       const decision = dispatch.call(shard, groupId, now);
       for (const { member, entries } of decision.response) {
         for (const { partition, offset, deliveries: deliveryCount, keyHash } of entries) {
-          const at = { groupId, partition: partition.place.partition, offset, deliveryCount, wallMs: now.wallMs };
+          const at = {
+            groupId,
+            partition: partition.sharePartition.partition,
+            offset,
+            deliveryCount,
+            wallMs: now.wallMs,
+          };
           const lockedUntilMs = now.monotonicMs + this.#lockMs(groupId);
           const hold: Hold = { ...at, memberId: member.memberId, keyHash, lockedUntilMs, end: 'none' };
           judge(() => this.#given(hold, now.monotonicMs));
@@ -98,7 +104,7 @@ export class Holds {
       for (const partition of group.partitions()) {
         for (const entry of partition.endedLocks(nowMs)) {
           if (entry.isOnItsWay || entry.holder?.backlog.hasStarted(entry) !== true) continue;
-          const hold = this.#holds.get(`${group.groupId}/${partition.place.partition}/${entry.offset}`);
+          const hold = this.#holds.get(`${group.groupId}/${partition.sharePartition.partition}/${entry.offset}`);
           if (hold?.end === 'none' && hold.lockedUntilMs <= nowMs) hold.end = 'timed out';
         }
       }

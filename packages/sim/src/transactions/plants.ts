@@ -67,7 +67,7 @@ const forgetSequences: ClusterPlant = {
           if (!result.duplicate || !isTransactional || isControl) return result;
           const last = log.producers().find((one) => one.producerId === producerId)?.lastSequence ?? -1;
           setProducerState(again, 0, { producerId, producerEpoch, baseSequence: last + 1 });
-          return log.appendAsLeader(again, { ...options, handedOver: false });
+          return log.appendAsLeader(again, { ...options, ownsBuffer: false });
         },
       }),
     ),

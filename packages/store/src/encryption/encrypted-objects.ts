@@ -19,8 +19,8 @@ const KEY_AT = MARK.length + 2;
 const PAGE_BYTES = 64 * 1024;
 const SEALED_PAGE_BYTES = PAGE_BYTES + SEAL_BYTES;
 /** Yield to the event loop after this many pages. */
-const PAGES_PER_TURN = 32;
-const KNOWN_OBJECTS = 4096;
+const PAGES_PER_STEP = 32;
+const MAX_CACHED_OBJECTS = 4096;
 
 export class EncryptedObjects implements ObjectStore {
   /** Ciphers by object name, least recently used first. Undefined for a plaintext object. */
@@ -42,7 +42,7 @@ export class EncryptedObjects implements ObjectStore {
     for (let page = 0; page < pages; page++) {
       const plain = body.subarray(page * PAGE_BYTES, (page + 1) * PAGE_BYTES);
       sealed.set(cipher.seal(labelOf(name, page), plain), HEADER_BYTES + page * SEALED_PAGE_BYTES);
-      if (page % PAGES_PER_TURN === PAGES_PER_TURN - 1) await turn();
+      if (page % PAGES_PER_STEP === PAGES_PER_STEP - 1) await turn();
     }
     this.#ciphers.delete(name);
     await this.objects.put(name, sealed);
@@ -112,7 +112,7 @@ export class EncryptedObjects implements ObjectStore {
     this.#ciphers.delete(name);
     this.#ciphers.set(name, cipher);
     const [oldest] = this.#ciphers.keys();
-    if (this.#ciphers.size > KNOWN_OBJECTS && oldest !== undefined) this.#ciphers.delete(oldest);
+    if (this.#ciphers.size > MAX_CACHED_OBJECTS && oldest !== undefined) this.#ciphers.delete(oldest);
   }
 }
 

@@ -25,9 +25,9 @@ export const FIRST_KEY = Buffer.alloc(1);
  * A new database rewrites its data key until it reaches this size, because all its data is still in one file, where
  * corruption could hit the key.
  */
-const REPEATED_UNTIL_BYTES = 1024 * 1024;
+const REWRITE_KEY_UNTIL_BYTES = 1024 * 1024;
 /** Encrypted values are longer, so slightly more is read to fill a chunk of the requested size. */
-const LONGER_BY = 1 / 512;
+const SIZE_OVERHEAD = 1 / 512;
 const STEP_BYTES = 1024 * 1024;
 const DAMAGED = 0xff;
 
@@ -50,7 +50,7 @@ export class EncryptedStore implements KeyValueStore {
   #writes = 0;
   #writtenBytes: number;
   /** Serializes changes whose order matters. */
-  #turns: Promise<unknown> = Promise.resolve();
+  #writeQueue: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
   /** Reads in progress, and the subset that may still see the plaintext versions of values. */
   readonly #readers = new Set<symbol>();
@@ -82,7 +82,7 @@ export class EncryptedStore implements KeyValueStore {
     if (keysOnly) return this.#store.readChunk(withoutDataKey(options));
     const entries: Entry[] = [];
     let bytes = 0;
-    const longer = { ...withoutDataKey(options), chunkBytes: chunkBytes + Math.floor(chunkBytes * LONGER_BY) };
+    const longer = { ...withoutDataKey(options), chunkBytes: chunkBytes + Math.floor(chunkBytes * SIZE_OVERHEAD) };
     // Use a single iteration, so that all entries come from one snapshot.
     for await (const chunk of this.#iterate(longer)) {
       for (const { key, value } of chunk) {
@@ -103,7 +103,7 @@ export class EncryptedStore implements KeyValueStore {
 
   write(operations: readonly StoreOperation[], options: WriteOptions): Promise<void> {
     const sealed = operations.map((operation) => this.#seal(operation));
-    if (!this.#takesTurns) return this.#write(sealed, options);
+    if (!this.#serializesWrites) return this.#write(sealed, options);
     const copies = sealed.map((operation) => ({ ...operation, key: Buffer.from(operation.key) }));
     return this.#inTurn(() => this.#write(copies, options));
   }
@@ -125,7 +125,7 @@ export class EncryptedStore implements KeyValueStore {
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#turns.then(() => this.#store.close()).finally(this.parts.onClosed);
+    this.#closing ??= this.#writeQueue.then(() => this.#store.close()).finally(this.parts.onClosed);
     return this.#closing;
   }
 
@@ -188,7 +188,7 @@ export class EncryptedStore implements KeyValueStore {
   }
 
   async #write(sealed: readonly StoreOperation[], options: WriteOptions): Promise<void> {
-    if (sealed.length === 0 || this.#writtenBytes > REPEATED_UNTIL_BYTES) return this.#store.write(sealed, options);
+    if (sealed.length === 0 || this.#writtenBytes > REWRITE_KEY_UNTIL_BYTES) return this.#store.write(sealed, options);
     this.#writes++;
     for (const operation of sealed) this.#writtenBytes += operation.type === 'put' ? operation.value.length : 0;
     const key: StoreOperation = { type: 'put', key: DATA_KEY, value: this.#wrapped };
@@ -203,14 +203,14 @@ export class EncryptedStore implements KeyValueStore {
   }
 
   /** Whether writes are serialized: none may overtake the data key, or change a value that is being encrypted. */
-  get #takesTurns(): boolean {
+  get #serializesWrites(): boolean {
     return !this.isWhole || this.#wrappedBy === undefined;
   }
 
   #inTurn<T>(change: () => Promise<T>): Promise<T> {
-    if (!this.#takesTurns) return change();
-    const turn = this.#turns.then(change);
-    this.#turns = turn.catch(() => undefined);
+    if (!this.#serializesWrites) return change();
+    const turn = this.#writeQueue.then(change);
+    this.#writeQueue = turn.catch(() => undefined);
     return turn;
   }
 

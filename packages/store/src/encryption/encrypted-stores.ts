@@ -10,7 +10,7 @@ import { DATA_KEY, EncryptedStore, FIRST_KEY } from './encrypted-store.js';
 import type { MasterKeys } from './master-keys.js';
 
 /** After this many consecutive failures, assume that another process has the store open. */
-const MAX_REFUSALS = 1000;
+const MAX_FAILURES = 1000;
 /** The number of encryption steps between the compactions that purge the old values from disk. */
 const STEPS_BETWEEN_COMPACTIONS = 64;
 
@@ -38,7 +38,7 @@ export class EncryptedStores implements StoreFactory {
   }
 
   open(location: string, options?: OpenOptions): Promise<KeyValueStore> {
-    return this.#apart([location], () => this.#openStore(location, options));
+    return this.#runExclusive([location], () => this.#openStore(location, options));
   }
 
   async openReadOnly(location: string): Promise<KeyValueStore> {
@@ -46,11 +46,11 @@ export class EncryptedStores implements StoreFactory {
   }
 
   destroy(location: string): Promise<void> {
-    return this.#apart([location], () => this.stores.destroy(location));
+    return this.#runExclusive([location], () => this.stores.destroy(location));
   }
 
   async salvage(location: string): Promise<void> {
-    await this.#apart([location], async () => this.stores.salvage?.(location));
+    await this.#runExclusive([location], async () => this.stores.salvage?.(location));
   }
 
   list(directory: string): Promise<string[]> {
@@ -58,11 +58,11 @@ export class EncryptedStores implements StoreFactory {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return this.#apart([from, to], () => this.stores.rename(from, to));
+    return this.#runExclusive([from, to], () => this.stores.rename(from, to));
   }
 
   copy(from: string, to: string, signal?: AbortSignal): Promise<number> {
-    return this.#apart([from, to], () => {
+    return this.#runExclusive([from, to], () => {
       this.locations.copies.add(to);
       return this.stores.copy(from, to, signal);
     });
@@ -90,8 +90,8 @@ export class EncryptedStores implements StoreFactory {
     let from: Buffer | undefined = FIRST_KEY;
     /** Old values below this key have been purged from disk. */
     let compactedTo: Buffer = FIRST_KEY;
-    let isToCompact = false;
-    let refusals = 0;
+    let shouldCompact = false;
+    let failures = 0;
     const { open, busy, copies } = this.locations;
     try {
       for (let steps = 1; ; await pause()) {
@@ -99,29 +99,29 @@ export class EncryptedStores implements StoreFactory {
         if (busy.has(location) || (isOpen && !open.has(location))) continue;
         try {
           const store: KeyValueStore = open.get(location) ?? (await this.#openToRenew(location));
-          refusals = 0;
+          failures = 0;
           if (!(store instanceof EncryptedStore) || store.isRenewed) return true;
-          if (isToCompact) {
+          if (shouldCompact) {
             if (store.hasOldReaders) continue;
             await store.compactRange({ gte: compactedTo, ...(from === undefined ? {} : { lt: from }) });
             compactedTo = from ?? compactedTo;
-            isToCompact = false;
+            shouldCompact = false;
           } else if (store.isWhole || from === undefined) {
             await store.finishRenewal();
             return true;
           } else {
             from = await store.encryptFrom(from);
-            isToCompact = from === undefined || steps++ % STEPS_BETWEEN_COMPACTIONS === 0;
+            shouldCompact = from === undefined || steps++ % STEPS_BETWEEN_COMPACTIONS === 0;
           }
         } catch (error) {
           if (!(error instanceof StoreError)) throw error;
           if (error.kind === 'not-found' || error.kind === 'not-a-directory') return true;
           // The store's user is closing it, or has just opened it.
-          if ((error.kind !== 'closed' && error.kind !== 'locked') || ++refusals > MAX_REFUSALS) throw error;
+          if ((error.kind !== 'closed' && error.kind !== 'locked') || ++failures > MAX_FAILURES) throw error;
         }
       }
     } finally {
-      await this.#giveBack(location);
+      await this.#release(location);
     }
   }
 
@@ -148,14 +148,14 @@ export class EncryptedStores implements StoreFactory {
     return opening;
   }
 
-  async #giveBack(location: string): Promise<void> {
+  async #release(location: string): Promise<void> {
     const opening = this.locations.renewed.get(location);
     const store = await opening?.catch(() => undefined);
     await store?.close();
     if (this.locations.renewed.get(location) === opening) this.locations.renewed.delete(location);
   }
 
-  async #apart<T>(locations: readonly string[], work: () => Promise<T>): Promise<T> {
+  async #runExclusive<T>(locations: readonly string[], work: () => Promise<T>): Promise<T> {
     const count = (location: string, by: number): void => {
       const now = (this.locations.busy.get(location) ?? 0) + by;
       if (now > 0) this.locations.busy.set(location, now);
@@ -164,7 +164,7 @@ export class EncryptedStores implements StoreFactory {
     for (const location of locations) count(location, 1);
     try {
       for (const location of locations) {
-        await this.#giveBack(location);
+        await this.#release(location);
         this.locations.copies.delete(location);
       }
       return await work();
@@ -195,18 +195,18 @@ export class EncryptedStores implements StoreFactory {
   /** Decrypts the entries around lost writes in an error, because the store's owner expects plaintext. */
   async #readable(location: string, error: unknown): Promise<unknown> {
     if (!(error instanceof StoreError) || error.neighbours === undefined) return error;
-    const picture = await this.openReadOnly(location).catch(() => undefined);
-    if (picture === undefined) return error;
+    const readOnlyCopy = await this.openReadOnly(location).catch(() => undefined);
+    if (readOnlyCopy === undefined) return error;
     try {
       const { before, after } = error.neighbours;
-      const readable = async (key: Buffer) => ({ key, value: (await picture.get(key)) ?? DATA_KEY });
+      const readable = async (key: Buffer) => ({ key, value: (await readOnlyCopy.get(key)) ?? DATA_KEY });
       const neighbours = {
         ...(before === undefined ? {} : { before: await readable(before.key) }),
         ...(after === undefined ? {} : { after: await readable(after.key) }),
       };
       return new StoreError(error.kind, error.message, location, { cause: error, neighbours });
     } finally {
-      await picture.close();
+      await readOnlyCopy.close();
     }
   }
 }

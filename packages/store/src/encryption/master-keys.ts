@@ -122,7 +122,7 @@ export class MasterKeys {
     const name = wrapped.toString('latin1', 3, nonceAt - CHECK_BYTES);
     const master = this.#keys.get(name);
     if (master === undefined) throw missingKey(location, name, this.current);
-    if (!checkOf(master).equals(wrapped.subarray(nonceAt - CHECK_BYTES, nonceAt))) throw otherKey(location, name);
+    if (!checkOf(master).equals(wrapped.subarray(nonceAt - CHECK_BYTES, nonceAt))) throw wrongKey(location, name);
     const keyAt = nonceAt + NONCE_BYTES;
     const decipher = createDecipheriv(CIPHER, master, wrapped.subarray(nonceAt, keyAt), { authTagLength: TAG_BYTES });
     decipher.setAAD(wrapped.subarray(0, nonceAt));
@@ -146,14 +146,14 @@ function damagedKey(location: string): StoreError {
 }
 
 function missingKey(location: string, name: string, current: string | undefined): StoreError {
-  const why =
+  const reason =
     current === undefined
       ? `but no keys were provided: specify a key file that contains it (${SETTING}, or a command's --encryption-keys option)`
       : `which was not provided: add it to the key file after ${current} (${SETTING})`;
-  return new StoreError('wrong-key', `${location} is encrypted with the key ${name}, ${why}`, location);
+  return new StoreError('wrong-key', `${location} is encrypted with the key ${name}, ${reason}`, location);
 }
 
-function otherKey(location: string, name: string): StoreError {
+function wrongKey(location: string, name: string): StoreError {
   const text = `${location} was encrypted with a different value of the key ${name}: restore the previous value of ${name}, and give the new key a new name (${SETTING})`;
   return new StoreError('wrong-key', text, location);
 }

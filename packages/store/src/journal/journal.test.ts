@@ -147,7 +147,7 @@ describe('in memory, with machines that die', () => {
               await other.close();
               await world.stores.destroy(at(one.store));
               await world.stores.rename('/d/aside', at(one.store));
-            } else if (one.do === 'tidy') await world.stores.tidy();
+            } else if (one.do === 'tidy') await world.stores.maintain();
             else if (one.do === 'stop' || one.do === 'crash') {
               if (one.do === 'stop') {
                 for (const name of [...open.keys()]) await closed(name);
@@ -229,7 +229,7 @@ describe('in memory, with machines that die', () => {
     for (let key = 0; key < 100; key++) await one.write([put(key, 'x')], SYNCED);
     expect((await one.get(keyOf(42)))?.toString()).toBe('x');
     expect(write).not.toHaveBeenCalled();
-    await stores.tidy();
+    await stores.maintain();
     expect(write.mock.calls.map(([operations]) => operations.length)).toEqual([100]);
   });
 
@@ -252,14 +252,14 @@ describe('in memory, with machines that die', () => {
       const one = await world.stores.open(at(1));
       await one.sync();
       for (let key = 0; key < 5; key++) await one.write([put(key, 'kept')], SYNCED);
-      await world.stores.tidy();
+      await world.stores.maintain();
       return { ...world, memory, disk, one, expected: [0, 1, 2, 3, 4].map((key) => `${key}=kept`) };
     }
 
     test('the failure is final and reported once, and a reopened store gets the puts again', async () => {
       const { stores, failures, disk, one, expected } = await failing();
       disk.isBroken = false;
-      await stores.tidy();
+      await stores.maintain();
       expect(failures).toEqual([at(1)]);
       await expect(one.write([put(5, 'x')], SYNCED)).rejects.toThrow('EIO');
       await expect(one.sync()).rejects.toThrow('EIO');

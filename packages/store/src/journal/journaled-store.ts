@@ -26,7 +26,7 @@ export class JournaledStore implements KeyValueStore {
   #directAppends = 0;
   /** Unsynced appends so far, and how many of them were synced since. The previous process may have left one. */
   #unsynced = 1;
-  #syncedOfThem = 0;
+  #syncedCount = 0;
   #lastJournaled: Promise<void> = Promise.resolve();
   #closing: Promise<void> | undefined;
 
@@ -36,7 +36,7 @@ export class JournaledStore implements KeyValueStore {
   ) {}
 
   async get(key: Uint8Array): Promise<Buffer | undefined> {
-    this.#mustBeUsable();
+    this.#checkUsable();
     const [pending] = this.database.pending.readChunk({ gte: key, limit: 1, chunkBytes: 1 }).entries;
     return pending?.key.equals(key) === true ? pending.value : this.database.read((store) => store.get(key));
   }
@@ -51,8 +51,8 @@ export class JournaledStore implements KeyValueStore {
   async readChunk(options: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }> {
     const { pending } = this.database;
     for (let range = options; ; ) {
-      this.#mustBeUsable();
-      const boundary = pending.isReachedBy(range) ? pending.firstKey : undefined;
+      this.#checkUsable();
+      const boundary = pending.overlaps(range) ? pending.firstKey : undefined;
       if (boundary === undefined) return this.database.read((store) => store.readChunk(range));
       if (range.gte !== undefined && boundary.compare(range.gte) <= 0) return pending.readChunk(range);
       if (range.reverse === true) return { entries: pending.readChunk(range).entries, done: false };
@@ -82,7 +82,7 @@ export class JournaledStore implements KeyValueStore {
     const { database } = this;
     if (options.appends !== true || operations.length === 0) return this.#change(operations.map(copyOf), options);
     const isUsable = this.#closing === undefined && database.failure === undefined;
-    const mayJournal = options.sync !== false && this.#syncedOfThem === this.#unsynced;
+    const mayJournal = options.sync !== false && this.#syncedCount === this.#unsynced;
     if (!isUsable || !mayJournal || !this.options.isJournaled(sizeOf(operations)) || this.#directAppends > 0) {
       return this.#appendDirectly(operations, options);
     }
@@ -93,22 +93,22 @@ export class JournaledStore implements KeyValueStore {
   }
 
   async sync(): Promise<void> {
-    this.#mustBeUsable();
+    this.#checkUsable();
     const unsynced = this.#unsynced;
     await this.#lastJournaled;
     await this.database.write((store) => store.sync());
-    this.#syncedOfThem = unsynced;
+    this.#syncedCount = unsynced;
   }
 
   async clear(range: KeyRange): Promise<void> {
-    this.#mustBeUsable();
+    this.#checkUsable();
     const { lowestKey } = this.database;
     if (lowestKey !== undefined && (range.lt === undefined || lowestKey.compare(range.lt) < 0)) await this.#settle();
     await this.database.write((store) => store.clear(range));
   }
 
   async compactRange(range: KeyRange): Promise<void> {
-    this.#mustBeUsable();
+    this.#checkUsable();
     await this.database.write((store) => store.compactRange(range));
   }
 
@@ -123,11 +123,11 @@ export class JournaledStore implements KeyValueStore {
   }
 
   async #appendDirectly(operations: readonly StoreOperation[], options: WriteOptions): Promise<void> {
-    this.#mustBeUsable();
+    this.#checkUsable();
     const { database } = this;
     const unsynced = this.#unsynced;
     // A synced append also promises the appends before it. The journal's are synced by the flush.
-    const sync = options.sync === false ? false : this.#syncedOfThem < unsynced ? true : 'this';
+    const sync = options.sync === false ? false : this.#syncedCount < unsynced ? true : 'this';
     this.#directAppends++;
     try {
       if (database.pending.length > 0 || !database.isIdle) await this.#flush();
@@ -136,11 +136,11 @@ export class JournaledStore implements KeyValueStore {
       this.#directAppends--;
     }
     if (sync === false) this.#unsynced++;
-    else if (sync === true) this.#syncedOfThem = unsynced;
+    else if (sync === true) this.#syncedCount = unsynced;
   }
 
   async #change(operations: readonly StoreOperation[], options: WriteOptions): Promise<void> {
-    this.#mustBeUsable();
+    this.#checkUsable();
     const { lowestKey } = this.database;
     if (lowestKey !== undefined && operations.some(({ key }) => lowestKey.compare(key) <= 0)) await this.#settle();
     await this.database.write((store) => store.write(operations, options));
@@ -149,8 +149,8 @@ export class JournaledStore implements KeyValueStore {
   readonly #flush = (): Promise<void> => this.database.enqueue(() => this.database.flush());
 
   async #flushIfReached(range: KeyRange): Promise<void> {
-    this.#mustBeUsable();
-    if (this.database.pending.isReachedBy(range)) await this.#flush();
+    this.#checkUsable();
+    if (this.database.pending.overlaps(range)) await this.#flush();
   }
 
   /** Afterwards the keys that were appended so far may be changed. */
@@ -161,7 +161,7 @@ export class JournaledStore implements KeyValueStore {
     });
   }
 
-  #mustBeUsable(): void {
+  #checkUsable(): void {
     const { failure, location } = this.database;
     if (this.#closing !== undefined) throw new StoreError('closed', `the database at ${location} is closed`, location);
     if (failure !== undefined) throw failure;

@@ -31,10 +31,10 @@ const FILES = 4;
 /** More concurrent flushes would delay the journal's own syncs. */
 const CONCURRENT_FLUSHES = 4;
 /** Limits the work of one tidy() on a broker with thousands of slow partitions. */
-const FLUSHES_PER_TIDY = 100;
+const FLUSHES_PER_MAINTENANCE = 100;
 /** tidy() ends the current file at this size if nothing is pending, and after this many calls in any case. */
 const IDLE_FILE_BYTES = 1024 * 1024;
-const TIDIES_PER_FILE = 12;
+const MAINTENANCE_RUNS_PER_FILE = 12;
 
 export class JournaledStores implements StoreFactory {
   readonly journal: Journal;
@@ -44,9 +44,9 @@ export class JournaledStores implements StoreFactory {
   readonly #failing = new Set<WriteBackDatabase>();
   readonly #parts: WriteBackParts;
   readonly #policy: JournalPolicy;
-  #tidying: Promise<void> | undefined;
+  #maintenance: Promise<void> | undefined;
   #releasing: Promise<void> | undefined;
-  #tidiesOfFile = 0;
+  #maintenanceRunsOfFile = 0;
 
   constructor(
     private readonly factory: StoreFactory,
@@ -57,16 +57,16 @@ export class JournaledStores implements StoreFactory {
   ) {
     this.journal = new Journal(found.files, found.content, Math.ceil(options.maxBytes / FILES), {
       onFileEnded: () => {
-        this.#tidiesOfFile = 0;
+        this.#maintenanceRunsOfFile = 0;
         void this.#release();
       },
       onWriteFailed: environment.onJournalFailed,
     });
     this.#policy = new JournalPolicy(options);
     const pool = environment.createPool({
-      open: (location, how) => {
+      open: (location, openOptions) => {
         const { needsReplay, pending, createIfMissing } = this.#databaseAt(location);
-        return factory.open(location, { ...how, createIfMissing, isBehind: needsReplay && pending.length > 0 });
+        return factory.open(location, { ...openOptions, createIfMissing, isBehind: needsReplay && pending.length > 0 });
       },
     });
     this.#parts = { journal: this.journal, pool, chunks: new ChunkPool(), dirty: new Set() };
@@ -144,16 +144,16 @@ export class JournaledStores implements StoreFactory {
   }
 
   /** Call it every few seconds. It never rejects: failures are reported, and the next call tries again. */
-  tidy(): Promise<void> {
-    this.#tidying ??= this.#tidy().finally(() => {
-      this.#tidying = undefined;
+  maintain(): Promise<void> {
+    this.#maintenance ??= this.#maintain().finally(() => {
+      this.#maintenance = undefined;
     });
-    return this.#tidying;
+    return this.#maintenance;
   }
 
   /** Call it after all stores are closed. No journal remains, unless a database cannot take its pending puts. */
   async close(): Promise<void> {
-    await this.#tidying;
+    await this.#maintenance;
     await this.#flushAll([...this.#parts.dirty], CONCURRENT_FLUSHES);
     await this.#releasing;
     await this.journal.close();
@@ -172,12 +172,12 @@ export class JournaledStores implements StoreFactory {
     }
   }
 
-  async #tidy(): Promise<void> {
+  async #maintain(): Promise<void> {
     const { dirty, chunks } = this.#parts;
     chunks.trim();
-    await this.#flushAll([...dirty].slice(0, FLUSHES_PER_TIDY), 1);
+    await this.#flushAll([...dirty].slice(0, FLUSHES_PER_MAINTENANCE), 1);
     const { currentBytes } = this.journal;
-    const isOld = currentBytes > 0 && ++this.#tidiesOfFile >= TIDIES_PER_FILE;
+    const isOld = currentBytes > 0 && ++this.#maintenanceRunsOfFile >= MAINTENANCE_RUNS_PER_FILE;
     // The journal reports its own failure.
     if (isOld || (dirty.size === 0 && currentBytes >= IDLE_FILE_BYTES))
       await this.journal.endFile().catch(() => undefined);

@@ -56,7 +56,7 @@ export class ChunkPool {
 }
 
 /** Consecutive puts for one write. Their values are views that are valid until the puts are dropped. */
-export interface Piece {
+export interface PutSlice {
   readonly puts: readonly Put[];
   readonly beginsStretch: boolean;
 }
@@ -101,7 +101,7 @@ export class PendingPuts {
   }
 
   /** At least one and at most `maxCount` puts from an index on. A piece ends at `maxBytes` and before a new stretch. */
-  piece(from: number, maxCount: number, maxBytes: number): Piece {
+  slice(from: number, maxCount: number, maxBytes: number): PutSlice {
     const puts: Put[] = [];
     for (let index = from, size = 0; puts.length < maxCount && size < maxBytes; index++) {
       if (index > from && this.#has(index, BEGINS_STRETCH)) break;
@@ -126,7 +126,7 @@ export class PendingPuts {
   }
 
   /** Whether the range reaches the first pending key. */
-  isReachedBy({ lt }: KeyRange): boolean {
+  overlaps({ lt }: KeyRange): boolean {
     return this.length > 0 && (lt === undefined || this.#keyOf(0).compare(lt) < 0);
   }
 

@@ -33,7 +33,7 @@ export interface WriteBackParts {
 }
 
 /** The size of one write to the database. */
-const PIECE_BYTES = 2 * 1024 * 1024;
+const SLICE_BYTES = 2 * 1024 * 1024;
 
 export class WriteBackDatabase {
   readonly name: StoreName;
@@ -122,7 +122,7 @@ export class WriteBackDatabase {
     if (this.pending.length === 0) return;
     const below = this.parts.journal.nextSequence;
     for (let left = this.pending.length; left > 0; ) {
-      const { puts, beginsStretch } = this.pending.piece(0, left, PIECE_BYTES);
+      const { puts, beginsStretch } = this.pending.slice(0, left, SLICE_BYTES);
       await this.write((store) => store.write(puts, { sync: 'this', appends: true, beginsStretch }));
       this.pending.drop(puts.length);
       left -= puts.length;
@@ -137,7 +137,7 @@ export class WriteBackDatabase {
     await pool.close(this.location);
     await pool.use(this.location, async (store) => {
       for (let from = 0; from < this.pending.length; ) {
-        const { puts } = this.pending.piece(from, this.pending.length - from, PIECE_BYTES);
+        const { puts } = this.pending.slice(from, this.pending.length - from, SLICE_BYTES);
         // Not as an append: the database may have these keys, and higher ones.
         await store.write(puts, { sync: false });
         from += puts.length;
@@ -174,7 +174,7 @@ export class WriteBackDatabase {
     const below = journal.nextSequence;
     const writes: Promise<void>[] = [];
     for (let from = 0; from < this.pending.length; ) {
-      const { puts } = this.pending.piece(from, this.pending.length - from, PIECE_BYTES);
+      const { puts } = this.pending.slice(from, this.pending.length - from, SLICE_BYTES);
       this.lastSequence = journal.nextSequence;
       writes.push(journal.put(this.name, puts));
       from += puts.length;

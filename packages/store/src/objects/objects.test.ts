@@ -101,7 +101,7 @@ it('signs requests to a bucket, tries again what may pass, and tells what does n
   await store.put('x', Buffer.from('1'));
   expect(String(bucket.objects.get('x'))).toBe('1');
   bucket.failures.push(403);
-  await expect(store.put('x', Buffer.from('2'))).rejects.toMatchObject({ mayPass: false });
+  await expect(store.put('x', Buffer.from('2'))).rejects.toMatchObject({ isRetriable: false });
   // An error may come after the status has been sent.
   bucket.failures.push(200, 200, 200, 200);
   await expect(store.put('x', Buffer.from('3'))).rejects.toThrow(/^PUT s3:\/\/bucket\/x failed with \d+ Failed/);

@@ -18,12 +18,12 @@ export interface ObjectStore {
   delete(name: string): Promise<void>;
 }
 
-/** A network failure, disk failure or rejected request. `mayPass` is true if the error is retriable. */
+/** A network failure, disk failure or rejected request. `isRetriable` is true if the error is retriable. */
 export class ObjectStoreError extends Error {
   override readonly name = 'ObjectStoreError';
   constructor(
     message: string,
-    readonly mayPass: boolean,
+    readonly isRetriable: boolean,
     options?: { readonly cause?: unknown },
   ) {
     super(message, options);

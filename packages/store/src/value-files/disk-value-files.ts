@@ -11,8 +11,8 @@ import { isValueFile } from './names.js';
 import type { Pointer } from './pointers.js';
 
 /** Linux writes and syncs in one call. */
-const SYNCS_ITSELF = process.platform === 'linux';
-const [SYNCED, PLAIN] = [constants.O_RDWR | (SYNCS_ITSELF ? constants.O_DSYNC : 0), constants.O_RDWR];
+const HAS_DSYNC = process.platform === 'linux';
+const [SYNCED, PLAIN] = [constants.O_RDWR | (HAS_DSYNC ? constants.O_DSYNC : 0), constants.O_RDWR];
 
 const datasync = promisify(fdatasync);
 
@@ -99,12 +99,12 @@ class DiskValueFile implements ValueFile {
 
   write(bytes: readonly Uint8Array[], position: number, { sync }: { readonly sync: boolean }): Promise<void> {
     return this.#guard(async () => {
-      if (sync && SYNCS_ITSELF && !this.#hasUnsynced) {
+      if (sync && HAS_DSYNC && !this.#hasUnsynced) {
         const handle = this.#idle.pop() ?? (await this.#openAgain(SYNCED));
         return writeAll(handle.fd, bytes, position).finally(() => this.#idle.push(handle));
       }
       this.#hasUnsynced = true;
-      const handle = SYNCS_ITSELF ? (this.#plain ??= await this.#openAgain(PLAIN)) : this.file;
+      const handle = HAS_DSYNC ? (this.#plain ??= await this.#openAgain(PLAIN)) : this.file;
       await writeAll(handle.fd, bytes, position);
       if (sync) await this.sync();
     });

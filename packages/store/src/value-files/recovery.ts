@@ -45,7 +45,7 @@ export interface RecoverOptions {
   /** Keeps whatever is intact: the owner has accepted the loss, or only reads. */
   readonly acceptsLoss?: boolean;
   /** The store is a read-only copy, and the file must not be changed. */
-  readonly isPicture?: boolean;
+  readonly isReadOnlyCopy?: boolean;
 }
 
 /** Throws a StoreError of kind 'corrupt' if synced data is damaged. */
@@ -53,18 +53,18 @@ export async function recoverLast(
   store: KeyValueStore,
   files: ValueFiles,
   name: ValueFileName,
-  { location, minValueBytes, acceptsLoss = false, isPicture = false }: RecoverOptions,
+  { location, minValueBytes, acceptsLoss = false, isReadOnlyCopy = false }: RecoverOptions,
 ): Promise<void> {
   const file = await files.open(name.name);
   try {
     const found = await findWrites(file, minValueBytes);
     if (found.damagedAt !== undefined && !acceptsLoss) throw await damaged(location, name, file, found);
-    if (!isPicture) await rewrite(file, Math.min(found.synced, found.end), found.end);
+    if (!isReadOnlyCopy) await rewrite(file, Math.min(found.synced, found.end), found.end);
     const values = found.writes.flatMap((write) => write.values);
     await deleteTorn(store, name, new Set(values.map(({ position }) => position)));
     const puts = values.map((value) => putOf(value, name));
     if (puts.length > 0) await store.write(puts, { sync: false });
-    if (isPicture) return;
+    if (isReadOnlyCopy) return;
     await store.sync();
     const pointers = values.filter(({ bytes }) => bytes === undefined).length;
     await file.write([encodeEnd(found.end, pointers)], found.end, { sync: true });

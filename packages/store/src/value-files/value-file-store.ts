@@ -31,7 +31,7 @@ import { END_BYTES, encodeEnd, encodeWrite, frameAt, MAX_KEY_BYTES } from './fra
 import type { Put } from './frames.js';
 import { nameOf } from './names.js';
 import type { ValueFileName } from './names.js';
-import { LateEntries } from './late-entries.js';
+import { DeferredEntries } from './deferred-entries.js';
 import { LostValues } from './lost-values.js';
 import { encodeLiteral, encodePointer, pointerOf } from './pointers.js';
 import { ValueReader } from './value-reader.js';
@@ -41,12 +41,12 @@ const MAX_FILE_BYTES = 128 * 1024 * 1024;
 /** Limited because the first key is part of the file's name. */
 const MAX_FIRST_KEY_BYTES = 64;
 /** Moving values into LevelDB writes them twice, to its log and to a table, before their file is removed. */
-const ROOM_TO_MOVE = 2;
-const MOVED_AT_ONCE_BYTES = 2 * 1024 * 1024;
-const SCANNED_AT_ONCE_BYTES = 256 * 1024;
+const MOVE_SPACE_FACTOR = 2;
+const MOVE_BATCH_BYTES = 2 * 1024 * 1024;
+const SCAN_BATCH_BYTES = 256 * 1024;
 const MAX_CHUNK_ENTRIES = 1024;
 /** How many files from an earlier run each compaction also examines. Examining a file reads all its keys. */
-const LOOKED_AT_ONCE = 16;
+const FILES_EXAMINED_PER_COMPACTION = 16;
 
 /** The file that appends go to. */
 interface Current {
@@ -80,26 +80,26 @@ export class ValueFileStore implements KeyValueStore {
   readonly location: string;
   readonly #store: KeyValueStore;
   readonly #reader: ValueReader;
-  readonly #late: LateEntries;
+  readonly #late: DeferredEntries;
   #names: ValueFileName[];
   #nextNumber: number;
   #current: Current | undefined;
   #beginsStretch = false;
   /** Serializes assigning file positions to appends and ending files. */
-  #turns: Promise<unknown> = Promise.resolve();
+  #writeQueue: Promise<unknown> = Promise.resolve();
   /** Resolves once no append to the file is in flight. */
   #written: Promise<void> = Promise.resolve();
   readonly #latch = new FailureLatch();
   /** Counts the unsynced database-only writes, and how many of them have been synced since. */
   #unsynced = 1;
-  #syncedOfThem = 0;
+  #syncedCount = 0;
   /** Changes in flight. Moving values into the database and changing keys are mutually exclusive. */
   readonly #changing = new Set<Promise<unknown>>();
   #moving: Promise<unknown> | undefined;
   /** The numbers of partly deleted files whose live values could not be moved for lack of disk space. */
   readonly #postponed = new Set<number>();
   /** The numbers of files that existed at open. An earlier run may have postponed or not finished their removal. */
-  readonly #unseen: Set<number>;
+  readonly #unexaminedFiles: Set<number>;
   #compacting: Promise<unknown> = Promise.resolve();
   /** The approximate size of the values read so far, used to estimate the entries per chunk. */
   #typicalBytes = 16 * 1024;
@@ -108,15 +108,15 @@ export class ValueFileStore implements KeyValueStore {
   constructor(private readonly parts: ValueFileStoreParts) {
     this.location = parts.location;
     this.#store = parts.store;
-    this.#late = new LateEntries(parts.store, (error) => this.#latch.fail(error));
+    this.#late = new DeferredEntries(parts.store, (error) => this.#latch.fail(error));
     this.#names = [...parts.names];
-    this.#unseen = new Set(parts.names.map(({ number }) => number));
+    this.#unexaminedFiles = new Set(parts.names.map(({ number }) => number));
     this.#nextNumber = (parts.names.at(-1)?.number ?? 0) + 1;
     this.#reader = new ValueReader(parts.files, parts.location, parts.names);
   }
 
   get(key: Uint8Array): Promise<Buffer | undefined> {
-    return this.#reader.during(async () => {
+    return this.#reader.withValuesPinned(async () => {
       await this.#late.written();
       const stored = await this.#store.get(key);
       return stored === undefined
@@ -157,7 +157,7 @@ export class ValueFileStore implements KeyValueStore {
     const isInFile = this.#isInCurrent((firstKey) => operations.some(({ key }) => Buffer.compare(key, firstKey) >= 0));
     if (!isInFile && this.#moving === undefined) return this.#change(() => this.#writeToDatabase(literal, options));
     const copies = literal.map(copyOf);
-    return this.#changeInTurn(isInFile, () => this.#writeToDatabase(copies, options));
+    return this.#changeSerialized(isInFile, () => this.#writeToDatabase(copies, options));
   }
 
   sync(): Promise<void> {
@@ -171,7 +171,7 @@ export class ValueFileStore implements KeyValueStore {
   clear(range: KeyRange): Promise<void> {
     const { lt } = range;
     const isInFile = this.#isInCurrent((firstKey) => lt === undefined || Buffer.compare(lt, firstKey) > 0);
-    return this.#changeInTurn(isInFile, () => this.#store.clear(range).finally(() => void this.#unsynced++));
+    return this.#changeSerialized(isInFile, () => this.#store.clear(range).finally(() => void this.#unsynced++));
   }
 
   compactRange(range: KeyRange): Promise<void> {
@@ -187,7 +187,7 @@ export class ValueFileStore implements KeyValueStore {
     await this.#late.written();
     let bytes = await this.#store.approximateSize(range);
     if (this.#names.length === 0) return bytes;
-    for await (const entries of this.#store.read({ ...range, chunkBytes: SCANNED_AT_ONCE_BYTES })) {
+    for await (const entries of this.#store.read({ ...range, chunkBytes: SCAN_BATCH_BYTES })) {
       for (const { value } of entries) bytes += pointerOf(value)?.length ?? 0;
     }
     return bytes;
@@ -248,12 +248,12 @@ export class ValueFileStore implements KeyValueStore {
     const before = this.#written;
     const position = current.end;
     const head = encodeWrite(puts, position, current.synced);
-    const pieces: Uint8Array[] = [head];
-    for (const { value } of puts) if (value.length > 0) pieces.push(value);
+    const chunks: Uint8Array[] = [head];
+    for (const { value } of puts) if (value.length > 0) chunks.push(value);
     current.end += head.length;
     const places = puts.map((put) => this.#place(put, current));
     const { end } = current;
-    await this.#latch.run(() => current.file.write(pieces, position, { sync }));
+    await this.#latch.run(() => current.file.write(chunks, position, { sync }));
     await before;
     this.#latch.check();
     this.#late.add(places);
@@ -313,24 +313,24 @@ export class ValueFileStore implements KeyValueStore {
     await this.#late.written();
     const unsynced = this.#unsynced;
     await this.#store.sync();
-    this.#syncedOfThem = unsynced;
+    this.#syncedCount = unsynced;
   }
 
   /** Whether the current file has all unsynced writes, so that LevelDB needs no sync. */
   get #isInFile(): boolean {
-    return this.#current !== undefined && this.#syncedOfThem === this.#unsynced;
+    return this.#current !== undefined && this.#syncedCount === this.#unsynced;
   }
 
   async #syncDatabase(): Promise<void> {
     if (this.#isInFile) return;
     const unsynced = this.#unsynced;
     await this.#store.sync();
-    this.#syncedOfThem = unsynced;
+    this.#syncedCount = unsynced;
   }
 
   #inTurn<T>(job: () => Promise<T>): Promise<T> {
-    const turn = this.#turns.then(job);
-    this.#turns = turn.catch(() => undefined);
+    const turn = this.#writeQueue.then(job);
+    this.#writeQueue = turn.catch(() => undefined);
     return turn;
   }
 
@@ -342,7 +342,7 @@ export class ValueFileStore implements KeyValueStore {
     if (sync === false) return this.#store.write(operations, { sync }).finally(() => this.#unsynced++);
     const unsynced = this.#unsynced;
     await this.#store.write(operations, { sync: this.#isInFile ? 'this' : true });
-    this.#syncedOfThem = Math.max(this.#syncedOfThem, unsynced);
+    this.#syncedCount = Math.max(this.#syncedCount, unsynced);
     if (this.#current !== undefined && this.#current.synced < this.#current.end) await this.sync();
   }
 
@@ -351,7 +351,7 @@ export class ValueFileStore implements KeyValueStore {
     return this.#current !== undefined && reaches(this.#current.name.firstKey);
   }
 
-  async #changeInTurn(isInFile: boolean, change: () => Promise<void>): Promise<void> {
+  async #changeSerialized(isInFile: boolean, change: () => Promise<void>): Promise<void> {
     if (isInFile) await this.#inTurn(() => this.#endFile());
     while (this.#moving !== undefined) await this.#moving;
     return this.#change(change);
@@ -373,35 +373,35 @@ export class ValueFileStore implements KeyValueStore {
    * few at a time.
    */
   async #removeFiles(range: KeyRange): Promise<void> {
-    let gone: ValueFileName[] = [];
+    let removed: ValueFileName[] = [];
     const remove = async (): Promise<void> => {
-      if (gone.length === 0) return;
+      if (removed.length === 0) return;
       await this.#store.sync();
-      const names = gone;
-      gone = [];
+      const names = removed;
+      removed = [];
       this.#names = this.#names.filter((name) => !names.includes(name));
       for (const { number } of names) this.#postponed.delete(number);
       await this.#reader.remove(names);
     };
-    const looked = new Set([...this.#unseen].slice(0, LOOKED_AT_ONCE));
+    const examined = new Set([...this.#unexaminedFiles].slice(0, FILES_EXAMINED_PER_COMPACTION));
     for (const name of this.#names) {
       if (name === this.#current?.name) continue;
       const own = this.#ownRange(name);
-      if (!overlap(own, range) && !this.#postponed.has(name.number) && !looked.has(name.number)) continue;
-      this.#unseen.delete(name.number);
-      const left = await this.#leftOf(name, own);
+      if (!overlap(own, range) && !this.#postponed.has(name.number) && !examined.has(name.number)) continue;
+      this.#unexaminedFiles.delete(name.number);
+      const left = await this.#countLiveValues(name, own);
       if (left.count === 0) {
-        gone.push(name);
+        removed.push(name);
         continue;
       }
       if (left.count === (await this.#writtenTo(name))) continue;
       await remove();
-      if (ROOM_TO_MOVE * left.bytes > (this.parts.usableBytes() ?? Infinity)) {
+      if (MOVE_SPACE_FACTOR * left.bytes > (this.parts.usableBytes() ?? Infinity)) {
         this.#postponed.add(name.number);
         continue;
       }
       await this.#moveValues(name, own);
-      gone.push(name);
+      removed.push(name);
       await remove();
     }
     await remove();
@@ -413,10 +413,13 @@ export class ValueFileStore implements KeyValueStore {
   }
 
   /** Counts the file's values that the database still points to. */
-  async #leftOf({ number }: ValueFileName, own: KeyRange): Promise<{ readonly count: number; readonly bytes: number }> {
+  async #countLiveValues(
+    { number }: ValueFileName,
+    own: KeyRange,
+  ): Promise<{ readonly count: number; readonly bytes: number }> {
     let count = 0;
     let bytes = 0;
-    for await (const entries of this.#store.read({ ...own, chunkBytes: SCANNED_AT_ONCE_BYTES })) {
+    for await (const entries of this.#store.read({ ...own, chunkBytes: SCAN_BATCH_BYTES })) {
       for (const { value } of entries) {
         const pointer = pointerOf(value);
         if (pointer?.file !== number) continue;
@@ -453,13 +456,13 @@ export class ValueFileStore implements KeyValueStore {
   ): Promise<{ readonly entries: Entry[]; readonly next: Buffer | undefined }> {
     const entries: Entry[] = [];
     let bytes = 0;
-    for await (const chunk of this.#store.read({ ...range, chunkBytes: SCANNED_AT_ONCE_BYTES })) {
+    for await (const chunk of this.#store.read({ ...range, chunkBytes: SCAN_BATCH_BYTES })) {
       for (const entry of chunk) {
         const pointer = pointerOf(entry.value);
         if (pointer?.file !== number) continue;
         entries.push(entry);
         bytes += pointer.length;
-        if (bytes >= MOVED_AT_ONCE_BYTES) return { entries, next: Buffer.concat([entry.key, Buffer.alloc(1)]) };
+        if (bytes >= MOVE_BATCH_BYTES) return { entries, next: Buffer.concat([entry.key, Buffer.alloc(1)]) };
       }
     }
     return { entries, next: undefined };

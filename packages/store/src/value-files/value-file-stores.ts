@@ -53,7 +53,7 @@ export class ValueFileStores implements StoreFactory {
           location,
           minValueBytes: this.#minValueBytes,
           acceptsLoss: true,
-          isPicture: true,
+          isReadOnlyCopy: true,
         });
       }
       return this.#over(store, files, location, names, () => false);

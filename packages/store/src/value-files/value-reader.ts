@@ -28,11 +28,11 @@ interface Span {
   from: number;
   to: number;
   /** Whether the values are in ascending file order. */
-  ascends: boolean;
+  isAscending: boolean;
   readonly values: { readonly index: number; readonly pointer: Pointer }[];
 }
 
-interface Leaving {
+interface PendingRemoval {
   readonly name: ValueFileName;
   readonly readers: Set<symbol>;
 }
@@ -44,7 +44,7 @@ export class ValueReader {
   /** Least recently used first. */
   readonly #open = new Map<number, OpenFile>();
   readonly #readers = new Set<symbol>();
-  #leaving: Leaving[] = [];
+  #leaving: PendingRemoval[] = [];
 
   constructor(
     private readonly files: ValueFiles,
@@ -71,7 +71,7 @@ export class ValueReader {
   }
 
   /** Values that are in the store when `work` starts remain readable until it ends. */
-  async during<T>(work: () => Promise<T>): Promise<T> {
+  async withValuesPinned<T>(work: () => Promise<T>): Promise<T> {
     const end = this.begin();
     try {
       return await work();
@@ -97,23 +97,23 @@ export class ValueReader {
     if (pointer === undefined) return literalOf(stored);
     const name = this.#names.get(pointer.file)?.name;
     if (name === undefined) throw this.#lost(`value file ${pointer.file}`);
-    return this.#whole(this.files.readSync(name, pointer.position, pointer.length), pointer);
+    return this.#requireFullLength(this.files.readSync(name, pointer.position, pointer.length), pointer);
   }
 
   /** Resolves the pointers in stored entries. Consecutive values are made contiguous in memory if possible. */
   async load(entries: readonly Entry[]): Promise<Entry[]> {
     const loaded = entries.map(({ key, value }): Loaded => ({ key, value: literalOf(value) }));
     await Promise.all(
-      spansOf(entries).map(({ file, from, to, ascends, values }) =>
+      spansOf(entries).map(({ file, from, to, isAscending, values }) =>
         this.#use(file, async (open) => {
-          const packed = ascends ? await open.readParts?.(values.map(({ pointer }) => pointer)) : undefined;
+          const packed = isAscending ? await open.readParts?.(values.map(({ pointer }) => pointer)) : undefined;
           const bytes = packed ?? (await open.read(from, to - from));
           let next = 0;
           for (const { index, pointer } of values) {
             const at = packed === undefined ? pointer.position - from : next;
             next = at + pointer.length;
             const entry = loaded[index];
-            if (entry !== undefined) entry.value = this.#whole(bytes.subarray(at, next), pointer);
+            if (entry !== undefined) entry.value = this.#requireFullLength(bytes.subarray(at, next), pointer);
           }
         }),
       ),
@@ -203,7 +203,7 @@ export class ValueReader {
     }
   }
 
-  #whole(bytes: Buffer, { file, position, length }: Pointer): Buffer {
+  #requireFullLength(bytes: Buffer, { file, position, length }: Pointer): Buffer {
     if (bytes.length === length) return bytes;
     const name = this.#names.get(file)?.name ?? `value file ${file}`;
     throw this.#lost(`byte range ${position + bytes.length} to ${position + length} of ${name}`);
@@ -230,10 +230,10 @@ function spansOf(entries: readonly Entry[]): Span[] {
     // The gap in either direction, because reads may run backwards.
     const gap = Math.max(position - (span?.to ?? 0), (span?.from ?? 0) - (position + length));
     if (span === undefined || span.file !== file || gap > MAX_GAP_BYTES || to - from > MAX_SPAN_BYTES) {
-      span = { file, from: position, to: position + length, ascends: true, values: [] };
+      span = { file, from: position, to: position + length, isAscending: true, values: [] };
       spans.push(span);
     } else {
-      span.ascends &&= position >= span.to;
+      span.isAscending &&= position >= span.to;
       span.from = from;
       span.to = to;
     }

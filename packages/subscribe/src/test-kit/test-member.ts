@@ -4,7 +4,7 @@ import type { MetricOptions, Metrics } from '@barnabas/common';
 import { Harness, settle } from '@barnabas/client/testing';
 import type { HarnessOptions } from '@barnabas/client/testing';
 import { BarnabasError, BatchBuilder, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { MessageStream } from '@barnabas/rpc';
 import { SubscribeMetrics, SubscribeService, ServedGroupService } from '../index.js';
 
@@ -98,7 +98,7 @@ export class Nodes {
     });
     this.#services.set(node, subscribe);
     const handlers = {
-      ...refuseAll(v1.GroupServiceDefinition),
+      ...rejectAll(v1.GroupServiceDefinition),
       subscribe: (...[stream, context]: Parameters<typeof subscribe.handler>) => {
         if (this.onPing !== undefined) Object.assign(stream, { ping: this.onPing });
         subscribe.handler(stream, context);

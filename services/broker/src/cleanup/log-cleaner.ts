@@ -82,19 +82,19 @@ export class LogCleaner {
       });
       logger.debug('Compacted log', { topic: partition.topic, partition: partition.partition, ...result });
     }
-    const blockedBy = this.#obstacle(partition, log);
+    const blockedBy = this.#blockingReason(partition, log);
     return blockedBy === undefined ? 'done' : { blockedBy };
   }
 
-  #obstacle(partition: ReplicaPartition, log: PartitionLog): string | undefined {
+  #blockingReason(partition: ReplicaPartition, log: PartitionLog): string | undefined {
     const { highWatermark, lastStableOffset } = partition;
     const hanging = this.options.logs.hangingTransaction(partition);
     const wanted =
       hanging === undefined ? undefined : log.compactionPlan({ ...this.#inputOf(partition), highWatermark });
     if (wanted?.isDue === true && wanted.to > Math.max(wanted.from, lastStableOffset)) return hanging;
     const { tier, config } = log;
-    const isGivenUp = config.remoteLogDeleteOnDisable === true && config.remoteStorageEnable !== true;
-    if (tier?.isUsed !== true || isGivenUp) return undefined;
+    const isAbandoned = config.remoteLogDeleteOnDisable === true && config.remoteStorageEnable !== true;
+    if (tier?.isUsed !== true || isAbandoned) return undefined;
     return `records below offset ${tier.localStartOffset} exist only in tiered storage and cannot be compacted, so tombstones are retained too; to delete those records, set remote.storage.enable=false and remote.log.delete.on.disable=true`;
   }
 }

@@ -58,7 +58,7 @@ interface Running {
   done: Promise<void>;
 }
 
-interface Trouble {
+interface FailureState {
   readonly sinceMs: number;
   readonly failures: number;
   readonly reason: string;
@@ -67,7 +67,7 @@ interface Trouble {
 export class PartitionTask {
   readonly #queue = new Set<ReplicaPartition>();
   readonly #running = new Map<ReplicaPartition, Running>();
-  readonly #troubles = new Map<ReplicaPartition, Trouble>();
+  readonly #failures = new Map<ReplicaPartition, FailureState>();
   /** The job that the next one waits for. */
   #slice: { readonly partition: ReplicaPartition; readonly timer: Timer } | undefined;
   #timer: Timer | undefined;
@@ -98,7 +98,7 @@ export class PartitionTask {
 
   stalls(): Stall[] {
     const now = this.options.clock.monotonic();
-    const found = new Map([...this.#troubles].filter(([, { failures }]) => failures >= STALL_FAILURES));
+    const found = new Map([...this.#failures].filter(([, { failures }]) => failures >= STALL_FAILURES));
     for (const [partition, { progressMs: sinceMs }] of this.#running) {
       if (now - sinceMs < STALL_MS || found.has(partition)) continue;
       found.set(partition, { sinceMs, failures: 0, reason: 'waiting for the disk or for remote storage' });
@@ -112,7 +112,7 @@ export class PartitionTask {
     const { select, logger, name } = this.options;
     try {
       const selected = new Set(await select());
-      for (const partition of this.#troubles.keys()) if (!selected.has(partition)) this.#troubles.delete(partition);
+      for (const partition of this.#failures.keys()) if (!selected.has(partition)) this.#failures.delete(partition);
       for (const partition of selected) if (!this.#running.has(partition)) this.#queue.add(partition);
     } catch (error) {
       logger.warn(`Failed to list the partitions for ${name}`, {
@@ -149,9 +149,9 @@ export class PartitionTask {
 
   async #attempt(partition: ReplicaPartition, job: Job): Promise<void> {
     const { run, clock, logger, onFault, failure, name } = this.options;
-    const before = this.#troubles.get(partition);
+    const before = this.#failures.get(partition);
     const sinceMs = before?.sinceMs ?? clock.monotonic();
-    const place = { topic: partition.topic, partition: partition.partition };
+    const location = { topic: partition.topic, partition: partition.partition };
     let outcome: Outcome = 'done';
     try {
       outcome = await run(partition, job);
@@ -160,19 +160,19 @@ export class PartitionTask {
       // A log that went offline or was deleted is reported where that happens.
       if (!this.#isOver && partition.log.kind === 'online') {
         const reason = error instanceof Error ? error.message : String(error);
-        this.#troubles.set(partition, { sinceMs, failures: (before?.failures ?? 0) + 1, reason });
-        logger.warn(failure.message, { action: failure.action, ...place, error });
+        this.#failures.set(partition, { sinceMs, failures: (before?.failures ?? 0) + 1, reason });
+        logger.warn(failure.message, { action: failure.action, ...location, error });
         return;
       }
     }
     if (typeof outcome === 'object') {
       const reason = outcome.blockedBy;
-      this.#troubles.set(partition, { sinceMs, failures: STALL_FAILURES, reason });
+      this.#failures.set(partition, { sinceMs, failures: STALL_FAILURES, reason });
       if (before?.reason !== reason)
-        logger.warn(`Log ${name} is blocked for a partition`, { action: reason, ...place });
+        logger.warn(`Log ${name} is blocked for a partition`, { action: reason, ...location });
       return;
     }
-    this.#troubles.delete(partition);
+    this.#failures.delete(partition);
     if (outcome === 'more') this.#queue.add(partition);
   }
 }

@@ -38,7 +38,7 @@ export interface TieringOptions extends TaskEnvironment {
 type Mode = 'copy' | 'keep' | 'give-up';
 
 /** After copying this many bytes, a partition with a backlog yields to the others. */
-const TURN_BYTES = 64 * 1024 * 1024;
+const STEP_BYTES = 64 * 1024 * 1024;
 
 export class Tiering {
   readonly task: PartitionTask;
@@ -149,7 +149,7 @@ export class Tiering {
     const pace = (bytes: number): Promise<void> => this.#pacer.take(bytes).then(job.progressed);
     let copied = 0;
     try {
-      if (isLeader) copied = await tier.copy({ maxOffset, maxBytes: TURN_BYTES, pace });
+      if (isLeader) copied = await tier.copy({ maxOffset, maxBytes: STEP_BYTES, pace });
     } finally {
       // Run even if uploads fail: segments already in remote storage can still be removed locally, or expire.
       const dropped = await tier.applyLocalRetention({ now: clock.now(), highWatermark: partition.highWatermark });
@@ -162,7 +162,7 @@ export class Tiering {
       }
       if (isLeader) await tier.deleteExpired();
     }
-    if (copied >= TURN_BYTES) return 'more';
+    if (copied >= STEP_BYTES) return 'more';
     const blockedBy = logs.hangingTransaction(partition);
     return blockedBy !== undefined && isLeader && tier.uncopiedBytes > 0 ? { blockedBy } : 'done';
   }

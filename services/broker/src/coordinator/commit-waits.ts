@@ -12,7 +12,7 @@ import { Fifo } from '../core/fifo.js';
 interface Wait {
   readonly endOffset: number;
   readonly deadline: number;
-  readonly late: () => BarnabasError;
+  readonly timeoutError: () => BarnabasError;
   readonly done: Deferred<void>;
 }
 
@@ -33,10 +33,10 @@ export class CommitWaits {
     return this.#waits.length;
   }
 
-  /** Resolves when the high watermark reaches the offset. On timeout, rejects with the error from `late`. */
-  reached(endOffset: number, late: () => BarnabasError): Promise<void> {
+  /** Resolves when the high watermark reaches the offset. On timeout, rejects with the error from `timeoutError`. */
+  reached(endOffset: number, timeoutError: () => BarnabasError): Promise<void> {
     const { timeoutMs, clock } = this.options;
-    const wait = { endOffset, late, deadline: clock.monotonic() + timeoutMs, done: deferred<void>() };
+    const wait = { endOffset, timeoutError, deadline: clock.monotonic() + timeoutMs, done: deferred<void>() };
     this.#waits.push(wait);
     this.#wake();
     return wait.done.promise;
@@ -73,7 +73,7 @@ export class CommitWaits {
     const now = this.options.clock.monotonic();
     for (let first = this.#waits.peek(); first !== undefined && first.deadline <= now; first = this.#waits.peek()) {
       this.#waits.shift();
-      first.done.reject(first.late());
+      first.done.reject(first.timeoutError());
     }
     this.#wake();
   }

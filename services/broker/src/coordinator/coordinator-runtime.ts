@@ -19,11 +19,11 @@ import { InvariantError } from '@barnabas/common';
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
-import type { WhenSure } from '../runtime/lifecycle.js';
+import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import { CommitWaits } from './commit-waits.js';
 import type { CoordinatorShard, CoordinatorDecision, Now, RecordCodec } from './core/coordinator-shard.js';
 import type { CoordinatorLog } from './coordinator-log.js';
-import { notCommitted, notWritten, undecided } from './outcome.js';
+import { notCommitted, notWritten, outcomeUnknown } from './outcome.js';
 import type { Outcome } from './outcome.js';
 import { encodeDecision } from './record-batches.js';
 import { nowOf } from './shard-loader.js';
@@ -35,7 +35,7 @@ export interface RuntimeHooks<R, Extra> {
   /** A decision was made, whether or not its records were appended. */
   decided?(decision: Extra): void;
   /** Called after a decision that was not triggered by a request. */
-  turnOver?(): void;
+  afterBackgroundDecision?(): void;
 }
 
 export interface CoordinatorRuntimeOptions<C extends CoordinatorShard<R, Extra>, R, Extra> {
@@ -45,11 +45,11 @@ export interface CoordinatorRuntimeOptions<C extends CoordinatorShard<R, Extra>,
   readonly hooks: RuntimeHooks<R, Extra>;
   readonly commitTimeoutMs: number;
   /** The shard is called at least this often. */
-  readonly longestPauseMs: number;
+  readonly maxPauseMs: number;
   readonly image: () => MetadataImage;
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly whenSure: WhenSure;
+  readonly confirmLeadership: ConfirmLeadership;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -64,7 +64,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
   #stopped: BarnabasError | undefined;
   #tick: { readonly at: number; readonly timer: Timer } | undefined;
   /** Deleted topics whose removal has not been recorded yet. Undefined if the shard is up to date with the metadata. */
-  #unseen: Map<string, TopicImage> | undefined;
+  #unrecordedDeletions: Map<string, TopicImage> | undefined;
 
   constructor(private readonly options: CoordinatorRuntimeOptions<C, R, Extra>) {
     const { commitTimeoutMs, clock, timers } = options;
@@ -88,25 +88,25 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
    * Applies the current metadata to the loaded shard and starts its timer. `removed`: topics deleted during loading.
    */
   start(removed: ReadonlyMap<string, TopicImage>): void {
-    this.#unseen = new Map(removed);
-    this.#lookAgain();
+    this.#unrecordedDeletions = new Map(removed);
+    this.#recheck();
     this.#arm();
   }
 
   /** Call after every metadata change, in order. */
   metadataChanged(changes: ImageChanges): void {
     if (this.#stopped !== undefined) return;
-    if (this.#unseen !== undefined) {
-      for (const [id, topic] of changes.removedTopics) this.#unseen.set(id, topic);
-      this.#lookAgain();
+    if (this.#unrecordedDeletions !== undefined) {
+      for (const [id, topic] of changes.removedTopics) this.#unrecordedDeletions.set(id, topic);
+      this.#recheck();
       return;
     }
     const outcome = this.decide((shard, _now, image) => shard.metadataChanged(image, changes));
     if (outcome.kind !== 'answer') {
-      this.#unseen = new Map(changes.removedTopics);
+      this.#unrecordedDeletions = new Map(changes.removedTopics);
       this.#arm();
     }
-    this.options.hooks.turnOver?.();
+    this.options.hooks.afterBackgroundDecision?.();
   }
 
   /** Called when the high watermark advances. It runs inside the log's turn, so it must not make decisions. */
@@ -160,11 +160,11 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
       if (error instanceof BarnabasError) return error;
       throw error;
     }
-    let refusal: BarnabasError | undefined;
+    let rejection: BarnabasError | undefined;
     let written = 0;
     for (const batch of batches) {
-      refusal = log.append(batch.bytes, commitTimeoutMs);
-      if (refusal !== undefined) break;
+      rejection = log.append(batch.bytes, commitTimeoutMs);
+      if (rejection !== undefined) break;
       for (const record of batch.records) shard.replay(record, now);
       written += batch.records.length;
       hooks.written?.(batch.records);
@@ -173,27 +173,27 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
       shard.check(written === records.length ? records : records.slice(0, written));
       this.#arm();
     }
-    return refusal === undefined ? undefined : notWritten(refusal);
+    return rejection === undefined ? undefined : notWritten(rejection);
   }
 
   /**
    * Resolves with the response once it may be sent. Rejects with the shard's error, or as described in RU1 to RU3. With
    * `isPatient`, it waits without a timeout for as long as this broker leads.
    */
-  async committed<T>(outcome: Outcome<T>, { isPatient = false } = {}): Promise<T> {
+  async committed<T>(outcome: Outcome<T>, { isPatient: canWait = false } = {}): Promise<T> {
     if (outcome.kind === 'failed') throw outcome.error;
     if (this.#stopped !== undefined) throw this.#stopped;
     const { endOffset } = outcome;
     const wrote = outcome.kind === 'answer' && outcome.wrote;
     while (this.options.log.highWatermark < endOffset) {
-      await this.#waits.reached(endOffset, wrote ? undecided : notCommitted).catch((error: unknown) => {
-        if (!isPatient || this.#stopped !== undefined) throw error;
+      await this.#waits.reached(endOffset, wrote ? outcomeUnknown : notCommitted).catch((error: unknown) => {
+        if (!canWait || this.#stopped !== undefined) throw error;
       });
     }
     // A committed write is itself proof that this broker was the leader.
-    const sure = outcome.kind === 'answer' && outcome.wrote ? undefined : this.options.whenSure();
-    if (sure !== undefined) {
-      await sure;
+    const confirmation = outcome.kind === 'answer' && outcome.wrote ? undefined : this.options.confirmLeadership();
+    if (confirmation !== undefined) {
+      await confirmation;
       // Set if leadership moved during the wait.
       const stopped = this.#stopped as BarnabasError | undefined;
       if (stopped !== undefined) throw stopped;
@@ -206,9 +206,9 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
 
   #arm(): void {
     if (this.#stopped !== undefined) return;
-    const { shard, longestPauseMs, clock, timers } = this.options;
+    const { shard, maxPauseMs, clock, timers } = this.options;
     const now = clock.monotonic();
-    const latest = now + (this.#unseen === undefined ? longestPauseMs : RETRY_MS);
+    const latest = now + (this.#unrecordedDeletions === undefined ? maxPauseMs : RETRY_MS);
     const at = Math.min(shard.wakeAt, latest);
     if (this.#tick !== undefined && this.#tick.at <= at) return;
     this.#tick?.timer.cancel();
@@ -228,21 +228,21 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
       this.#write(decision.records, now);
       hooks.decided?.(decision);
     }
-    if (this.#unseen !== undefined) this.#lookAgain();
+    if (this.#unrecordedDeletions !== undefined) this.#recheck();
     this.#arm();
-    hooks.turnOver?.();
+    hooks.afterBackgroundDecision?.();
   }
 
   /** Re-evaluates all metadata, for when it is unknown which changes the shard has seen. */
-  #lookAgain(): void {
-    const removedTopics = this.#unseen ?? new Map<string, TopicImage>();
+  #recheck(): void {
+    const removedTopics = this.#unrecordedDeletions ?? new Map<string, TopicImage>();
     const outcome = this.decide((shard, _now, image) =>
       removedTopics.size === 0
         ? shard.metadataChanged(image)
         : shard.metadataChanged(image, { ...NO_CHANGES, base: image, removedTopics }),
     );
-    if (outcome.kind === 'answer') this.#unseen = undefined;
-    this.options.hooks.turnOver?.();
+    if (outcome.kind === 'answer') this.#unrecordedDeletions = undefined;
+    this.options.hooks.afterBackgroundDecision?.();
   }
 
   /** Runs a timer callback, and treats any exception as a broker fault. */

@@ -43,7 +43,7 @@ export interface Runner {
 }
 
 /** The partition and leader epoch for which a shard is being loaded. */
-export interface ShardPlace {
+export interface ShardLocation {
   readonly partition: number;
   readonly leaderEpoch: number;
   readonly isOver: () => boolean;
@@ -55,7 +55,7 @@ export type RunningShard<S> =
   | { readonly kind: 'none'; readonly error: BarnabasError };
 
 /** Maximum number of logs loaded concurrently. More would only contend for the same disk. */
-const LOADS_AT_ONCE = 4;
+const MAX_CONCURRENT_LOADS = 4;
 /** Backoff before retrying a log that could not be read. */
 const PAUSE = { minMs: 500, maxMs: 30_000 };
 
@@ -85,20 +85,20 @@ export abstract class Coordinator<S extends Runner> {
   #loads = 0;
   #isServing = false;
   /** Timer that recreates shards whose log has failed. */
-  #again: Timer | undefined;
+  #retryTimer: Timer | undefined;
   #stopped: BarnabasError | undefined;
 
   constructor(
     private readonly base: CoordinatorOptions,
     /** The noun used in log messages: "groups", "transactions". */
-    private readonly what: string,
+    private readonly noun: string,
   ) {}
 
   /** Loads the log into a shard. Returns undefined if the shard was dropped meanwhile. */
-  protected abstract load(log: CoordinatorLog, place: ShardPlace): Promise<S | undefined>;
+  protected abstract load(log: CoordinatorLog, location: ShardLocation): Promise<S | undefined>;
 
   /** Reports the time from gaining leadership of a partition to being able to respond. */
-  protected abstract tookToLoad(ms: number): void;
+  protected abstract recordLoadTime(ms: number): void;
 
   get nodeId(): number {
     return this.base.nodeId;
@@ -120,10 +120,10 @@ export abstract class Coordinator<S extends Runner> {
   /** Call after the change has been applied to the replicas. */
   metadataChanged(changes: ImageChanges): void {
     if (!this.#isServing) return;
-    const isConcerned =
+    const isAffected =
       changes.changedTopics.some(({ topic }) => topic.name === this.base.topic.name) ||
       [...changes.removedTopics.values()].some(({ name }) => name === this.base.topic.name);
-    if (isConcerned) this.#follow();
+    if (isAffected) this.#follow();
     for (const { runner, removed } of this.#shards.values()) {
       if (runner !== undefined) runner.metadataChanged(changes);
       else for (const [id, topic] of changes.removedTopics) removed.set(id, topic);
@@ -134,7 +134,7 @@ export abstract class Coordinator<S extends Runner> {
   stop(error: BarnabasError): void {
     this.#stopped ??= error;
     this.#isServing = false;
-    this.#again?.cancel();
+    this.#retryTimer?.cancel();
     for (const shard of [...this.#shards.values()]) this.#drop(shard, error);
   }
 
@@ -167,20 +167,20 @@ export abstract class Coordinator<S extends Runner> {
     const shard = this.#shards.get(partition);
     if (shard?.runner !== undefined) return shard.runner;
     if (shard !== undefined) {
-      this.#hurry(shard);
+      this.#prioritize(shard);
       throw shard.failure ?? loading();
     }
-    throw this.#elsewhere(topic, partition);
+    throw this.#notCoordinator(topic, partition);
   }
 
-  #hurry(shard: Shard<S>): void {
+  #prioritize(shard: Shard<S>): void {
     const at = this.#toLoad.indexOf(shard);
     if (at <= 0) return;
     this.#toLoad.splice(at, 1);
     this.#toLoad.unshift(shard);
   }
 
-  #elsewhere(topic: TopicImage, partition: number): BarnabasError {
+  #notCoordinator(topic: TopicImage, partition: number): BarnabasError {
     const { leader = NO_LEADER, leaderEpoch = -1 } = topic.partitions[partition] ?? {};
     if (leader === NO_LEADER) {
       return new BarnabasError(
@@ -250,7 +250,7 @@ export abstract class Coordinator<S extends Runner> {
   }
 
   #loadMore(): void {
-    while (this.#loads < LOADS_AT_ONCE) {
+    while (this.#loads < MAX_CONCURRENT_LOADS) {
       const shard = this.#toLoad.shift();
       if (shard === undefined) return;
       if (shard.isOver) continue;
@@ -260,7 +260,7 @@ export abstract class Coordinator<S extends Runner> {
         .finally(() => {
           this.#loads -= 1;
           this.#loadMore();
-          if (this.#loads === 0) this.#saySo();
+          if (this.#loads === 0) this.#logLoadSummary();
         });
     }
   }
@@ -281,21 +281,21 @@ export abstract class Coordinator<S extends Runner> {
     shard.failure = undefined;
     runner.start(shard.removed);
     const ms = clock.monotonic() - shard.since;
-    this.tookToLoad(ms);
+    this.recordLoadTime(ms);
     const { size } = runner;
-    logger.debug(`Loaded ${this.what} from partition`, { partition, leaderEpoch, size, end: log.logEndOffset, ms });
+    logger.debug(`Loaded ${this.noun} from partition`, { partition, leaderEpoch, size, end: log.logEndOffset, ms });
     this.#loaded.push({ size, ms });
   }
 
   /** Logs one summary line for all shards that were loaded together. */
-  #saySo(): void {
+  #logLoadSummary(): void {
     const loaded = this.#loaded.splice(0);
     if (loaded.length === 0) return;
     const size = loaded.reduce((sum, one) => sum + one.size, 0);
     const longestMs = Math.round(Math.max(...loaded.map(({ ms }) => ms)));
-    this.base.logger.info(`Became coordinator for ${this.what}`, {
+    this.base.logger.info(`Became coordinator for ${this.noun}`, {
       partitions: loaded.length,
-      [this.what]: size,
+      [this.noun]: size,
       longestMs,
     });
   }
@@ -307,8 +307,8 @@ export abstract class Coordinator<S extends Runner> {
     this.#drop(shard, new BarnabasError('NOT_COORDINATOR', cause.message, { partition, leader, leaderEpoch }));
     if (cause.errorName !== 'KAFKA_STORAGE_ERROR' || !this.#isServing) return;
     // Poll, because a partition's only replica recovers from a full disk without any metadata change.
-    this.#again ??= this.base.timers.after(PAUSE.minMs, () => {
-      this.#again = undefined;
+    this.#retryTimer ??= this.base.timers.after(PAUSE.minMs, () => {
+      this.#retryTimer = undefined;
       if (this.#isServing) this.#follow();
     });
   }
@@ -328,7 +328,7 @@ export abstract class Coordinator<S extends Runner> {
       { partition: shard.partition },
       { cause },
     );
-    this.base.logger.warn(`Failed to read the coordinator log for ${this.what}`, {
+    this.base.logger.warn(`Failed to read the coordinator log for ${this.noun}`, {
       action: 'check the error; loading is retried',
       partition: shard.partition,
       leaderEpoch: shard.leaderEpoch,

@@ -45,10 +45,10 @@ export class InternalTopic {
 
   /** Creates the topic if needed, and resolves once this broker sees it. Rejects with COORDINATOR_NOT_AVAILABLE. */
   async ensure(): Promise<TopicImage> {
-    for (let asked = false; ; asked = true) {
+    for (let requested = false; ; requested = true) {
       const { image } = this;
       if (image !== undefined) return image;
-      if (asked) throw this.#notAvailable("it is not in this broker's metadata yet");
+      if (requested) throw this.#notAvailable("it is not in this broker's metadata yet");
       this.#making ??= this.#make().finally(() => (this.#making = undefined));
       await this.#making;
     }
@@ -63,13 +63,13 @@ export class InternalTopic {
       'segment.bytes': String(segmentBytes),
       ...(minInSyncReplicas === undefined ? {} : { 'min.insync.replicas': String(minInSyncReplicas) }),
     };
-    let answer;
+    let response;
     try {
-      answer = await controller.createInternalTopic({ name, partitions, replicationFactor, configs }, { timeoutMs });
+      response = await controller.createInternalTopic({ name, partitions, replicationFactor, configs }, { timeoutMs });
     } catch (error) {
       throw this.#notAvailable(toBarnabasError(error).message);
     }
-    const { result, metadataOffset, created } = answer;
+    const { result, metadataOffset, created } = response;
     if (result === undefined || result.error !== undefined) {
       throw this.#notAvailable(result?.error === undefined ? 'no response' : errorFromProto(result.error).message);
     }
@@ -88,10 +88,10 @@ export class InternalTopic {
     await source.waitFor((image) => image.offset >= metadataOffset, timeoutMs);
   }
 
-  #notAvailable(why: string): BarnabasError {
+  #notAvailable(reason: string): BarnabasError {
     return new BarnabasError(
       'COORDINATOR_NOT_AVAILABLE',
-      `Internal topic ${this.name} is not available yet (${why}). Retry the call.`,
+      `Internal topic ${this.name} is not available yet (${reason}). Retry the call.`,
     );
   }
 }

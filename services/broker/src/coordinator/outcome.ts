@@ -10,19 +10,19 @@ export type Outcome<R> =
   | { readonly kind: 'failed'; readonly error: BarnabasError };
 
 /** The error for a decision whose records were not appended, or only a consistent prefix of them. */
-export function notWritten(refusal: BarnabasError): BarnabasError {
-  const { errorName, facts, message } = refusal;
-  if (errorName === 'RECORD_LIST_TOO_LARGE') return refusal;
+export function notWritten(rejection: BarnabasError): BarnabasError {
+  const { errorName, facts, message } = rejection;
+  if (errorName === 'RECORD_LIST_TOO_LARGE') return rejection;
   if (errorName === 'NOT_LEADER_OR_FOLLOWER') {
     return new BarnabasError('NOT_COORDINATOR', `The coordinator has moved: ${message}`, facts);
   }
   return new BarnabasError('COORDINATOR_NOT_AVAILABLE', `The coordinator cannot write to its log: ${message}`, facts, {
-    cause: refusal,
+    cause: rejection,
   });
 }
 
 /** The records were written but not committed in time. */
-export function undecided(): BarnabasError {
+export function outcomeUnknown(): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
     "The coordinator's write was not committed within offsets.commit.timeout.ms, but may still be committed. Retry the call.",

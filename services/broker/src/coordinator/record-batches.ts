@@ -13,7 +13,7 @@ export interface DecisionBatch<R> {
 }
 
 /** Target batch size, so that a large decision does not delay the writes after it. */
-const USUAL_BATCH_BYTES = 256 * 1024;
+const TYPICAL_BATCH_BYTES = 256 * 1024;
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([]);
 
 export interface EncodeOptions<R> {
@@ -28,7 +28,7 @@ export interface EncodeOptions<R> {
 export function encodeDecision<R>(records: readonly R[], options: EncodeOptions<R>): DecisionBatch<R>[] {
   const { codec, maxBatchBytes, timestamp, scratch } = options;
   const batches: DecisionBatch<R>[] = [];
-  let builder = new BatchBuilder({ maxBytes: USUAL_BATCH_BYTES, maxBatchBytes, buffer: scratch });
+  let builder = new BatchBuilder({ maxBytes: TYPICAL_BATCH_BYTES, maxBatchBytes, buffer: scratch });
   let first = 0;
   const close = (end: number): void => {
     batches.push({ bytes: builder.build(), records: records.slice(first, end) });
@@ -40,7 +40,7 @@ export function encodeDecision<R>(records: readonly R[], options: EncodeOptions<
       const input = { key, value, headers: NO_HEADERS, timestamp };
       if (builder.tryAppend(input)) continue;
       close(index);
-      builder = new BatchBuilder({ maxBytes: USUAL_BATCH_BYTES, maxBatchBytes });
+      builder = new BatchBuilder({ maxBytes: TYPICAL_BATCH_BYTES, maxBatchBytes });
       builder.tryAppend(input);
     }
   } catch (error) {

@@ -47,7 +47,7 @@ export class ReplicaCoordinatorLog implements CoordinatorLog {
     if (log.isSaturated) return saturated();
     const token = new AppendToken();
     const deadline = clock.monotonic() + timeoutMs;
-    driver.produce(partition, { batches: batch, handedOver: false, acks: 'all', deadline, token });
+    driver.produce(partition, { batches: batch, ownsBuffer: false, acks: 'all', deadline, token });
     assert(token.isDecided, "a coordinator's append is decided synchronously", { partition: partition.partition });
     return token.refusal;
   }

@@ -20,8 +20,8 @@ export interface LoadOptions<R> {
 }
 
 const READ_BYTES = 256 * 1024;
-/** The clock is checked every RECORDS_PER_LOOK records, and the loader yields after SLICE_MS. */
-const RECORDS_PER_LOOK = 64;
+/** The clock is checked every RECORDS_PER_CLOCK_CHECK records, and the loader yields after SLICE_MS. */
+const RECORDS_PER_CLOCK_CHECK = 64;
 const SLICE_MS = 10;
 
 /** Returns false if cancelled. Rejects on a read error, or with CORRUPT_MESSAGE for an unknown record. */
@@ -52,16 +52,16 @@ async function replay<R>(
   for (const record of decodeDecisions(batches, codec)) {
     shard.replay(record, now);
     records += 1;
-    if (records % RECORDS_PER_LOOK !== 0 || clock.monotonic() - startedAt < SLICE_MS) continue;
-    await othersGoOn(timers);
+    if (records % RECORDS_PER_CLOCK_CHECK !== 0 || clock.monotonic() - startedAt < SLICE_MS) continue;
+    await yieldToEventLoop(timers);
     if (isOver()) return false;
     startedAt = clock.monotonic();
   }
-  await othersGoOn(timers);
+  await yieldToEventLoop(timers);
   return !isOver();
 }
 
-function othersGoOn(timers: Timers): Promise<void> {
+function yieldToEventLoop(timers: Timers): Promise<void> {
   const { promise, resolve } = deferred<void>();
   timers.after(0, resolve);
   return promise;

@@ -54,5 +54,5 @@ export type AssignmentChange =
       readonly partition: number;
       readonly deleted: boolean;
       /** The topic disappeared without a deletion record, so the metadata may have lost it. */
-      readonly isUnexplained?: boolean;
+      readonly isMissingWithoutDeletion?: boolean;
     };

@@ -59,8 +59,8 @@ describe('what a change of metadata means for one broker', () => {
     const changes: ImageChanges = { ...changesBetween(base.image, image), isSnapshot: true };
     const found = assignmentChanges(NODE, changes, image, () => ({ 'min.insync.replicas': 1 }));
     expect(found).toMatchObject([
-      { partition: 0, isUnexplained: true },
-      { partition: 2, isUnexplained: true },
+      { partition: 0, isMissingWithoutDeletion: true },
+      { partition: 2, isMissingWithoutDeletion: true },
     ]);
   });
 

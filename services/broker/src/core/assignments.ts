@@ -25,11 +25,16 @@ export function assignmentChanges(
   return result;
 }
 
-function unassignAll(nodeId: number, topic: TopicImage, isUnexplained: boolean, result: AssignmentChange[]): void {
+function unassignAll(
+  nodeId: number,
+  topic: TopicImage,
+  isMissingWithoutDeletion: boolean,
+  result: AssignmentChange[],
+): void {
   topic.partitions.forEach((partition, index) => {
     if (!partition.replicas.includes(nodeId)) return;
     const change = { kind: 'unassign', topicId: topic.id, partition: index, deleted: true } as const;
-    result.push(isUnexplained ? { ...change, isUnexplained } : change);
+    result.push(isMissingWithoutDeletion ? { ...change, isMissingWithoutDeletion } : change);
   });
 }
 

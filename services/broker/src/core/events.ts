@@ -9,7 +9,7 @@ import type { CopySource, EpochEndOffset } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { AssignmentChange, LogCut, LostOffsets } from './assignment.js';
 import type { Follow, FollowPosition, FollowSink, LeaderMark } from './follow.js';
-import type { IsrAnswer, IsrProposal } from './isr.js';
+import type { IsrResponse, IsrProposal } from './isr.js';
 import type { BrokerView } from './leader-state.js';
 import type { OpenedLog, Partition } from './partition.js';
 import type { PendingProduce, ProduceInput, ProduceOutcome } from './pending-produce.js';
@@ -72,7 +72,7 @@ export type ReplicaEvent<Token> =
       /** For a corrupt log, the lost offsets as far as they are known. */
       readonly lost?: LostOffsets;
       /** The disk was full. The log is usable again once there is free space. */
-      readonly isPassing?: boolean;
+      readonly isDiskFull?: boolean;
     }
   /** Retry a log that failed because its disk was full. */
   | { readonly type: 'reopen'; readonly partition: Partition<Token> }
@@ -119,7 +119,7 @@ export type ReplicaEvent<Token> =
       readonly type: 'isrAnswered';
       readonly partition: Partition<Token>;
       readonly proposal: IsrProposal;
-      readonly answer: IsrAnswer;
+      readonly answer: IsrResponse;
       readonly now: number;
     }
 
@@ -227,7 +227,7 @@ export type ReplicaEffect<Token> =
     }
   /** End a follower's subscription with an error. */
   | { readonly type: 'endFollow'; readonly sink: FollowSink; readonly error: BarnabasError }
-  /** Send the proposal to the controller, then send `isrAnswered`. A retry (`again`) is briefly delayed. */
+  /** Send the proposal to the controller, then send `onIsrResponse`. A retry (`again`) is briefly delayed. */
   | {
       readonly type: 'proposeIsr';
       readonly partition: Partition<Token>;

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { positionOf, reshapeFor } from './follow.js';
+import { positionOf, adjustmentFor } from './follow.js';
 import type { Follow } from './follow.js';
 
 /** A log as the epochs of its records; offsets begin at 0. */
@@ -61,7 +61,7 @@ describe('the follower cuts off what the leader does not have', () => {
     ['all of it, where nothing is as old', undefined, { kind: 'truncate', to: 0 }],
     ['all of it, where that would cut off nothing', { leaderEpoch: 1, endOffset: 40 }, { kind: 'restart', at: 5 }],
   ])('%s', (_, found, expected) => {
-    expect(reshapeFor(own, diverging, found, 5)).toEqual(expected);
+    expect(adjustmentFor(own, diverging, found, 5)).toEqual(expected);
   });
 });
 
@@ -70,14 +70,14 @@ describe('a follower that has deleted what its leader still has', () => {
   const diverging = { kind: 'diverging', epoch: 1, endOffset: 8 } as const;
 
   it('cuts off all of its batches, and does not go below its log start, where everything was committed', () => {
-    expect(reshapeFor(own, diverging, undefined, 0)).toEqual({ kind: 'truncate', to: 8 });
+    expect(adjustmentFor(own, diverging, undefined, 0)).toEqual({ kind: 'truncate', to: 8 });
     const emptied = follow({ logStartOffset: 8, logEndOffset: 8 });
     expect(positionOf({ logStartOffset: 0, logEndOffset: 8 }, emptied, undefined)).toEqual({ kind: 'agreed' });
   });
 
   it('restarts at the log start of its leader if its own log is empty', () => {
     const empty = { logStartOffset: 8, logEndOffset: 8 };
-    expect(reshapeFor(empty, diverging, undefined, 12)).toEqual({ kind: 'restart', at: 12 });
+    expect(adjustmentFor(empty, diverging, undefined, 12)).toEqual({ kind: 'restart', at: 12 });
   });
 });
 
@@ -114,7 +114,7 @@ it('agrees on what both have after some rounds, whatever happened, and cuts off 
         const position = positionOf(bounds, question, endOffsetForEpoch(leader, question.lastEpoch));
         if (position.kind === 'agreed') break;
         const own = position.kind === 'diverging' ? endOffsetForEpoch(follower, position.epoch) : undefined;
-        const reshape = reshapeFor({ logStartOffset: 0, logEndOffset: follower.length }, position, own, 0);
+        const reshape = adjustmentFor({ logStartOffset: 0, logEndOffset: follower.length }, position, own, 0);
         const length = reshape.kind === 'truncate' ? reshape.to : 0;
         expect(length < follower.length).toBe(true);
         follower.length = length;

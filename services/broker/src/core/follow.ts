@@ -52,7 +52,7 @@ export interface FollowSink {
 }
 
 /** The change that a follower makes to its log before it sends the next Follow request. */
-export type Reshape =
+export type LogAdjustment =
   | { readonly kind: 'truncate'; readonly to: number }
   | { readonly kind: 'restart'; readonly at: number; readonly source?: CopySource };
 
@@ -75,12 +75,12 @@ export function positionOf(leader: LogBounds, follow: Follow, found: EpochEndOff
  * Decides how to truncate the follower's log. `found` is the follower's entry for the largest epoch that does not
  * exceed the one in the leader's response. The log is always shortened or emptied, so the exchange terminates.
  */
-export function reshapeFor(
+export function adjustmentFor(
   own: LogBounds,
   position: Exclude<FollowPosition, { kind: 'agreed' }>,
   found: EpochEndOffset | undefined,
   leaderLogStart: number,
-): Reshape {
+): LogAdjustment {
   if (position.kind === 'restart') {
     const { offset, source } = position;
     return { kind: 'restart', at: offset, ...(source && { source }) };

@@ -6,12 +6,12 @@
  * Protocol: docs/protocols/replication.md, sections 3 and 5.
  */
 import type { Emit, EventOf } from './events.js';
-import { reshapeFor } from './follow.js';
+import { adjustmentFor } from './follow.js';
 import type { LeaderMark } from './follow.js';
 import { NO_HANDLE } from './follower-state.js';
 import type { FollowerState } from './follower-state.js';
 import type { Partition } from './partition.js';
-import * as refusals from './refusals.js';
+import * as replicaErrors from './errors.js';
 
 /** Handles are uint32 on the wire. */
 const MAX_HANDLE = 0xffff_ffff;
@@ -62,7 +62,7 @@ export class FollowerControl<Token> {
     this.#lastHandle = this.#lastHandle === MAX_HANDLE ? NO_HANDLE + 1 : this.#lastHandle + 1;
     following.phase = 'asking';
     following.handle = this.#lastHandle;
-    following.logStartAsked = -1;
+    following.requestedLogStart = -1;
     this.options.emit({ type: 'ask', partition, handle: following.handle });
   }
 
@@ -82,18 +82,18 @@ export class FollowerControl<Token> {
       this.options.emit({ type: 'acknowledge', partition, handle });
       return;
     }
-    const reshape = reshapeFor(partition, position, own, mark.logStartOffset);
+    const adjustment = adjustmentFor(partition, position, own, mark.logStartOffset);
     following.phase = 'idle';
     following.handle = NO_HANDLE;
     partition.opening();
-    this.options.emit({ type: 'unavailable', partition, error: refusals.replicaTruncates(partition) });
-    if (reshape.kind === 'truncate') this.options.emit({ type: 'truncateLog', partition, to: reshape.to });
+    this.options.emit({ type: 'unavailable', partition, error: replicaErrors.replicaTruncates(partition) });
+    if (adjustment.kind === 'truncate') this.options.emit({ type: 'truncateLog', partition, to: adjustment.to });
     else
       this.options.emit({
         type: 'restartLog',
         partition,
-        at: reshape.at,
-        ...(reshape.source && { source: reshape.source }),
+        at: adjustment.at,
+        ...(adjustment.source && { source: adjustment.source }),
       });
   }
 
@@ -163,8 +163,8 @@ export class FollowerControl<Token> {
   #advance(partition: Partition<Token>, following: FollowerState): void {
     if (partition.advanceHighWatermark()) this.options.emit({ type: 'highWatermark', partition });
     const logStartOffset = Math.min(following.leaderLogStartOffset, partition.stableEndOffset);
-    if (logStartOffset <= Math.max(partition.logStartOffset, following.logStartAsked)) return;
-    following.logStartAsked = logStartOffset;
+    if (logStartOffset <= Math.max(partition.logStartOffset, following.requestedLogStart)) return;
+    following.requestedLogStart = logStartOffset;
     this.options.emit({ type: 'followLogStart', partition, logStartOffset });
   }
 }

@@ -29,7 +29,7 @@ export class FollowerState {
   /** The log start offset last reported by the leader. */
   leaderLogStartOffset = -1;
   /** The offset to which the local log start is being advanced. */
-  logStartAsked = -1;
+  requestedLogStart = -1;
 
   constructor(
     readonly leader: number,

@@ -21,14 +21,14 @@ describe('a pending change', () => {
   it('is dropped when it is refused for certain', () => {
     const isr = new InSyncSet([1], 4);
     isr.propose(proposal(4, 1, 2));
-    expect(isr.answered({ kind: 'refused' }, member)).toBeUndefined();
+    expect(isr.onResponse({ kind: 'refused' }, member)).toBeUndefined();
     expect([isr.maximal, isr.pending]).toEqual([[1], undefined]);
   });
 
   it('stays, and counts, when a change that this broker has not heard of overtook it', () => {
     const isr = new InSyncSet([1], 4);
     isr.propose(proposal(4, 1, 2));
-    expect(isr.answered({ kind: 'superseded' }, member)).toBeUndefined();
+    expect(isr.onResponse({ kind: 'superseded' }, member)).toBeUndefined();
     expect(isr.maximal).toEqual([1, 2]);
     expect(isr.commit([1], 5)).toBe(true);
     expect(isr.maximal).toEqual([1]);
@@ -38,12 +38,12 @@ describe('a pending change', () => {
     const isr = new InSyncSet([1, 2], 4);
     const first = proposal(4, 1, 2, 3);
     isr.propose(first);
-    expect(isr.answered({ kind: 'unknown' }, member)).toBe(first);
-    const voiding = isr.answered({ kind: 'refused' }, member);
+    expect(isr.onResponse({ kind: 'unknown' }, member)).toBe(first);
+    const voiding = isr.onResponse({ kind: 'refused' }, member);
     expect(voiding).toEqual(proposal(4, 1, 2));
     expect(isr.maximal).toEqual([1, 2, 3]);
     // That may be lost as well.
-    expect(isr.answered({ kind: 'unknown' }, member)).toBe(voiding);
+    expect(isr.onResponse({ kind: 'unknown' }, member)).toBe(voiding);
     expect(isr.maximal).toEqual([1, 2, 3]);
     expect(isr.commit([1, 2], 5)).toBe(true);
     expect(isr.maximal).toEqual([1, 2]);

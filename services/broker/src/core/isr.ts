@@ -24,7 +24,7 @@ export interface IsrProposal {
 }
 
 /** The outcome of a proposal, as far as it is known. */
-export type IsrAnswer =
+export type IsrResponse =
   | {
       readonly kind: 'committed';
       readonly leader: number;
@@ -100,14 +100,14 @@ export class InSyncSet {
    * Returns the proposal to send next: either the same one, or one that invalidates it. Returns undefined if the change
    * is dropped or has to wait for the metadata log.
    */
-  answered(
-    answer: Exclude<IsrAnswer, { kind: 'committed' }>,
+  onResponse(
+    response: Exclude<IsrResponse, { kind: 'committed' }>,
     memberOf: (brokerId: number) => ProposedMember,
   ): IsrProposal | undefined {
     const pending = this.#pending;
     if (pending === undefined) return undefined;
-    if (answer.kind === 'superseded') return undefined;
-    if (answer.kind === 'unknown') {
+    if (response.kind === 'superseded') return undefined;
+    if (response.kind === 'unknown') {
       this.#setPending({ ...pending, uncertain: true });
       return pending.proposal;
     }

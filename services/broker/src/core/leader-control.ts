@@ -11,7 +11,7 @@ import type { IsrProposal } from './isr.js';
 import type { BrokerView } from './leader-state.js';
 import type { Partition } from './partition.js';
 import type { ProduceControl } from './produce-control.js';
-import * as refusals from './refusals.js';
+import * as replicaErrors from './errors.js';
 
 export interface LeaderControlOptions<Token> {
   readonly emit: Emit<Token>;
@@ -31,7 +31,7 @@ export class LeaderControl<Token> {
   }
 
   followed({ partition, follow, sink }: EventOf<Token, 'followed'>): void {
-    const error = followRefusal(partition, follow);
+    const error = followError(partition, follow);
     if (error !== undefined) {
       this.options.emit({ type: 'endFollow', sink, error });
       return;
@@ -90,12 +90,12 @@ export class LeaderControl<Token> {
     else this.#propose(partition, removal);
   }
 
-  answered({ partition, proposal, answer, now }: EventOf<Token, 'isrAnswered'>): void {
+  onResponse({ partition, proposal, answer, now }: EventOf<Token, 'isrAnswered'>): void {
     const { leading } = partition;
     // The proposal is from an earlier epoch, or the metadata log has superseded it.
     if (leading === undefined || leading.isr.pending !== proposal) return;
     if (answer.kind !== 'committed') {
-      const again = leading.isr.answered(answer, leading.memberOf);
+      const again = leading.isr.onResponse(answer, leading.memberOf);
       if (again !== undefined) this.options.emit({ type: 'proposeIsr', partition, proposal: again, again: true });
       return;
     }
@@ -118,9 +118,9 @@ export class LeaderControl<Token> {
     this.options.emit({ type: 'replicasMoved', partition });
   }
 
-  endAll(sinks: readonly FollowSink[], why: () => BarnabasError): void {
+  endAll(sinks: readonly FollowSink[], reason: () => BarnabasError): void {
     if (sinks.length === 0) return;
-    const error = why();
+    const error = reason();
     for (const sink of sinks) this.options.emit({ type: 'endFollow', sink, error });
   }
 
@@ -132,23 +132,23 @@ export class LeaderControl<Token> {
 
 /** The error for a follower that has to send a new Follow because the partition's replicas have changed. */
 export function superseded<Token>(partition: Partition<Token>): BarnabasError {
-  return refusals.replicaNotReady(partition, 'its replicas have changed');
+  return replicaErrors.replicaNotReady(partition, 'its replicas have changed');
 }
 
-function followRefusal<Token>(partition: Partition<Token>, follow: Follow): BarnabasError | undefined {
-  if (partition.log.kind === 'removed') return refusals.unknownTopicId(partition);
-  const error = partition.epochRefusal(follow.leaderEpoch);
+function followError<Token>(partition: Partition<Token>, follow: Follow): BarnabasError | undefined {
+  if (partition.log.kind === 'removed') return replicaErrors.unknownTopicId(partition);
+  const error = partition.epochError(follow.leaderEpoch);
   if (error !== undefined) return error;
   const { leading } = partition;
-  if (leading === undefined) return refusals.notLeader(partition, partition.leader, partition.leaderEpoch);
+  if (leading === undefined) return replicaErrors.notLeader(partition, partition.leader, partition.leaderEpoch);
   const follower = leading.follower(follow.brokerId);
-  if (follower === undefined) return refusals.notReplica(partition, follow.brokerId);
+  if (follower === undefined) return replicaErrors.notReplica(partition, follow.brokerId);
   if (follow.brokerEpoch < follower.brokerEpoch) {
-    return refusals.staleFollower(follow.brokerId, follow.brokerEpoch, follower.brokerEpoch);
+    return replicaErrors.staleFollower(follow.brokerId, follow.brokerEpoch, follower.brokerEpoch);
   }
   // Race 9: the follower may not know yet that it was removed and added again.
   if (follow.partitionEpoch < follower.notBefore) return superseded(partition);
-  if (partition.log.kind === 'offline') return refusals.offline(partition, partition.log.reason);
-  if (partition.log.kind !== 'online') return refusals.replicaNotReady(partition, 'its log is being opened');
+  if (partition.log.kind === 'offline') return replicaErrors.offline(partition, partition.log.reason);
+  if (partition.log.kind !== 'online') return replicaErrors.replicaNotReady(partition, 'its log is being opened');
   return undefined;
 }

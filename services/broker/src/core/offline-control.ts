@@ -51,11 +51,11 @@ export class OfflineControl<Token> {
   }
 
   /** Whether any replica has failed and may still recover. */
-  get isConcerned(): boolean {
+  get hasRecoverableFailures(): boolean {
     return this.#failures.size > 0;
   }
 
-  failed(partition: Partition<Token>, corrupt: boolean, isPassing: boolean): void {
+  failed(partition: Partition<Token>, corrupt: boolean, isTransient: boolean): void {
     const attempts = (this.#failures.get(partition)?.attempts ?? 0) + 1;
     const { leaderEpoch } = partition;
     const failure = {
@@ -64,12 +64,12 @@ export class OfflineControl<Token> {
       reportedOffset: undefined,
       attempts,
       isOffline: true,
-      isTransient: isPassing,
+      isTransient,
       isWaiting: false,
     };
     this.#failures.set(partition, failure);
     this.#report(partition, failure);
-    if (isPassing && isAlone(partition)) this.emit({ type: 'reopenLater', partition, attempt: attempts });
+    if (isTransient && isAlone(partition)) this.emit({ type: 'reopenLater', partition, attempt: attempts });
   }
 
   /** Retries a failed log, since its disk may have free space again. */
@@ -92,13 +92,13 @@ export class OfflineControl<Token> {
     const failure = this.#failures.get(partition);
     if (failure === undefined || !failure.isOffline) return;
     failure.reportedOffset = metadataOffset;
-    this.#consider(partition, failure);
+    this.#evaluate(partition, failure);
   }
 
   /** The metadata log has been applied up to this offset. */
   caughtUp(metadataOffset: number): void {
     this.#metadataOffset = metadataOffset;
-    for (const [partition, failure] of this.#failures) this.#consider(partition, failure);
+    for (const [partition, failure] of this.#failures) this.#evaluate(partition, failure);
   }
 
   /** The replica has recovered, so its failure count is reset. */
@@ -106,7 +106,7 @@ export class OfflineControl<Token> {
     if (this.#failures.get(partition)?.isOffline === false) this.#failures.delete(partition);
   }
 
-  #consider(partition: Partition<Token>, failure: Failure): void {
+  #evaluate(partition: Partition<Token>, failure: Failure): void {
     const { reportedOffset, isOffline } = failure;
     if (!isOffline) {
       if (partition.isr.includes(partition.nodeId)) this.inSync(partition);
@@ -120,7 +120,7 @@ export class OfflineControl<Token> {
       this.emit({ type: 'reviveLog', partition, corrupt: false, attempt: failure.attempts });
       return;
     }
-    if (!isCountedOn(partition) && partition.leaderEpoch > failure.leaderEpoch && leadsElsewhere(partition)) {
+    if (!isInIsrOrElr(partition) && partition.leaderEpoch > failure.leaderEpoch && leadsElsewhere(partition)) {
       failure.isOffline = false;
       partition.opening();
       const { corrupt, attempts } = failure;
@@ -129,7 +129,7 @@ export class OfflineControl<Token> {
     }
     // Report again: the controller may have ignored a report with a stale epoch, and a replica that was the last one
     // may no longer be.
-    if (isCountedOn(partition) && leadsElsewhere(partition)) this.#report(partition, failure);
+    if (isInIsrOrElr(partition) && leadsElsewhere(partition)) this.#report(partition, failure);
     else if (mayRetry(partition, failure) && !failure.isWaiting) {
       failure.isWaiting = true;
       this.emit({ type: 'reopenLater', partition, attempt: failure.attempts });
@@ -146,14 +146,14 @@ export class OfflineControl<Token> {
 
 /** The controller has recorded a transient failure and has no other replica to elect. */
 function mayRetry<Token>(partition: Partition<Token>, { isTransient, reportedOffset }: Failure): boolean {
-  return isTransient && reportedOffset !== undefined && partition.leader === -1 && isCountedOn(partition);
+  return isTransient && reportedOffset !== undefined && partition.leader === -1 && isInIsrOrElr(partition);
 }
 
 function isAlone<Token>({ replicas }: Partition<Token>): boolean {
   return replicas.length === 1;
 }
 
-function isCountedOn<Token>({ nodeId, isr, eligibleLeaderReplicas }: Partition<Token>): boolean {
+function isInIsrOrElr<Token>({ nodeId, isr, eligibleLeaderReplicas }: Partition<Token>): boolean {
   return isr.includes(nodeId) || eligibleLeaderReplicas.includes(nodeId);
 }
 

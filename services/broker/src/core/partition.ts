@@ -34,7 +34,7 @@ import type { Follow, FollowSink } from './follow.js';
 import { FollowerState } from './follower-state.js';
 import { LeaderState } from './leader-state.js';
 import type { PendingProduce } from './pending-produce.js';
-import * as refusals from './refusals.js';
+import * as replicaErrors from './errors.js';
 
 export type LogState =
   | { readonly kind: 'closed' }
@@ -199,30 +199,30 @@ export class Partition<Token = unknown> {
 
   /** Returns an error if this broker cannot serve the partition as its leader. */
   refusal(leaderEpoch?: number): BarnabasError | undefined {
-    if (this.#log.kind === 'removed') return refusals.unknownPartition(this);
-    if (this.leader === -1) return refusals.noLeader(this);
-    if (!this.isLeader) return refusals.notLeader(this, this.leader, this.leaderEpoch);
-    const error = this.epochRefusal(leaderEpoch);
+    if (this.#log.kind === 'removed') return replicaErrors.unknownPartition(this);
+    if (this.leader === -1) return replicaErrors.noLeader(this);
+    if (!this.isLeader) return replicaErrors.notLeader(this, this.leader, this.leaderEpoch);
+    const error = this.epochError(leaderEpoch);
     if (error !== undefined) return error;
-    if (this.#log.kind === 'offline') return refusals.offline(this, this.#log.reason);
+    if (this.#log.kind === 'offline') return replicaErrors.offline(this, this.#log.reason);
     return undefined;
   }
 
   /** Returns an error if this broker cannot serve reads, as either leader or follower. */
-  readRefusal(leaderEpoch?: number): BarnabasError | undefined {
+  readError(leaderEpoch?: number): BarnabasError | undefined {
     if (this.isLeader || this.#following === undefined) return this.refusal(leaderEpoch);
-    if (this.#log.kind === 'removed') return refusals.unknownPartition(this);
-    const error = this.epochRefusal(leaderEpoch);
+    if (this.#log.kind === 'removed') return replicaErrors.unknownPartition(this);
+    const error = this.epochError(leaderEpoch);
     if (error !== undefined) return error;
-    if (this.#log.kind === 'offline') return refusals.offline(this, this.#log.reason);
+    if (this.#log.kind === 'offline') return replicaErrors.offline(this, this.#log.reason);
     return undefined;
   }
 
   /** The error for a request that names this leader epoch; undefined for the current epoch, or for none. */
-  epochRefusal(leaderEpoch: number | undefined): BarnabasError | undefined {
+  epochError(leaderEpoch: number | undefined): BarnabasError | undefined {
     if (leaderEpoch === undefined || leaderEpoch < 0 || leaderEpoch === this.leaderEpoch) return undefined;
-    if (leaderEpoch < this.leaderEpoch) return refusals.fencedLeaderEpoch(this, leaderEpoch);
-    return refusals.unknownLeaderEpoch(this, leaderEpoch, this.leaderEpoch);
+    if (leaderEpoch < this.leaderEpoch) return replicaErrors.fencedLeaderEpoch(this, leaderEpoch);
+    return replicaErrors.unknownLeaderEpoch(this, leaderEpoch, this.leaderEpoch);
   }
 
   /** Applies updated metadata for this replica. */
@@ -373,7 +373,7 @@ export class Partition<Token = unknown> {
   /** Runs after every event, so diagnostics are built only when a check fails. */
   checkInvariants(): void {
     const { kind } = this.#log;
-    if (this.isLeader && !this.#isrIsSound())
+    if (this.isLeader && !this.#isIsrValid())
       this.#broken('P3: the ISR is a subset of the replicas and contains the leader');
     if (this.appends.length > 0 && !(this.isLeader && kind === 'online')) {
       this.#broken('P6: appends wait only at an online leader');
@@ -419,7 +419,7 @@ export class Partition<Token = unknown> {
     return Math.min(this.#following?.leaderHighWatermark ?? -1, this.#stableEndOffset);
   }
 
-  #isrIsSound(): boolean {
+  #isIsrValid(): boolean {
     const { isr, replicas } = this;
     for (const id of isr) if (!replicas.includes(id)) return false;
     return isr.includes(this.leader);

@@ -31,7 +31,7 @@ export interface ProduceInput<Token> {
   /** Record batches, validated on arrival. */
   readonly batches: Uint8Array;
   /** Whether the log may keep the buffer of `batches` instead of copying it. */
-  readonly handedOver: boolean;
+  readonly ownsBuffer: boolean;
   readonly acks: Acks;
   /** Monotonic milliseconds. */
   readonly deadline: number;
@@ -66,7 +66,7 @@ export class PendingProduce<Token> implements Deadlined {
   readonly deadline: number;
   readonly token: Token;
   readonly sizeInBytes: number;
-  readonly handedOver: boolean;
+  readonly ownsBuffer: boolean;
   readonly origin: ProduceOrigin;
   readonly inTransaction: TransactionalProducer | undefined;
   readonly condition: AppendCondition | undefined;
@@ -77,7 +77,7 @@ export class PendingProduce<Token> implements Deadlined {
   /** The reason why the entry was not appended. It is returned once `endOffset` is committed. */
   conflict: BarnabasError | undefined;
   #batches: Uint8Array | undefined;
-  #answered = false;
+  #onResponse = false;
 
   constructor(
     readonly at: ProducedTo,
@@ -87,15 +87,15 @@ export class PendingProduce<Token> implements Deadlined {
     this.deadline = input.deadline;
     this.token = input.token;
     this.sizeInBytes = input.batches.length;
-    this.handedOver = input.handedOver;
+    this.ownsBuffer = input.ownsBuffer;
     this.origin = input.origin ?? 'client';
     this.inTransaction = input.inTransaction;
     this.condition = input.condition;
     this.#batches = input.batches;
   }
 
-  get answered(): boolean {
-    return this.#answered;
+  get onResponse(): boolean {
+    return this.#onResponse;
   }
 
   /** Transfers ownership of the batches, so that this entry no longer retains them. May be called only once. */
@@ -117,9 +117,9 @@ export class PendingProduce<Token> implements Deadlined {
     this.endOffset = endOffset;
   }
 
-  markAnswered(): void {
-    assert(!this.#answered, 'P5: an entry gets only one response', { baseOffset: this.baseOffset });
-    this.#answered = true;
+  markResponded(): void {
+    assert(!this.#onResponse, 'P5: an entry gets only one response', { baseOffset: this.baseOffset });
+    this.#onResponse = true;
     this.#batches = undefined;
   }
 }

@@ -11,7 +11,7 @@ import type { Emit, EventOf } from './events.js';
 import type { Partition } from './partition.js';
 import { PendingProduce } from './pending-produce.js';
 import type { ProduceOutcome } from './pending-produce.js';
-import * as refusals from './refusals.js';
+import * as replicaErrors from './errors.js';
 
 export class ProduceControl<Token> {
   readonly #purgatory = new Purgatory<PendingProduce<Token>>();
@@ -32,7 +32,7 @@ export class ProduceControl<Token> {
     const produce = new PendingProduce<Token>(partition, event.input);
     const error = partition.refusal() ?? wrongOrigin(partition, produce) ?? tooFewReplicas(partition, produce);
     if (error !== undefined) {
-      this.refuse(produce, error);
+      this.reject(produce, error);
       return;
     }
     if (partition.log.kind === 'online') {
@@ -47,10 +47,10 @@ export class ProduceControl<Token> {
   /** Appends the entries that were waiting for the log to open. */
   opened(partition: Partition<Token>): void {
     for (const produce of partition.waitingForLog.drain()) {
-      if (produce.answered) continue;
+      if (produce.onResponse) continue;
       const error = wrongOrigin(partition, produce) ?? tooFewReplicas(partition, produce);
       if (error === undefined) this.#append(partition, produce);
-      else this.refuse(produce, error);
+      else this.reject(produce, error);
     }
   }
 
@@ -73,9 +73,9 @@ export class ProduceControl<Token> {
    *   2. P retries r1. B rejects it because of r2, so P assumes r1 was not written and reuses its sequence for r3.
    *   3. B dies before r2 is replicated. A leads again with r1, mistakes r3 for a retry, and reports it at offset 3.
    */
-  refused({ partition, produce, error }: EventOf<Token, 'refused'>): void {
+  onRejected({ partition, produce, error }: EventOf<Token, 'refused'>): void {
     if (error.errorName !== 'APPEND_CONFLICT' || partition.logEndOffset <= partition.highWatermark) {
-      this.refuse(produce, error);
+      this.reject(produce, error);
       return;
     }
     produce.conflicts(error, partition.logEndOffset);
@@ -95,22 +95,22 @@ export class ProduceControl<Token> {
 
   /**
    * Fails all waiting entries, because this broker can no longer decide their outcome. Entries that were not appended
-   * get `error`, and the others get `ofWritten`.
+   * get `error`, and the others get `errorForWritten`.
    */
-  abandon(partition: Partition<Token>, error: BarnabasError, ofWritten: () => BarnabasError): void {
-    for (const produce of partition.waitingForLog.drain()) if (!produce.answered) this.refuse(produce, error);
+  abandon(partition: Partition<Token>, error: BarnabasError, errorForWritten: () => BarnabasError): void {
+    for (const produce of partition.waitingForLog.drain()) if (!produce.onResponse) this.reject(produce, error);
     const written = partition.appends.abandon();
     if (written.length === 0) return;
-    const ofThese = ofWritten();
-    for (const produce of written) this.refuse(produce, ofThese);
+    const writtenError = errorForWritten();
+    for (const produce of written) this.reject(produce, writtenError);
   }
 
-  refuse(produce: PendingProduce<Token>, error: BarnabasError): void {
+  reject(produce: PendingProduce<Token>, error: BarnabasError): void {
     this.#answer(produce, { kind: 'refused', error });
   }
 
   expire(now: number): void {
-    for (const produce of this.#purgatory.expire(now)) this.refuse(produce, lateness(produce));
+    for (const produce of this.#purgatory.expire(now)) this.reject(produce, timeoutError(produce));
     this.#wakeAt = Infinity;
     this.#wake();
   }
@@ -133,7 +133,7 @@ export class ProduceControl<Token> {
 
   #succeed(partition: Partition<Token>, produce: PendingProduce<Token>): void {
     if (produce.conflict !== undefined) {
-      this.refuse(produce, produce.conflict);
+      this.reject(produce, produce.conflict);
       return;
     }
     const quiet = produce.acks === 'none';
@@ -146,7 +146,7 @@ export class ProduceControl<Token> {
   }
 
   #answer(produce: PendingProduce<Token>, outcome: ProduceOutcome): void {
-    produce.markAnswered();
+    produce.markResponded();
     this.#purgatory.remove(produce);
     this.emit({ type: 'respond', token: produce.token, outcome });
   }
@@ -167,16 +167,16 @@ export class ProduceControl<Token> {
 /** Only the source cluster may write to a mirror. */
 function wrongOrigin<Token>(partition: Partition<Token>, { origin }: PendingProduce<Token>): BarnabasError | undefined {
   if (partition.isMirror === (origin === 'mirror')) return undefined;
-  return partition.isMirror ? refusals.isMirror(partition) : refusals.isNoMirror(partition);
+  return partition.isMirror ? replicaErrors.isMirror(partition) : replicaErrors.notAMirror(partition);
 }
 
 function tooFewReplicas<Token>(partition: Partition<Token>, produce: PendingProduce<Token>): BarnabasError | undefined {
   if (produce.acks !== 'all' || !partition.isUnderMinIsr) return undefined;
-  return refusals.notEnoughReplicas(partition, partition.isr.length, partition.requiredIsr);
+  return replicaErrors.notEnoughReplicas(partition, partition.isr.length, partition.requiredIsr);
 }
 
 /** The error for an expired entry. Its outcome is unknown in both cases, but the error names the cause of the delay. */
-function lateness<Token>({ at, acks, endOffset }: PendingProduce<Token>): BarnabasError {
-  if (acks !== 'all' || endOffset < 0 || !at.isUnderMinIsr) return refusals.timedOut(at);
-  return refusals.notEnoughReplicasAfterAppend(at, at.isr.length, at.requiredIsr);
+function timeoutError<Token>({ at, acks, endOffset }: PendingProduce<Token>): BarnabasError {
+  if (acks !== 'all' || endOffset < 0 || !at.isUnderMinIsr) return replicaErrors.timedOut(at);
+  return replicaErrors.notEnoughReplicasAfterAppend(at, at.isr.length, at.requiredIsr);
 }

@@ -90,7 +90,7 @@ describe('a leader alone in its ISR', () => {
     const first = harness.produce(partition, 'all');
     const manager = harness.manager;
     const token: Request = { id: 99, partition, acks: 'all', deadline: 1000, endOffset: 10 };
-    const input = { handedOver: false, batches: new Uint8Array(10), acks: 'all' as const, deadline: 1000, token };
+    const input = { ownsBuffer: false, batches: new Uint8Array(10), acks: 'all' as const, deadline: 1000, token };
     const [append] = manager.handle({ type: 'produce', partition, input });
     if (append?.type !== 'append') throw new Error('a produce is appended');
     const { produce } = append;
@@ -270,8 +270,8 @@ describe('a log that fails', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const partition = harness.online({ replicas: [1], isr: [1] });
-    const isPassing = true;
-    harness.send({ type: 'logFailed', partition, reason: 'the disk is full', corrupt: false, isPassing });
+    const isDiskFull = true;
+    harness.send({ type: 'logFailed', partition, reason: 'the disk is full', corrupt: false, isDiskFull });
     expect(typesOf(harness)).toContain('reopenLater');
     expect(partition.log.kind).toBe('offline');
     harness.send({ type: 'reopen', partition });
@@ -413,13 +413,15 @@ class RandomLife {
 }
 
 it('puts the log of a topic aside that the metadata may have lost, and deletes that of one that was deleted', () => {
-  for (const isUnexplained of [true, false]) {
+  for (const isMissingWithoutDeletion of [true, false]) {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const { topicId, partition } = harness.online();
-    const change = { kind: 'unassign', topicId, partition, deleted: true, isUnexplained } as const;
+    const change = { kind: 'unassign', topicId, partition, deleted: true, isMissingWithoutDeletion } as const;
     harness.send({ type: 'assigned', changes: [change], now: 0 });
-    expect(harness.effects.find(({ type }) => type === 'deleteLog')).toMatchObject({ isKept: isUnexplained });
+    expect(harness.effects.find(({ type }) => type === 'deleteLog')).toMatchObject({
+      isKept: isMissingWithoutDeletion,
+    });
   }
 });
 

@@ -1,7 +1,7 @@
 /**
  * The replica manager: the state machine for all partitions on this broker, as leader or follower, and for their
  * in-flight produce entries. It handles one event at a time, synchronously, and returns effects, so it has no internal
- * races. The runtime executes the effects in order (runtime/turns.ts, runtime/replica-effects.ts).
+ * races. The runtime executes the effects in order (runtime/replica-event-loop.ts, runtime/replica-effects.ts).
  *
  * Owns the set of local replicas, their roles and the lifecycle of their logs. Delegates to:
  *   produce-control    responses to produce entries
@@ -25,7 +25,7 @@ import type { BrokerView } from './leader-state.js';
 import { Partition } from './partition.js';
 import { ProduceControl } from './produce-control.js';
 import { OfflineControl } from './offline-control.js';
-import * as refusals from './refusals.js';
+import * as replicaErrors from './errors.js';
 
 export interface ReplicaManagerOptions {
   /** Kafka's replica.lag.time.max.ms. */
@@ -93,7 +93,7 @@ export class ReplicaManager<Token> {
 
   /** Whether a log has failed and may recover. While true, the runtime must send `caughtUp`. */
   get hasFailures(): boolean {
-    return this.#offline.isConcerned;
+    return this.#offline.hasRecoverableFailures;
   }
 
   /** Handles one event. The caller must execute the returned effects in order before the next event. */
@@ -111,7 +111,7 @@ export class ReplicaManager<Token> {
       case 'appended':
         return this.#produce.appended(event);
       case 'refused':
-        return this.#produce.refused(event);
+        return this.#produce.onRejected(event);
       case 'stable':
         return this.#stable(event);
       case 'tick':
@@ -120,7 +120,7 @@ export class ReplicaManager<Token> {
         for (const change of event.changes) this.#change(change, event.now);
         return;
       case 'brokers':
-        return this.#brokersAre(event.brokers);
+        return this.#updateBrokers(event.brokers);
       case 'started':
         return this.#start();
       case 'wanted':
@@ -147,7 +147,7 @@ export class ReplicaManager<Token> {
         for (const partition of this.partitions()) this.#leading.check(partition, event.now);
         return;
       case 'isrAnswered':
-        return this.#leading.answered(event);
+        return this.#leading.onResponse(event);
       case 'linked':
         return this.#following.linked(event);
       case 'unlinked':
@@ -174,7 +174,7 @@ export class ReplicaManager<Token> {
   #change(change: AssignmentChange, now: number): void {
     if (change.kind === 'unassign') {
       const partition = this.findById(change.topicId, change.partition);
-      if (partition !== undefined) this.#remove(partition, change.isUnexplained === true);
+      if (partition !== undefined) this.#remove(partition, change.isMissingWithoutDeletion === true);
       return;
     }
     const { assignment } = change;
@@ -200,17 +200,17 @@ export class ReplicaManager<Token> {
     const { following, isr } = partition;
     const { isNewEpoch, over } = partition.assign(assignment, now);
     if (isNewEpoch) {
-      this.#leading.endAll(over, () => refusals.leadershipOver(partition));
+      this.#leading.endAll(over, () => replicaErrors.leaderEpochEnded(partition));
       if (following !== undefined) this.#following.end(partition, following);
       if (led && !partition.isLeader)
-        this.#abandon(partition, refusals.notServed(partition), () => refusals.undecided(partition));
+        this.#abandon(partition, replicaErrors.notServed(partition), () => replicaErrors.outcomeUnknown(partition));
       this.#following.begin(partition);
     } else {
       this.#leading.endAll(over, () => superseded(partition));
       this.#following.reassigned(partition);
     }
     if (partition.isLeader) this.#leading.isrCommitted(partition, isr);
-    if (partition.log.kind === 'online') this.#cut(partition);
+    if (partition.log.kind === 'online') this.#truncate(partition);
     this.#openAccepted(partition);
     partition.checkInvariants();
   }
@@ -218,9 +218,11 @@ export class ReplicaManager<Token> {
   #remove(partition: Partition<Token>, isKept: boolean): void {
     const { following } = partition;
     // Stop following in this turn: the log is deleted immediately, so a later Follow would describe a missing log.
-    this.#leading.endAll(partition.removed(), () => refusals.unknownTopicId(partition));
+    this.#leading.endAll(partition.removed(), () => replicaErrors.unknownTopicId(partition));
     if (following !== undefined) this.#following.end(partition, following);
-    this.#abandon(partition, refusals.unknownPartition(partition), () => refusals.removedUndecided(partition));
+    this.#abandon(partition, replicaErrors.unknownPartition(partition), () =>
+      replicaErrors.removedOutcomeUnknown(partition),
+    );
     this.#offline.removed(partition);
     this.#deleteLog(partition, isKept);
     const siblings = this.#byTopicId.get(partition.topicId);
@@ -244,7 +246,7 @@ export class ReplicaManager<Token> {
     else this.#removedEarly.set(partition, isKept);
   }
 
-  #deleteWhatWasRemovedEarly(): void {
+  #deleteEarlyRemovals(): void {
     for (const [partition, isKept] of this.#removedEarly) {
       if (this.findById(partition.topicId, partition.partition) !== undefined) continue;
       this.#effects.push({ type: 'deleteLog', partition, isKept });
@@ -253,7 +255,7 @@ export class ReplicaManager<Token> {
   }
 
   /** A broker that is serving again may join the ISR, and one that has stopped serving need not be waited for. */
-  #brokersAre(brokers: ReadonlyMap<number, BrokerView>): void {
+  #updateBrokers(brokers: ReadonlyMap<number, BrokerView>): void {
     this.#brokers = brokers;
     for (const partition of this.partitions()) {
       if (partition.leading?.hasFollowers !== true) continue;
@@ -265,7 +267,7 @@ export class ReplicaManager<Token> {
   #start(): void {
     if (this.#started) return;
     this.#started = true;
-    this.#deleteWhatWasRemovedEarly();
+    this.#deleteEarlyRemovals();
     this.#leading.start();
     this.#following.start();
     this.#offline.start();
@@ -291,7 +293,7 @@ export class ReplicaManager<Token> {
     const { lost } = partition;
     if (lost !== undefined) {
       // The log on disk may be an empty replacement for the original.
-      this.#failed({ type: 'logFailed', partition, reason: refusals.lostReason(lost), corrupt: true, lost });
+      this.#failed({ type: 'logFailed', partition, reason: replicaErrors.lostReason(lost), corrupt: true, lost });
       return;
     }
     partition.opening();
@@ -302,7 +304,7 @@ export class ReplicaManager<Token> {
     const { partition } = event;
     if (partition.log.kind !== 'opening') return;
     partition.opened(event);
-    if (this.#cut(partition)) return;
+    if (this.#truncate(partition)) return;
     this.#effects.push({ type: 'online', partition });
     this.#leading.commit(partition);
     if (partition.isLossAccepted) this.#leading.admit(partition);
@@ -311,11 +313,11 @@ export class ReplicaManager<Token> {
   }
 
   /** Truncates records that a mirror's source lacks, before clients are served. Returns true if it is truncating. */
-  #cut(partition: Partition<Token>): boolean {
+  #truncate(partition: Partition<Token>): boolean {
     const { pendingCut: cut } = partition;
     if (cut === undefined) return false;
-    this.#leading.endAll(partition.dropFollowers(), () => refusals.leadershipOver(partition));
-    this.#abandon(partition, refusals.replicaTruncates(partition));
+    this.#leading.endAll(partition.dropFollowers(), () => replicaErrors.leaderEpochEnded(partition));
+    this.#abandon(partition, replicaErrors.replicaTruncates(partition));
     partition.cutting();
     this.#effects.push({ type: 'cutLog', partition, cut });
     return true;
@@ -340,21 +342,21 @@ export class ReplicaManager<Token> {
     else this.#following.logStartMoved(partition);
   }
 
-  #failed({ partition, reason, corrupt, lost, isPassing = false }: EventOf<Token, 'logFailed'>): void {
+  #failed({ partition, reason, corrupt, lost, isDiskFull = false }: EventOf<Token, 'logFailed'>): void {
     if (partition.log.kind === 'removed' || partition.log.kind === 'offline') return;
     partition.failed(reason, corrupt ? (lost ?? UNKNOWN_LOSS) : undefined);
     const { following } = partition;
-    const error = refusals.offline(partition, reason);
+    const error = replicaErrors.offline(partition, reason);
     this.#leading.endAll(partition.dropFollowers(), () => error);
     if (following !== undefined) this.#following.end(partition, following);
     this.#abandon(partition, error);
     this.#effects.push({ type: 'closeLog', partition });
-    this.#offline.failed(partition, corrupt, isPassing);
+    this.#offline.failed(partition, corrupt, isDiskFull);
   }
 
   /** Fails all waiting clients and entries, because this broker can no longer serve the partition. */
-  #abandon(partition: Partition<Token>, error: BarnabasError, ofWritten = (): BarnabasError => error): void {
-    this.#produce.abandon(partition, error, ofWritten);
+  #abandon(partition: Partition<Token>, error: BarnabasError, errorForWritten = (): BarnabasError => error): void {
+    this.#produce.abandon(partition, error, errorForWritten);
     this.#effects.push({ type: 'unavailable', partition, error });
   }
 }

@@ -6,8 +6,8 @@
  * after confirming its leadership.
  */
 import { BarnabasError } from '@barnabas/protocol';
-import { refusals } from '../core/index.js';
-import type { WhenSure } from '../runtime/lifecycle.js';
+import { replicaErrors } from '../core/index.js';
+import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
 
 type LogOfPartition = Pick<
@@ -20,22 +20,31 @@ export function isInLog({ logStartOffset, logEndOffset }: LogOfPartition, offset
 }
 
 /** Resolves once leadership is confirmed, or throws NOT_LEADER_OR_FOLLOWER. Followers are not checked. */
-export async function surelyLeads(partition: LogOfPartition, offset: number, whenSure: WhenSure): Promise<void> {
+export async function requireLeadership(
+  partition: LogOfPartition,
+  offset: number,
+  confirmLeadership: ConfirmLeadership,
+): Promise<void> {
   if (!partition.isLeader) return;
-  await whenSure();
-  if (!partition.isLeader || whenSure() !== undefined) throw refusals.perhapsNotLeader(partition, offset);
+  await confirmLeadership();
+  if (!partition.isLeader || confirmLeadership() !== undefined)
+    throw replicaErrors.leadershipUnconfirmed(partition, offset);
 }
 
 /**
  * Resolves if the offset is in the log. Otherwise throws OFFSET_OUT_OF_RANGE, OFFSET_NOT_AVAILABLE (on a follower), or
- * the error of `surelyLeads`.
+ * the error of `requireLeadership`.
  */
-export async function checkInLog(partition: LogOfPartition, offset: number, whenSure: WhenSure): Promise<void> {
+export async function checkInLog(
+  partition: LogOfPartition,
+  offset: number,
+  confirmLeadership: ConfirmLeadership,
+): Promise<void> {
   if (isInLog(partition, offset)) return;
   if (!partition.isLeader && offset > partition.logEndOffset) {
-    throw refusals.notReachedHere(partition, offset, partition.highWatermark);
+    throw replicaErrors.offsetNotReplicatedYet(partition, offset, partition.highWatermark);
   }
-  await surelyLeads(partition, offset, whenSure);
+  await requireLeadership(partition, offset, confirmLeadership);
   if (!isInLog(partition, offset)) throw outOfRange(partition, offset);
 }
 

@@ -43,7 +43,7 @@ export async function recordLag(log: Log, offset: number, endOffset: number, sta
     ...(cached !== undefined && cached.to <= endOffset && cached),
   };
   while (scan.to < endOffset && scan.bytes < (scan.hasTransactions ? MAX_SCAN_BYTES : FIRST_READ_BYTES)) {
-    if (!(await readOn(log, scan, endOffset))) break;
+    if (!(await continueReading(log, scan, endOffset))) break;
   }
   cache.delete(key);
   if (scan.to <= stableOffset) cache.set(key, scan);
@@ -57,7 +57,7 @@ export async function recordLag(log: Log, offset: number, endOffset: number, sta
 }
 
 /** Returns false if there was nothing to read. */
-async function readOn(log: Log, scan: Scan, maxOffset: number): Promise<boolean> {
+async function continueReading(log: Log, scan: Scan, maxOffset: number): Promise<boolean> {
   const maxBytes = scan.hasTransactions ? MAX_SCAN_BYTES / 4 : FIRST_READ_BYTES;
   const offset = scan.to;
   const { batches, nextOffset } = await log.read({

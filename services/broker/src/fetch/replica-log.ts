@@ -13,7 +13,7 @@ import type { PartitionLog, TimestampAndOffset } from '@barnabas/log';
 import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/log-service';
 import { NO_LEADER } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
-import { refusals } from '../core/index.js';
+import { replicaErrors } from '../core/index.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
 import { recordLag } from './record-lag.js';
 import { ReplicaReads } from './replica-reads.js';
@@ -67,7 +67,7 @@ export class ReplicaLog implements LogReads {
 
   outage(topic: string, partition: number): BarnabasError | undefined {
     const leader = this.parts.lookup.topic(topic).partitions[partition]?.leader;
-    return leader === NO_LEADER ? refusals.noLeader({ topic, partition }) : undefined;
+    return leader === NO_LEADER ? replicaErrors.noLeader({ topic, partition }) : undefined;
   }
 
   onChange(listener: () => void): () => void {
@@ -98,7 +98,7 @@ export class ReplicaLog implements LogReads {
       const replica = rack === '' ? lookup.partition(entry) : lookup.readable(entry);
       // A client with an older epoch is still served, because this leader is the more recent one.
       if (currentLeaderEpoch > replica.leaderEpoch) {
-        throw refusals.unknownLeaderEpoch(replica, currentLeaderEpoch, replica.leaderEpoch);
+        throw replicaErrors.unknownLeaderEpoch(replica, currentLeaderEpoch, replica.leaderEpoch);
       }
       const log = await driver.openForReading(replica);
       const found = await find(entry, isolationLevel, replica, log);
@@ -113,8 +113,8 @@ export class ReplicaLog implements LogReads {
       return { ...result, lag };
     } catch (error) {
       if (error instanceof InvariantError) throw error;
-      const refused = errorToProto(toBarnabasError(error));
-      return { topic, partition, offset: -1, timestampMs: -1, leaderEpoch: -1, error: refused };
+      const rejected = errorToProto(toBarnabasError(error));
+      return { topic, partition, offset: -1, timestampMs: -1, leaderEpoch: -1, error: rejected };
     }
   }
 }
@@ -135,7 +135,7 @@ async function find(
   const limit = readCommitted ? lastStableOffset : highWatermark;
   // Otherwise a consumer that has read to the end could see the end offset move backward.
   const needsWatermark = spec !== undefined && !WITHOUT_WATERMARK.has(spec.$case);
-  if (replica.isHighWatermarkBehindEpoch && needsWatermark) throw refusals.offsetNotAvailable(replica);
+  if (replica.isHighWatermarkBehindEpoch && needsWatermark) throw replicaErrors.offsetNotAvailable(replica);
   switch (spec?.$case) {
     case 'earliest':
       return { offset: logStartOffset, timestamp: -1, leaderEpoch };
@@ -166,16 +166,16 @@ async function find(
 
 /** Offsets at the boundary between the leader's local log and tiered storage. */
 async function remoteOffset(
-  asked: 'earliestLocal' | 'latestTiered' | 'earliestPendingUpload',
+  requested: 'earliestLocal' | 'latestTiered' | 'earliestPendingUpload',
   { logStartOffset, leaderEpoch }: ReplicaPartition,
   { tier, config }: PartitionLog,
 ): Promise<TimestampAndOffset | undefined> {
-  if (asked === 'earliestLocal')
+  if (requested === 'earliestLocal')
     return { offset: tier?.localStartOffset ?? logStartOffset, timestamp: -1, leaderEpoch };
   const isTiered = tier !== undefined && (config.remoteStorageEnable === true || tier.isUsed);
   if (!isTiered) return undefined;
   const end = await tier.copiedEndOffset();
-  if (asked === 'earliestPendingUpload') return { offset: end, timestamp: -1, leaderEpoch: -1 };
+  if (requested === 'earliestPendingUpload') return { offset: end, timestamp: -1, leaderEpoch: -1 };
   return end > logStartOffset ? { offset: end - 1, timestamp: -1, leaderEpoch: -1 } : undefined;
 }
 

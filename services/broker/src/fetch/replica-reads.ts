@@ -22,12 +22,12 @@ import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/log-serv
 import { BarnabasError, countRecords, errorToProto, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { Fifo } from '../core/fifo.js';
-import { refusals } from '../core/index.js';
+import { replicaErrors } from '../core/index.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
-import type { WhenSure } from '../runtime/lifecycle.js';
+import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import type { BrokerMetrics } from '../runtime/metrics.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
-import { checkInLog, isInLog, surelyLeads } from './offset-range.js';
+import { checkInLog, isInLog, requireLeadership } from './offset-range.js';
 import type { ReadReplicaSelector } from './read-replica.js';
 import { Subscription } from './subscription.js';
 
@@ -44,7 +44,7 @@ export interface ReplicaReadParts {
   readonly driver: ReplicaDriver;
   /** replica.selector.class. If undefined, consumers read from leaders. */
   readonly selector: ReadReplicaSelector | undefined;
-  readonly whenSure: WhenSure;
+  readonly confirmLeadership: ConfirmLeadership;
   readonly timers: Timers;
   readonly metrics: BrokerMetrics;
   /** fetch.max.bytes. */
@@ -125,7 +125,7 @@ export class ReplicaReads implements PartitionReads {
     // behind, and the records that it lacks may be committed.
     const { lastFetchedEpoch = -1 } = request;
     if (lastFetchedEpoch > partition.leaderEpoch) {
-      throw refusals.unknownLeaderEpoch(partition, lastFetchedEpoch, partition.leaderEpoch);
+      throw replicaErrors.unknownLeaderEpoch(partition, lastFetchedEpoch, partition.leaderEpoch);
     }
     const preferred = this.parts.selector?.preferred(partition, rack, request.offset);
     if (preferred !== undefined) {
@@ -144,25 +144,25 @@ export class ReplicaReads implements PartitionReads {
         subscription.log = log;
         this.#opened(subscription);
       },
-      (error: unknown) => this.#end(subscription, this.#typed(error)),
+      (error: unknown) => this.#end(subscription, this.#toBarnabasError(error)),
     );
     return subscription;
   }
 
-  #opened(subscription: Subscription, isSure = false): void {
+  #opened(subscription: Subscription, isConfirmed = false): void {
     const { partition, position } = subscription;
     if (!partition.isLeader && position > partition.highWatermark) {
       // The leader may have more. The missing offsets have not been replicated yet, so they are not out of range.
-      this.#end(subscription, refusals.notReachedHere(partition, position, partition.highWatermark));
+      this.#end(subscription, replicaErrors.offsetNotReplicatedYet(partition, position, partition.highWatermark));
       return;
     }
-    const parting = partingOf(subscription);
-    if (parting !== undefined && isSure) {
-      this.#end(subscription, diverged(subscription, parting), parting);
+    const divergence = divergenceOf(subscription);
+    if (divergence !== undefined && isConfirmed) {
+      this.#end(subscription, diverged(subscription, divergence), divergence);
       return;
     }
-    if (parting !== undefined || !isInLog(partition, position)) {
-      this.#makeSure(subscription, parting === undefined ? checkInLog : surelyLeads);
+    if (divergence !== undefined || !isInLog(partition, position)) {
+      this.#confirmLeadership(subscription, divergence === undefined ? checkInLog : requireLeadership);
       return;
     }
     subscription.state = 'waiting';
@@ -172,13 +172,13 @@ export class ReplicaReads implements PartitionReads {
   }
 
   /** Confirms leadership before returning an error that would make the consumer reset its position. */
-  #makeSure(subscription: Subscription, check: typeof checkInLog): void {
+  #confirmLeadership(subscription: Subscription, check: typeof checkInLog): void {
     const { partition, position } = subscription;
-    check(partition, position, this.parts.whenSure).then(
+    check(partition, position, this.parts.confirmLeadership).then(
       () => {
         if (subscription.state === 'opening') this.#opened(subscription, true);
       },
-      (error: unknown) => this.#end(subscription, this.#typed(error)),
+      (error: unknown) => this.#end(subscription, this.#toBarnabasError(error)),
     );
   }
 
@@ -203,10 +203,10 @@ export class ReplicaReads implements PartitionReads {
   /** Sends buffered data and starts new reads, as far as credit, the sink and scheduling allow. */
   #pump(): void {
     this.#flush();
-    this.#readOn();
+    this.#continueReading();
   }
 
-  #readOn(): void {
+  #continueReading(): void {
     while (!this.#blocked && this.#reads + this.#unsent.length < MAX_READS && this.#credit > this.#reserved) {
       const subscription = this.#ready.shift();
       if (subscription === undefined) return;
@@ -231,7 +231,7 @@ export class ReplicaReads implements PartitionReads {
         this.#hasRead(subscription, maxBytes, () => this.#take(subscription, result, maxOffset));
       })
       .catch((error: unknown) => {
-        this.#hasRead(subscription, maxBytes, () => this.#end(subscription, this.#typed(error)));
+        this.#hasRead(subscription, maxBytes, () => this.#end(subscription, this.#toBarnabasError(error)));
       });
   }
 
@@ -249,7 +249,7 @@ export class ReplicaReads implements PartitionReads {
     if (bytes === 0 && result.nextOffset === subscription.position) {
       // Only an offset gap remains before the limit. Wait for the limit to advance.
       subscription.state = 'waiting';
-    } else if (subscription.holdsBack(bytes, result.nextOffset >= maxOffset)) {
+    } else if (subscription.isBelowMinBytes(bytes, result.nextOffset >= maxOffset)) {
       subscription.state = 'waiting';
       this.#consider(subscription);
     } else {
@@ -301,7 +301,7 @@ export class ReplicaReads implements PartitionReads {
         subscription.state = 'ready';
         this.#ready.push(subscription);
       }
-      this.#readOn();
+      this.#continueReading();
     }
     this.#send(this.#message(subscription, joined(batches), nextOffset));
   }
@@ -327,7 +327,7 @@ export class ReplicaReads implements PartitionReads {
     if (!this.sink(message)) this.#blocked = true;
   }
 
-  #typed(caught: unknown): BarnabasError {
+  #toBarnabasError(caught: unknown): BarnabasError {
     if (caught instanceof InvariantError) this.parts.onFault(caught);
     return toBarnabasError(caught);
   }
@@ -338,7 +338,7 @@ export class ReplicaReads implements PartitionReads {
  * logs match if the record before the position has the epoch in which the client read it, because each epoch has one
  * leader and therefore one log.
  */
-function partingOf({ log, lastFetchedEpoch, partition, position }: Subscription): v1.DivergingLog | undefined {
+function divergenceOf({ log, lastFetchedEpoch, partition, position }: Subscription): v1.DivergingLog | undefined {
   const { logStartOffset } = partition;
   // Deleted records cannot be compared, and do not need to be.
   if (log === undefined || lastFetchedEpoch < 0 || position <= logStartOffset) return undefined;

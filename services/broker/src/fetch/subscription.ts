@@ -79,7 +79,7 @@ export class Subscription {
   }
 
   /** Whether a read returned less than min_bytes. If so, its size is recorded and it is read again with later data. */
-  holdsBack(bytes: number, reachedLimit: boolean): boolean {
+  isBelowMinBytes(bytes: number, reachedLimit: boolean): boolean {
     if (bytes >= this.#minBytes || this.#waited || !reachedLimit) return false;
     this.#unsentBytes = bytes;
     this.#countedFrom = this.partition.appends.committedBytes;

@@ -76,6 +76,6 @@ function guarded(own: Assignor, logger: Logger): Assignor {
   };
 }
 
-function invalid(name: string, why: string): BarnabasError {
-  return new BarnabasError('INVALID_CONFIG', `group.consumer.assignors: ${name}: ${why}`, { assignor: name });
+function invalid(name: string, reason: string): BarnabasError {
+  return new BarnabasError('INVALID_CONFIG', `group.consumer.assignors: ${name}: ${reason}`, { assignor: name });
 }

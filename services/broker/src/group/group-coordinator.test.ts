@@ -153,14 +153,14 @@ describe('an answer', () => {
     const one = await beat(joining('one'));
     await commitAs('one', one, 5);
     const sure = deferred<void>();
-    at.whenSure = () => sure.promise;
+    at.confirmLeadership = () => sure.promise;
     const [read, alive] = [new Watched(committed()), watch(living('one', one))];
     // What is committed needs no other proof.
     await commitAs('one', one, 6);
     await at.settle();
     expect([read.isSettled, alive.isSettled]).toEqual([false, false]);
     await at.move(2);
-    at.whenSure = () => undefined;
+    at.confirmLeadership = () => undefined;
     sure.resolve();
     await at.settle();
     expect([read.error, alive.error]).toEqual(['NOT_COORDINATOR', 'NOT_COORDINATOR']);

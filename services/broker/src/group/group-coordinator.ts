@@ -5,9 +5,9 @@
  */
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { Coordinator } from '../coordinator/coordinator.js';
-import type { CoordinatorOptions, RunningShard as AnyShard, ShardPlace } from '../coordinator/coordinator.js';
+import type { CoordinatorOptions, RunningShard as AnyShard, ShardLocation } from '../coordinator/coordinator.js';
 import { loadShard } from '../coordinator/shard-loader.js';
-import type { WhenSure } from '../runtime/lifecycle.js';
+import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import { GroupShard } from './core/index.js';
 import type { GroupSettings, GroupState, OffsetTransaction } from './core/index.js';
 import type { GroupMetrics } from './group-metrics.js';
@@ -19,11 +19,11 @@ export interface GroupCoordinatorOptions extends CoordinatorOptions {
   /** offsets.commit.timeout.ms. */
   readonly commitTimeoutMs: number;
   readonly metrics: GroupMetrics;
-  readonly whenSure: WhenSure;
+  readonly confirmLeadership: ConfirmLeadership;
 }
 
 /** After this time the producer is verified again, which keeps its transactional id from expiring. */
-const KEPT_FOR_MS = 3_600_000;
+const VERIFICATION_TTL_MS = 3_600_000;
 
 export type RunningShard = AnyShard<GroupRunner>;
 
@@ -44,18 +44,29 @@ export class GroupCoordinator extends Coordinator<GroupRunner> {
 
   /** Whether the group was recently kept for the producer, so that it joins the transaction without verification. */
   isKept({ shard }: GroupRunner, groupId: string, of: OffsetTransaction): boolean {
-    const sinceMs = this.options.clock.now() - KEPT_FOR_MS;
+    const sinceMs = this.options.clock.now() - VERIFICATION_TTL_MS;
     return shard.isKept(groupId, of, sinceMs);
   }
 
-  protected async load(log: CoordinatorLog, { isOver }: ShardPlace): Promise<GroupRunner | undefined> {
-    const { settings, commitTimeoutMs, image, clock, timers, metrics, whenSure, onFault } = this.options;
+  protected async load(log: CoordinatorLog, { isOver }: ShardLocation): Promise<GroupRunner | undefined> {
+    const { settings, commitTimeoutMs, image, clock, timers, metrics, confirmLeadership, onFault } = this.options;
     const shard = new GroupShard(settings);
     if (!(await loadShard(shard, { log, codec: GROUP_RECORDS, clock, timers, isOver }))) return undefined;
-    return new GroupRunner({ shard, log, settings, commitTimeoutMs, image, clock, timers, metrics, whenSure, onFault });
+    return new GroupRunner({
+      shard,
+      log,
+      settings,
+      commitTimeoutMs,
+      image,
+      clock,
+      timers,
+      metrics,
+      confirmLeadership,
+      onFault,
+    });
   }
 
-  protected tookToLoad(ms: number): void {
+  protected recordLoadTime(ms: number): void {
     this.options.metrics.loaded(ms);
   }
 

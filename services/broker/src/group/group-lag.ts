@@ -37,7 +37,7 @@ const MAX_LAGS = 1_000;
 const MAX_QUESTIONS = 5_000;
 const TIMEOUT_MS = 5_000;
 /** Retention and compaction may remove the record whose time was looked up. */
-const KEEP_TIMES_MS = 60_000;
+const TIMESTAMP_CACHE_MS = 60_000;
 
 /** Caches the timestamps of unconsumed records by position, because each lookup reads from the leader's disk. */
 type Times = Map<string, { readonly timestamp: number; readonly askedMs: number }>;
@@ -167,14 +167,14 @@ function placeOf({ topic, topicId, partition }: Commit): Omit<OffsetQuery, 'spec
 
 async function ask(
   router: ClusterRouter,
-  questions: readonly OffsetQuery[],
+  queries: readonly OffsetQuery[],
 ): Promise<readonly (FoundOffset | BarnabasError)[]> {
-  const answers: (FoundOffset | BarnabasError)[] = [];
-  for (let at = 0; at < questions.length; at += MAX_QUESTIONS) {
+  const responses: (FoundOffset | BarnabasError)[] = [];
+  for (let at = 0; at < queries.length; at += MAX_QUESTIONS) {
     const options = { isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED, timeoutMs: TIMEOUT_MS };
-    answers.push(...(await listEachOffset(router, questions.slice(at, at + MAX_QUESTIONS), options)));
+    responses.push(...(await listEachOffset(router, queries.slice(at, at + MAX_QUESTIONS), options)));
   }
-  return answers;
+  return responses;
 }
 
 const keyOf = ({ topicId, partition, offset }: Commit): string => `${topicId}/${partition}/${offset}`;
@@ -182,13 +182,13 @@ const keyOf = ({ topicId, partition, offset }: Commit): string => `${topicId}/${
 /** Updates `times` to hold exactly the timestamps of the records at the committed offsets. */
 async function lookUp(router: ClusterRouter, commits: readonly Commit[], times: Times, now: number): Promise<void> {
   const wanted = new Map(commits.map((commit) => [keyOf(commit), commit]));
-  for (const [key, { askedMs }] of times) if (!wanted.has(key) || now - askedMs > KEEP_TIMES_MS) times.delete(key);
-  const asked = [...wanted].filter(([key]) => !times.has(key));
+  for (const [key, { askedMs }] of times) if (!wanted.has(key) || now - askedMs > TIMESTAMP_CACHE_MS) times.delete(key);
+  const requested = [...wanted].filter(([key]) => !times.has(key));
   const found = await ask(
     router,
-    asked.map(([, commit]) => ({ ...placeOf(commit), spec: { atOffset: commit.offset } })),
+    requested.map(([, commit]) => ({ ...placeOf(commit), spec: { atOffset: commit.offset } })),
   );
-  asked.forEach(([key], index) => {
+  requested.forEach(([key], index) => {
     const record = found[index];
     if (record === undefined || record instanceof BarnabasError || record.offset < 0 || record.timestamp < 0) return;
     times.set(key, { timestamp: record.timestamp, askedMs: now });

@@ -64,7 +64,7 @@ export class GroupMetrics {
     this.#loadSeconds.observe(ms / 1000);
   }
 
-  heartbeatTook(ms: number): void {
+  recordHeartbeatTime(ms: number): void {
     this.#heartbeatSeconds.observe(ms / 1000);
   }
 

@@ -9,7 +9,10 @@ import type { TopicPartitionId } from './core/index.js';
  * UNKNOWN_TOPIC_OR_PARTITION (a name unknown to this broker). An id is not looked up, and takes precedence over the
  * name, so that a recreated topic is not mistaken for the old one.
  */
-export function identified({ topic, topicId, partition }: v1.GroupPartition, image: MetadataImage): TopicPartitionId {
+export function resolvePartition(
+  { topic, topicId, partition }: v1.GroupPartition,
+  image: MetadataImage,
+): TopicPartitionId {
   if (!Number.isInteger(partition) || partition < 0) {
     throw new BarnabasError('INVALID_REQUEST', `A partition must be at least 0, not ${partition}`);
   }
@@ -33,9 +36,9 @@ export function identified({ topic, topicId, partition }: v1.GroupPartition, ima
 const MAX_TOPIC_ID_LENGTH = 36;
 
 /** Fills in the missing topic name or id, if it is known. */
-export function completed(asked: v1.GroupPartition, image: MetadataImage): v1.GroupPartition {
-  const { topic, topicId, partition } = asked;
-  if (topicId !== '') return topic === '' ? named(asked, image) : asked;
+export function completePartition(requested: v1.GroupPartition, image: MetadataImage): v1.GroupPartition {
+  const { topic, topicId, partition } = requested;
+  if (topicId !== '') return topic === '' ? named(requested, image) : requested;
   return { topic, topicId: image.topics.named(topic)?.id ?? '', partition };
 }
 

@@ -13,7 +13,7 @@ import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Runner } from '../coordinator/coordinator.js';
 import type { Now } from '../coordinator/core/coordinator-shard.js';
 import type { Outcome } from '../coordinator/outcome.js';
-import type { WhenSure } from '../runtime/lifecycle.js';
+import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import type {
   Decision,
   GroupRecord,
@@ -21,12 +21,12 @@ import type {
   GroupShard,
   HeartbeatRequest,
   HeartbeatResponse,
-  Nudge,
+  Wakeup,
 } from './core/index.js';
 import type { GroupMetrics } from './group-metrics.js';
 import { GROUP_RECORDS } from './group-records.js';
 import { HeldRequests } from './held-requests.js';
-import type { OfMember } from './held-requests.js';
+import type { MemberKey } from './held-requests.js';
 
 export type Decide<R> = (shard: GroupShard, now: Now, image: MetadataImage) => Decision<R>;
 
@@ -40,55 +40,55 @@ export interface GroupRunnerOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly metrics: GroupMetrics;
-  readonly whenSure: WhenSure;
+  readonly confirmLeadership: ConfirmLeadership;
   readonly onFault: (fault: Error) => void;
 }
 
 /** How long a heartbeat may wait for an update, and the signal that its caller has gone. */
-export interface Patience {
+export interface LongPoll {
   readonly waitMs: number;
   readonly signal?: () => AbortSignal;
 }
 
 /** A classic member's request that waits for other members. `ask` responds with undefined until there is a result. */
-interface Question extends OfMember {
+interface PendingClassicRequest extends MemberKey {
   readonly ask: Decide<unknown>;
 }
 
-interface Nudges {
-  readonly nudges: readonly Nudge[];
+interface Wakeups {
+  readonly wakeups: readonly Wakeup[];
 }
 
 /** Maximum number of waiting members that are re-evaluated in one event loop turn. */
-const TOLD_PER_TURN = 50;
+const NOTIFICATIONS_PER_TURN = 50;
 /** Minimum number of ticks per session timeout. Two would be enough. */
 const TICKS_PER_SESSION = 3;
 
 export class GroupRunner implements Runner {
-  readonly #runtime: CoordinatorRuntime<GroupShard, GroupRecord, Nudges>;
+  readonly #runtime: CoordinatorRuntime<GroupShard, GroupRecord, Wakeups>;
   readonly #held: HeldRequests<HeartbeatRequest, HeartbeatResponse>;
-  readonly #questions: HeldRequests<Question, unknown>;
+  readonly #pendingRequests: HeldRequests<PendingClassicRequest, unknown>;
   /** Waiting members that may have an update and must be re-evaluated. */
   readonly #due: { readonly groupId: string; readonly memberId: string }[] = [];
-  #telling = false;
-  #tellLater: Timer | undefined;
+  #isNotifying = false;
+  #scheduleNotify: Timer | undefined;
 
   constructor(private readonly options: GroupRunnerOptions) {
     const { shard, settings, metrics, ...rest } = options;
     this.#held = new HeldRequests(options.timers);
-    this.#questions = new HeldRequests(options.timers);
+    this.#pendingRequests = new HeldRequests(options.timers);
     this.#runtime = new CoordinatorRuntime({
       ...rest,
       shard,
       codec: GROUP_RECORDS,
-      longestPauseMs: settings.sessionTimeoutMs / TICKS_PER_SESSION,
+      maxPauseMs: settings.sessionTimeoutMs / TICKS_PER_SESSION,
       hooks: {
         written: (records) => {
-          for (const { key } of records) if ('memberId' in key) this.#heardOf(key.groupId, key.memberId);
+          for (const { key } of records) if ('memberId' in key) this.#onMemberContact(key.groupId, key.memberId);
           metrics.wrote(records);
         },
-        decided: ({ nudges }) => this.#nudged(nudges),
-        turnOver: () => this.#tell(),
+        decided: ({ wakeups }) => this.#onWakeups(wakeups),
+        afterBackgroundDecision: () => this.#notifyWaiting(),
       },
     });
   }
@@ -118,7 +118,7 @@ export class GroupRunner implements Runner {
   /** Rejects with the shard's error, or with those described in coordinator-runtime.ts. */
   async request<R>(decide: Decide<R>): Promise<R> {
     const outcome = this.#runtime.decide(decide);
-    this.#tell();
+    this.#notifyWaiting();
     return this.#runtime.committed(outcome);
   }
 
@@ -126,30 +126,31 @@ export class GroupRunner implements Runner {
    * Like `request`, but long-polls: a response with no changes is held until there is an update or the member's wait
    * time expires.
    */
-  async heartbeat(request: HeartbeatRequest, patience: Patience): Promise<HeartbeatResponse> {
+  async heartbeat(request: HeartbeatRequest, longPoll: LongPoll): Promise<HeartbeatResponse> {
     const { clock, metrics } = this.options;
     const { groupId, memberId, incarnation } = request;
     const startedAt = clock.monotonic();
     const earlier = this.#held.find(groupId, memberId)?.request;
-    const outcome = this.#beat(request);
+    const outcome = this.#handleHeartbeat(request);
     // A join, even a rejected one, may shorten the session of another member.
     if (request.memberEpoch === 0) this.#runtime.learn(() => undefined);
     // If a member has two requests, the later one's outcome serves both. Re-evaluating the earlier one could reject it
     // for an epoch that the later one has just superseded.
     if (earlier?.incarnation === incarnation) this.#settle(earlier, outcome);
-    else if (earlier !== undefined && earlier.incarnation < incarnation) this.#settle(earlier, this.#beat(earlier));
-    this.#tell();
+    else if (earlier !== undefined && earlier.incarnation < incarnation)
+      this.#settle(earlier, this.#handleHeartbeat(earlier));
+    this.#notifyWaiting();
     let waitedMs = 0;
     try {
-      if (patience.waitMs <= 0 || outcome.kind !== 'answer' || hasNews(request, outcome.response)) {
+      if (longPoll.waitMs <= 0 || outcome.kind !== 'answer' || hasUpdate(request, outcome.response)) {
         return await this.#runtime.committed(outcome);
       }
       const heldAt = clock.monotonic();
-      const told = await this.#held.hold({ request, outcome }, patience.waitMs, patience.signal?.());
+      const reported = await this.#held.hold({ request, outcome }, longPoll.waitMs, longPoll.signal?.());
       waitedMs = clock.monotonic() - heldAt;
-      return await this.#runtime.committed(told);
+      return await this.#runtime.committed(reported);
     } finally {
-      metrics.heartbeatTook(clock.monotonic() - startedAt - waitedMs);
+      metrics.recordHeartbeatTime(clock.monotonic() - startedAt - waitedMs);
     }
   }
 
@@ -157,21 +158,21 @@ export class GroupRunner implements Runner {
    * Runs a classic member's request. Resolves with undefined if there is no result within the wait time. If a member
    * has two waiting requests, the later one gets the result.
    */
-  async question<R>(of: OfMember, ask: Decide<R | undefined>, { waitMs, signal }: Patience): Promise<R | undefined> {
+  async question<R>(of: MemberKey, ask: Decide<R | undefined>, { waitMs, signal }: LongPoll): Promise<R | undefined> {
     const { groupId, memberId } = of;
     const outcome = this.#runtime.decide(ask);
     // Sessions and rebalance waits write no records, so rearm the timer here: the next tick may be due earlier.
     this.#runtime.learn(() => undefined);
     // A heartbeat does not wait, so it does not displace a waiting request.
-    if (waitMs > 0) this.#questions.settle(groupId, memberId, { kind: 'failed', error: askedAgain() });
+    if (waitMs > 0) this.#pendingRequests.settle(groupId, memberId, { kind: 'failed', error: reevaluated() });
     const isToWait = waitMs > 0 && outcome.kind === 'answer' && outcome.response === undefined;
     // Register the wait before notifying others, because their actions may produce the result.
-    const told = isToWait
-      ? this.#questions.hold({ request: { groupId, memberId, ask }, outcome }, waitMs, signal?.())
+    const reported = isToWait
+      ? this.#pendingRequests.hold({ request: { groupId, memberId, ask }, outcome }, waitMs, signal?.())
       : Promise.resolve(outcome);
-    this.#tell();
+    this.#notifyWaiting();
     // The cast is safe because the outcome came from `ask`.
-    return (await this.#runtime.committed(await told)) as R | undefined;
+    return (await this.#runtime.committed(await reported)) as R | undefined;
   }
 
   metadataChanged(changes: ImageChanges): void {
@@ -184,14 +185,14 @@ export class GroupRunner implements Runner {
 
   stop(error: BarnabasError): void {
     if (this.#runtime.stopped !== undefined) return;
-    this.#tellLater?.cancel();
+    this.#scheduleNotify?.cancel();
     this.#due.length = 0;
     this.#runtime.stop(error);
     this.#held.settleAll({ kind: 'failed', error });
-    this.#questions.settleAll({ kind: 'failed', error });
+    this.#pendingRequests.settleAll({ kind: 'failed', error });
   }
 
-  #beat(request: HeartbeatRequest): Outcome<HeartbeatResponse> {
+  #handleHeartbeat(request: HeartbeatRequest): Outcome<HeartbeatResponse> {
     return this.#runtime.decide((shard, now, image) => shard.heartbeat(request, now, image));
   }
 
@@ -199,22 +200,23 @@ export class GroupRunner implements Runner {
     this.#held.settle(groupId, memberId, outcome);
   }
 
-  #nudged(nudges: readonly Nudge[]): void {
-    if (this.#held.size + this.#questions.size === 0) return;
-    for (const { groupId, memberIds } of nudges) for (const memberId of memberIds) this.#heardOf(groupId, memberId);
+  #onWakeups(nudges: readonly Wakeup[]): void {
+    if (this.#held.size + this.#pendingRequests.size === 0) return;
+    for (const { groupId, memberIds } of nudges)
+      for (const memberId of memberIds) this.#onMemberContact(groupId, memberId);
   }
 
-  #heardOf(groupId: string, memberId: string): void {
-    const waits = this.#held.find(groupId, memberId) ?? this.#questions.find(groupId, memberId);
+  #onMemberContact(groupId: string, memberId: string): void {
+    const waits = this.#held.find(groupId, memberId) ?? this.#pendingRequests.find(groupId, memberId);
     if (waits !== undefined) this.#due.push({ groupId, memberId });
   }
 
-  #askAgain({ groupId, memberId }: OfMember): void {
-    const question = this.#questions.find(groupId, memberId)?.request;
-    if (question === undefined) return;
-    const outcome = this.#runtime.decide(question.ask);
+  #reevaluate({ groupId, memberId }: MemberKey): void {
+    const pending = this.#pendingRequests.find(groupId, memberId)?.request;
+    if (pending === undefined) return;
+    const outcome = this.#runtime.decide(pending.ask);
     if (outcome.kind !== 'answer' || outcome.response !== undefined) {
-      this.#questions.settle(groupId, memberId, outcome);
+      this.#pendingRequests.settle(groupId, memberId, outcome);
     }
   }
 
@@ -222,31 +224,31 @@ export class GroupRunner implements Runner {
    * Re-evaluates the waiting requests that may have an update. Their results may in turn produce updates for other
    * members.
    */
-  #tell(): void {
-    if (this.#telling || this.#due.length === 0) return;
-    this.#telling = true;
+  #notifyWaiting(): void {
+    if (this.#isNotifying || this.#due.length === 0) return;
+    this.#isNotifying = true;
     try {
-      for (let told = 0; told < TOLD_PER_TURN; told++) {
+      for (let reported = 0; reported < NOTIFICATIONS_PER_TURN; reported++) {
         const next = this.#due.shift();
         if (next === undefined) return;
-        this.#askAgain(next);
+        this.#reevaluate(next);
         const request = this.#held.find(next.groupId, next.memberId)?.request;
         if (request === undefined) continue;
-        const outcome = this.#beat(request);
-        if (outcome.kind !== 'answer' || hasNews(request, outcome.response)) this.#settle(request, outcome);
+        const outcome = this.#handleHeartbeat(request);
+        if (outcome.kind !== 'answer' || hasUpdate(request, outcome.response)) this.#settle(request, outcome);
       }
     } finally {
-      this.#telling = false;
+      this.#isNotifying = false;
     }
-    this.#tellLater ??= this.options.timers.after(0, () => {
-      this.#tellLater = undefined;
-      this.#runtime.guarded(() => this.#tell());
+    this.#scheduleNotify ??= this.options.timers.after(0, () => {
+      this.#scheduleNotify = undefined;
+      this.#runtime.guarded(() => this.#notifyWaiting());
     });
   }
 }
 
 /** This error is not retriable, because a retry would in turn displace the later request. */
-function askedAgain(): BarnabasError {
+function reevaluated(): BarnabasError {
   return new BarnabasError(
     'REBALANCE_IN_PROGRESS',
     'The request was superseded by a newer one from the same member on another connection',
@@ -254,6 +256,6 @@ function askedAgain(): BarnabasError {
 }
 
 /** Whether the response has an update for the member. It always does for a join or a leave. */
-function hasNews(request: HeartbeatRequest, { memberEpoch, assignment }: HeartbeatResponse): boolean {
+function hasUpdate(request: HeartbeatRequest, { memberEpoch, assignment }: HeartbeatResponse): boolean {
   return request.memberEpoch <= 0 || memberEpoch !== request.memberEpoch || assignment !== undefined;
 }

@@ -1,5 +1,5 @@
 /** Converts the broker's configuration into the group shard's settings. */
-import { groupPace } from '@barnabas/metadata';
+import { groupTimeouts } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { BrokerConfig } from '../config.js';
 import { DEFAULT_GROUP_SETTINGS } from './core/index.js';
@@ -42,7 +42,7 @@ export function groupSettingsOf(
   };
   return {
     ...usual,
-    paceOf: (groupId) => groupPace(image(), groupId, usual, config),
+    timeoutsOf: (groupId) => groupTimeouts(image(), groupId, usual, config),
     maxSize: config['group.consumer.max.size'],
     assignors,
     offsetsRetentionMs: config['offsets.retention.minutes'] * MINUTE_MS,

@@ -10,25 +10,25 @@ import { callerGone } from '../coordinator/outcome.js';
 import type { Outcome } from '../coordinator/outcome.js';
 
 /** Identifies the waiting member. */
-export interface OfMember {
+export interface MemberKey {
   readonly groupId: string;
   readonly memberId: string;
 }
 
-export interface HeldRequest<Q extends OfMember, R> {
+export interface HeldRequest<Q extends MemberKey, R> {
   readonly request: Q;
   /** The outcome to return if the wait times out. */
   readonly outcome: Outcome<R>;
 }
 
-interface Entry<Q extends OfMember, R> extends HeldRequest<Q, R> {
+interface Entry<Q extends MemberKey, R> extends HeldRequest<Q, R> {
   readonly settle: (outcome: Outcome<R>) => void;
   readonly timer: Timer;
   readonly signal: AbortSignal | undefined;
   readonly onAbort: () => void;
 }
 
-export class HeldRequests<Q extends OfMember, R> {
+export class HeldRequests<Q extends MemberKey, R> {
   readonly #entries = new Map<string, Map<string, Entry<Q, R>>>();
   #size = 0;
 

@@ -12,7 +12,7 @@ import type { Clock, Timers } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { refusals } from '../core/index.js';
+import { replicaErrors } from '../core/index.js';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
 
@@ -49,7 +49,7 @@ async function cut(
     const replica = lookup.partition({ topic, partition });
     const log = await driver.openLog(replica);
     const before = checkedOffset(beforeOffset, replica);
-    const waitingRecords = (await log.waitingBelow(before, clock.now())) || undefined;
+    const waitingRecords = (await log.delayedRecordsBelow(before, clock.now())) || undefined;
     await log.deleteRecordsBefore(before);
     driver.logStartMoved(replica, log.logStartOffset);
     await whenDeletedEverywhere(replica, before, access);
@@ -74,10 +74,12 @@ async function whenDeletedEverywhere(
     return (partition.leading?.lowWatermark(partition.logStartOffset, serves) ?? -1) >= offset;
   };
   if (isDone()) return;
-  const refusal = partition.refusal();
-  if (refusal !== undefined) throw refusal;
+  const rejection = partition.refusal();
+  if (rejection !== undefined) throw rejection;
   const done = deferred<void>();
-  const timer = timers.after(REPLICAS_TIMEOUT_MS, () => done.reject(refusals.notDeletedEverywhere(partition, offset)));
+  const timer = timers.after(REPLICAS_TIMEOUT_MS, () =>
+    done.reject(replicaErrors.notDeletedEverywhere(partition, offset)),
+  );
   const unlisten = driver.listen(partition, {
     onReplicasMoved() {
       if (isDone()) done.resolve();
@@ -103,6 +105,6 @@ function checkedOffset(beforeOffset: number, { topic, partition, highWatermark }
 }
 
 function internal(topic: string): BarnabasError {
-  const why = `Cannot delete records from internal topic ${topic}. Only compaction and its coordinators remove them.`;
-  return new BarnabasError('INVALID_TOPIC_EXCEPTION', why, { topic });
+  const reason = `Cannot delete records from internal topic ${topic}. Only compaction and its coordinators remove them.`;
+  return new BarnabasError('INVALID_TOPIC_EXCEPTION', reason, { topic });
 }

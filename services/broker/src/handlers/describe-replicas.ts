@@ -9,7 +9,7 @@ import type { Clock } from '@barnabas/common';
 import type { LocalReplicas } from '@barnabas/handlers';
 import { errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
-import { refusals } from '../core/index.js';
+import { replicaErrors } from '../core/index.js';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 
 export interface DescribeReplicasAccess {
@@ -24,11 +24,11 @@ export interface DescribeReplicasAccess {
 export function localReplicas({ brokerId, driver, clock, mirror }: DescribeReplicasAccess): LocalReplicas {
   const one = (topic: string, partition: number): v1.DescribeReplicasResult => {
     const replica = driver()?.find(topic, partition);
-    const error = replica === undefined ? refusals.unknownPartition({ topic, partition }) : replica.refusal();
-    if (replica === undefined || error !== undefined) return refused(topic, partition, replica, error);
+    const error = replica === undefined ? replicaErrors.unknownPartition({ topic, partition }) : replica.refusal();
+    if (replica === undefined || error !== undefined) return rejected(topic, partition, replica, error);
     const progress = mirror?.(replica);
     const sizeBytes = driver()?.openedLog(replica)?.sizeInBytes;
-    const writeError = driver()?.writeRefusal(replica);
+    const writeError = driver()?.writeError(replica);
     return {
       ...described(replica, clock.monotonic()),
       ...(progress && { mirror: progress }),
@@ -73,7 +73,7 @@ function described(partition: ReplicaPartition, now: number): v1.DescribeReplica
 
 const UNKNOWN_OFFSETS = { logStartOffset: -1, highWatermark: -1, logEndOffset: -1 };
 
-function refused(
+function rejected(
   topic: string,
   partition: number,
   replica: ReplicaPartition | undefined,

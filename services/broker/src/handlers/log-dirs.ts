@@ -32,7 +32,7 @@ export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: Log
         ...disk,
         isCordoned: isCordoned(directory),
         replicas: held
-          .map(({ topic, topicId, partition, sizeInBytes: sizeBytes, isArriving: isFuture }) => {
+          .map(({ topic, topicId, partition, sizeInBytes: sizeBytes, isFutureLog: isFuture }) => {
             // A long topic name may be truncated in the log's directory name.
             const name = source.image.topics.withId(topicId)?.name ?? topic;
             return { topic: name, partition, sizeBytes, isFuture };

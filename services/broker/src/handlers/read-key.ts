@@ -8,7 +8,7 @@
 import { InvariantError } from '@barnabas/common';
 import { partitionForKey } from '@barnabas/client';
 import { BarnabasError, errorToProto, toBarnabasError, toConsumed, v1 } from '@barnabas/protocol';
-import { refusals } from '../core/index.js';
+import { replicaErrors } from '../core/index.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
 
@@ -31,17 +31,17 @@ export async function readKey(request: v1.ReadKeyRequest, access: KeyReading): P
 }
 
 async function read(
-  { topic, partition: asked, key, offset, maxRecords, isolationLevel }: v1.ReadKeyRequest,
+  { topic, partition: requested, key, offset, maxRecords, isolationLevel }: v1.ReadKeyRequest,
   { lookup, driver }: KeyReading,
 ): Promise<v1.ReadKeyResponse> {
   if (offset < 0 || maxRecords < 0) {
     throw new BarnabasError('INVALID_REQUEST', 'offset and max_records must not be negative');
   }
-  const partition = asked ?? partitionForKey(key, lookup.topic(topic).partitions.length);
+  const partition = requested ?? partitionForKey(key, lookup.topic(topic).partitions.length);
   const replica = lookup.partition({ topic, partition });
   const log = await driver.openLog(replica);
   // Otherwise a client might not see its own writes.
-  if (replica.isHighWatermarkBehindEpoch) throw refusals.offsetNotAvailable(replica);
+  if (replica.isHighWatermarkBehindEpoch) throw replicaErrors.offsetNotAvailable(replica);
   const committedOnly = isolationLevel === v1.IsolationLevel.READ_COMMITTED;
   const endOffset = committedOnly ? replica.lastStableOffset : replica.highWatermark;
   const { records, nextOffset } = await log.readKey({

@@ -20,7 +20,7 @@ const BROKER = '';
 
 const every = (intervalMs: number) => ({ intervalMs, intervals: HOURS_MS / intervalMs });
 
-const KEPT = {
+const RETENTION = {
   broker: { ...every(10_000), metrics: TRAFFIC, maxNames: 1, empty: 0 },
   topics: { ...every(60_000), metrics: TRAFFIC, maxNames: MAX_NAMES, empty: 0 },
   groups: { ...every(30_000), metrics: ['lag', 'committed'], maxNames: MAX_NAMES, empty: Number.NaN },
@@ -38,10 +38,10 @@ export class BrokerHistory implements LocalHistory {
     private readonly clock: Pick<Clock, 'now'>,
   ) {
     const now = clock.now();
-    this.#broker = new IntervalValues(KEPT.broker, now);
-    this.#topics = new IntervalValues(KEPT.topics, now);
-    this.#groups = new IntervalValues(KEPT.groups, now);
-    this.#disks = new IntervalValues(KEPT.disks, now);
+    this.#broker = new IntervalValues(RETENTION.broker, now);
+    this.#topics = new IntervalValues(RETENTION.topics, now);
+    this.#groups = new IntervalValues(RETENTION.groups, now);
+    this.#disks = new IntervalValues(RETENTION.disks, now);
     // A broker that has had no traffic has a history of zeros.
     this.#broker.add(BROKER, now, []);
   }

@@ -19,11 +19,11 @@ export interface HistorySamplerOptions {
 
 const INTERVAL_MS = 30_000;
 /** The first sample is taken soon after startup, and the interval grows from there. */
-const FIRST_MS = 2_000;
+const INITIAL_DELAY_MS = 2_000;
 
 export class HistorySampler {
   #timer: Timer | undefined;
-  #pauseMs = FIRST_MS;
+  #pauseMs = INITIAL_DELAY_MS;
   #isStopped = false;
 
   constructor(private readonly options: HistorySamplerOptions) {}

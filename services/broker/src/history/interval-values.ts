@@ -52,7 +52,7 @@ export class IntervalValues {
   /** `amounts` has one value per metric, in order. */
   add(name: string, nowMs: number, amounts: readonly number[]): void {
     const ring = this.#at(name, nowMs);
-    const at = this.#placeOf(ring.last);
+    const at = this.#slotOf(ring.last);
     for (let index = 0; index < amounts.length; index += 1) {
       const amount = amounts[index] ?? 0;
       if (amount !== 0) ring.values[at + index] = (ring.values[at + index] ?? 0) + amount;
@@ -61,7 +61,7 @@ export class IntervalValues {
 
   set(name: string, nowMs: number, values: readonly number[]): void {
     const ring = this.#at(name, nowMs);
-    ring.values.set(values, this.#placeOf(ring.last));
+    ring.values.set(values, this.#slotOf(ring.last));
   }
 
   /** Reads all series if `names` is empty. A requested name gets a series even if it never had a value. */
@@ -84,12 +84,12 @@ export class IntervalValues {
     for (let interval = from; interval <= this.#now; interval += 1) {
       const isKept =
         ring !== undefined && interval >= ring.first && interval <= ring.last && interval > ring.last - intervals;
-      values.push(isKept ? (ring.values[this.#placeOf(interval) + metric] ?? empty) : empty);
+      values.push(isKept ? (ring.values[this.#slotOf(interval) + metric] ?? empty) : empty);
     }
     return values;
   }
 
-  #placeOf(interval: number): number {
+  #slotOf(interval: number): number {
     return (interval % this.options.intervals) * this.options.metrics.length;
   }
 
@@ -107,7 +107,7 @@ export class IntervalValues {
     this.#rings.set(name, ring);
     const { empty, intervals, metrics } = this.options;
     for (let interval = Math.max(ring.last + 1, this.#now - intervals + 1); interval <= this.#now; interval += 1) {
-      const at = this.#placeOf(interval);
+      const at = this.#slotOf(interval);
       ring.values.fill(empty, at, at + metrics.length);
     }
     ring.last = this.#now;

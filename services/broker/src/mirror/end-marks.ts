@@ -7,34 +7,34 @@
  */
 
 interface Mark {
-  readonly askedAt: number;
+  readonly requestedAt: number;
   readonly endOffset: number;
 }
 
-const MOST_MARKS = 128;
+const MAX_MARKS = 128;
 
 export class EndMarks {
   #marks: Mark[] = [];
   /** Minimum milliseconds between marks, except before the newest. Grows with the mirror's lag. */
   #gapMs = 0;
 
-  /** `askedAt` is in monotonic milliseconds and must not precede the previous mark. */
-  heard(askedAt: number, endOffset: number, logEndOffset: number): void {
+  /** `requestedAt` is in monotonic milliseconds and must not precede the previous mark. */
+  heard(requestedAt: number, endOffset: number, logEndOffset: number): void {
     this.#forgetReached(logEndOffset);
     const [before, last] = this.#marks.slice(-2);
     // If the end offset is unchanged, the later mark supersedes the earlier one.
     const isSame = this.#marks.at(-1)?.endOffset === endOffset;
-    const isClose = before !== undefined && last !== undefined && last.askedAt - before.askedAt < this.#gapMs;
+    const isClose = before !== undefined && last !== undefined && last.requestedAt - before.requestedAt < this.#gapMs;
     if (isSame || isClose) this.#marks.pop();
-    this.#marks.push({ askedAt, endOffset });
-    if (this.#marks.length <= MOST_MARKS) return;
+    this.#marks.push({ requestedAt, endOffset });
+    if (this.#marks.length <= MAX_MARKS) return;
     this.#marks = this.#marks.filter((_, index) => index % 2 === 0);
-    this.#gapMs = (askedAt - (this.#marks[0]?.askedAt ?? 0)) / (MOST_MARKS / 2);
+    this.#gapMs = (requestedAt - (this.#marks[0]?.requestedAt ?? 0)) / (MAX_MARKS / 2);
   }
 
   /** The time up to which a log with this end offset is complete, or undefined if unknown. */
   completeUntil(logEndOffset: number): number | undefined {
-    return this.#marks.findLast(({ endOffset }) => endOffset <= logEndOffset)?.askedAt;
+    return this.#marks.findLast(({ endOffset }) => endOffset <= logEndOffset)?.requestedAt;
   }
 
   /** Drops the marks that the mirror has reached, except the latest of them. */

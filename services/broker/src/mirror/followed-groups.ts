@@ -3,18 +3,18 @@ import { InvariantError } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 
 /** Number of groups that are synchronized concurrently. */
-const AT_ONCE = 20;
+const MAX_CONCURRENT_GROUPS = 20;
 
 /** Synchronizes each group and returns the failures. One failing group does not block the others. */
-export async function followEach(
+export async function syncEachGroup(
   what: string,
   groupIds: readonly string[],
   follow: (groupId: string) => Promise<void>,
 ): Promise<readonly string[]> {
   const failures: string[] = [];
-  for (let at = 0; at < groupIds.length; at += AT_ONCE) {
+  for (let at = 0; at < groupIds.length; at += MAX_CONCURRENT_GROUPS) {
     await Promise.all(
-      groupIds.slice(at, at + AT_ONCE).map(async (groupId) => {
+      groupIds.slice(at, at + MAX_CONCURRENT_GROUPS).map(async (groupId) => {
         try {
           await follow(groupId);
         } catch (error) {
@@ -27,7 +27,7 @@ export async function followEach(
   return failures;
 }
 
-export function hasMembersHere(): BarnabasError {
+export function hasLocalMembers(): BarnabasError {
   return new BarnabasError(
     'NON_EMPTY_GROUP',
     "The group has active members in this cluster. If that is intended, exclude it from the link's groups.",
@@ -39,7 +39,7 @@ export function hasMembersHere(): BarnabasError {
  * topic is deleted, its offsets disappear before the next refresh shows the deletion, and the mirror must stay
  * unchanged.
  */
-export class MissingTwice {
+export class DeletionDetector {
   #before = new Set<string>();
   #now = new Set<string>();
 

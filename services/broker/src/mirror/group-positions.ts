@@ -11,7 +11,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { Admin, FetchedOffset, OffsetToCommit } from '@barnabas/client';
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
-import { MissingTwice, followEach, hasMembersHere } from './followed-groups.js';
+import { DeletionDetector, syncEachGroup, hasLocalMembers } from './followed-groups.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
 type OwnAdmin = Pick<
@@ -20,7 +20,7 @@ type OwnAdmin = Pick<
 >;
 
 /** An offset to commit in this cluster. */
-interface Wanted {
+interface OffsetToSync {
   readonly mirror: TopicImage;
   readonly partition: number;
   readonly offset: number;
@@ -28,7 +28,7 @@ interface Wanted {
 }
 
 export class GroupPositions {
-  readonly #missing = new MissingTwice();
+  readonly #missing = new DeletionDetector();
 
   constructor(
     private readonly source: Pick<SourceCluster, 'admin'>,
@@ -41,14 +41,14 @@ export class GroupPositions {
     if (pairs.length === 0) return [];
     this.#missing.begin();
     const [listed, ours] = await Promise.all([this.source.admin.listGroups(), this.admin.listGroups()]);
-    const theirs = new Set(listed.map(({ groupId }) => groupId));
-    const groupIds = new Set([...theirs, ...ours.map(({ groupId }) => groupId)]);
-    return followEach('committed offsets of group', [...groupIds].filter(isFollowed), (groupId) =>
-      this.#followGroup(groupId, theirs.has(groupId), pairs),
+    const source = new Set(listed.map(({ groupId }) => groupId));
+    const groupIds = new Set([...source, ...ours.map(({ groupId }) => groupId)]);
+    return syncEachGroup('committed offsets of group', [...groupIds].filter(isFollowed), (groupId) =>
+      this.#syncGroup(groupId, source.has(groupId), pairs),
     );
   }
 
-  async #followGroup(groupId: string, isListed: boolean, pairs: readonly MirroredTopic[]): Promise<void> {
+  async #syncGroup(groupId: string, isListed: boolean, pairs: readonly MirroredTopic[]): Promise<void> {
     const ids = new Set(pairs.map(({ mirror }) => mirror.id));
     const copies = (await this.admin.listGroupOffsets(groupId)).filter(
       ({ topicId, mirrored }) => mirrored === true && ids.has(topicId),
@@ -57,7 +57,7 @@ export class GroupPositions {
     if (!isListed && copies.length === 0) return;
     const mirrors = new Map(pairs.map(({ source, mirror }) => [source.topicId, mirror]));
     const wanted = (await this.source.admin.listGroupOffsets(groupId)).flatMap(
-      ({ topicId, partition, offset, metadata }): Wanted[] => {
+      ({ topicId, partition, offset, metadata }): OffsetToSync[] => {
         const mirror = mirrors.get(topicId);
         const isKnown = mirror !== undefined && mirror.partitions.length > partition && offset >= 0;
         return isKnown ? [{ mirror, partition, offset, metadata }] : [];
@@ -71,12 +71,16 @@ export class GroupPositions {
     );
   }
 
-  async #commit(groupId: string, wanted: readonly Wanted[], copies: ReadonlyMap<string, FetchedOffset>): Promise<void> {
-    const isThere = ({ mirror, partition, offset, metadata }: Wanted): boolean => {
+  async #commit(
+    groupId: string,
+    wanted: readonly OffsetToSync[],
+    copies: ReadonlyMap<string, FetchedOffset>,
+  ): Promise<void> {
+    const isPresent = ({ mirror, partition, offset, metadata }: OffsetToSync): boolean => {
       const copy = copies.get(placeOf(mirror.id, partition));
       return copy?.offset === offset && copy.metadata === metadata;
     };
-    const changed = wanted.filter((one) => !isThere(one));
+    const changed = wanted.filter((one) => !isPresent(one));
     if (changed.length === 0) return;
     const ends = await this.admin.listOffsets(
       changed.map(({ mirror, partition }) => ({ topic: mirror.name, partition, spec: 'latest' as const })),
@@ -87,13 +91,13 @@ export class GroupPositions {
       .map((one, index) => ({ ...one, offset: Math.min(one.offset, ends[index]?.offset ?? one.offset) }))
       .filter((one) => {
         const topic = topics.withId(one.mirror.id);
-        return topic !== undefined && isMirror(topic) && !isThere(one);
+        return topic !== undefined && isMirror(topic) && !isPresent(one);
       });
     if (due.length === 0) return;
     try {
       await this.admin.alterGroupOffsets(groupId, due.map(toCommit));
     } catch (error) {
-      throw error instanceof BarnabasError && error.errorName === 'NON_EMPTY_GROUP' ? hasMembersHere() : error;
+      throw error instanceof BarnabasError && error.errorName === 'NON_EMPTY_GROUP' ? hasLocalMembers() : error;
     }
   }
 
@@ -112,7 +116,7 @@ export class GroupPositions {
 }
 
 /** Omits the source's leader epoch, which is meaningless in this cluster. */
-function toCommit({ mirror, partition, offset, metadata }: Wanted): OffsetToCommit {
+function toCommit({ mirror, partition, offset, metadata }: OffsetToSync): OffsetToCommit {
   return { topic: mirror.name, partition, offset, metadata, mirrored: true };
 }
 

@@ -15,7 +15,7 @@ export class MirrorMetrics {
       name: 'barnabas_mirror_fetched_bytes_total',
       help: 'Bytes of record batches that this broker has fetched from other clusters.',
     });
-    const most = (read: (partition: Followed) => number) => () => {
+    const max = (read: (partition: Followed) => number) => () => {
       let most = 0;
       for (const partition of followed()) most = Math.max(most, read(partition));
       return most;
@@ -39,14 +39,14 @@ export class MirrorMetrics {
     );
     metrics.sampled(
       { name: 'barnabas_mirror_max_lag_records', help: 'Maximum lag of a mirror partition, in records.' },
-      most((partition) => partition.progress().lag),
+      max((partition) => partition.progress().lag),
     );
     metrics.sampled(
       {
         name: 'barnabas_mirror_max_lag_seconds',
         help: 'Maximum time since a mirror partition was last caught up with its source.',
       },
-      most(({ behindMs }) => behindMs / 1000),
+      max(({ behindMs }) => behindMs / 1000),
     );
   }
 

@@ -27,10 +27,10 @@ import { mapProducers, producerNamespace } from './foreign-producers.js';
 import { continuationOf, fillers } from './source-batches.js';
 import type { Continuation } from './source-batches.js';
 import type { SourceCluster } from './source-cluster.js';
-import { promotedMirrorOf } from './ways-back.js';
+import { promotedMirrorOf } from './reverse-mirrors.js';
 
 /** Stores the state that later leaders need with the controller. Resolves once it is committed. */
-export type TellController = (
+export type UpdateController = (
   learned: Pick<
     internal.AlterMirrorPartitionRequest,
     'topicId' | 'partition' | 'leaderEpoch' | 'sourceEpochs' | 'cutOffset' | 'logEndOffset' | 'source'
@@ -45,7 +45,7 @@ export interface MirrorPartitionParts {
   readonly source: SourceCluster;
   readonly clusterId: string;
   readonly driver: ReplicaDriver;
-  readonly tell: TellController;
+  readonly updateController: UpdateController;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -57,7 +57,7 @@ const PAUSE = { minMs: 100, maxMs: 10_000 };
 const APPEND_TIMEOUT_MS = 30_000;
 const FIND_TOPIC_MS = 10_000;
 /** More are never needed. One is enough unless the source has had an unclean election. */
-const EPOCHS_KEPT = 32;
+const MAX_EPOCHS = 32;
 
 /** One subscription, from its start until it fails. */
 interface Attempt {
@@ -83,7 +83,7 @@ export class MirrorPartition {
   #sourceStartOffset = -1;
   #sourceEndOffset = -1;
   readonly #sourceEnds = new EndMarks();
-  readonly #beganAt: number;
+  readonly #startedAt: number;
   #unfollowEnds: (() => void) | undefined;
   /** Cancels a wait imposed by the link's throttle. */
   #endPause: () => void = () => {};
@@ -94,7 +94,7 @@ export class MirrorPartition {
     this.source = parts.source;
     this.leaderEpoch = parts.partition.leaderEpoch;
     this.#epochs = parts.sourceEpochs ?? [];
-    this.#beganAt = parts.clock.monotonic();
+    this.#startedAt = parts.clock.monotonic();
     this.#begin();
   }
 
@@ -121,7 +121,7 @@ export class MirrorPartition {
 
   /** How long the mirror has been behind its source, as far as this leader knows. */
   get behindMs(): number {
-    return this.#lagMs ?? Math.round(this.#parts.clock.monotonic() - this.#beganAt);
+    return this.#lagMs ?? Math.round(this.#parts.clock.monotonic() - this.#startedAt);
   }
 
   /** All source records older than this have been mirrored. Undefined until this leader can establish such a time. */
@@ -175,8 +175,8 @@ export class MirrorPartition {
       },
     );
     const hasOwnRecords = this.#parts.sourceEpochs !== undefined && this.#epochs.length === 0 && log.logEndOffset > 0;
-    if (hasOwnRecords) await this.#findParting(log, topic, sourceClusterId);
-    else if (mirror.topicId === '') await this.#tell({ source: sourceOf(mirror, topic, sourceClusterId) });
+    if (hasOwnRecords) await this.#findDivergence(log, topic, sourceClusterId);
+    else if (mirror.topicId === '') await this.#updateController({ source: sourceOf(mirror, topic, sourceClusterId) });
     const offset = await this.#firstOffset(log, topic);
     if (this.#isStopped) return;
     await this.#fetch(log, topic, offset, namespace);
@@ -245,8 +245,8 @@ export class MirrorPartition {
       fetched(batches.length);
       const token = new AppendToken(() => data.release(), fail);
       const deadline = clock.monotonic() + APPEND_TIMEOUT_MS;
-      driver.produce(partition, { batches, handedOver: true, acks: 'leader', deadline, token, origin: 'mirror' });
-      if (token.isRefused) return;
+      driver.produce(partition, { batches, ownsBuffer: true, acks: 'leader', deadline, token, origin: 'mirror' });
+      if (token.isRejected) return;
       this.#attempts = 0;
     }
     this.#sourceStartOffset = data.logStartOffset;
@@ -301,17 +301,17 @@ export class MirrorPartition {
   }
 
   async #learnEpochs(epochs: readonly SourceEpochImage[]): Promise<void> {
-    const kept = epochs.slice(-EPOCHS_KEPT);
-    await this.#tell({ sourceEpochs: kept.map((epoch) => ({ ...epoch })) });
+    const kept = epochs.slice(-MAX_EPOCHS);
+    await this.#updateController({ sourceEpochs: kept.map((epoch) => ({ ...epoch })) });
     this.#epochs = kept;
   }
 
-  #tell(learned: Partial<Parameters<TellController>[0]>): Promise<void> {
-    const { partition, tell } = this.#parts;
+  #updateController(learned: Partial<Parameters<UpdateController>[0]>): Promise<void> {
+    const { partition, updateController } = this.#parts;
     const { topicId, partition: number, logEndOffset } = partition;
     const sourceEpochs = this.#epochs.map((epoch) => ({ ...epoch }));
     const at = { topicId, partition: number, leaderEpoch: this.leaderEpoch, logEndOffset };
-    return tell({ ...at, sourceEpochs, ...learned });
+    return updateController({ ...at, sourceEpochs, ...learned });
   }
 
   // --- log divergence ---
@@ -330,7 +330,7 @@ export class MirrorPartition {
 
   async #cut(cutOffset: number, epochs: readonly SourceEpochImage[], source?: v1.MirrorSource): Promise<never> {
     const sourceEpochs = epochs.length > 0 ? epochs : [UNKNOWN_EPOCH];
-    await this.#tell({ cutOffset, sourceEpochs: sourceEpochs.map((epoch) => ({ ...epoch })), source });
+    await this.#updateController({ cutOffset, sourceEpochs: sourceEpochs.map((epoch) => ({ ...epoch })), source });
     throw new BarnabasError('FENCED_LEADER_EPOCH', `The source log diverges at offset ${cutOffset}`);
   }
 
@@ -338,10 +338,10 @@ export class MirrorPartition {
    * Finds the divergence point when a topic starts to follow its own promoted mirror (failback). The logs match up to
    * the promotion, or up to an unclean election in this cluster that the mirror never learned about.
    */
-  async #findParting(log: PartitionLog, topic: TopicMetadata, sourceClusterId: string): Promise<void> {
+  async #findDivergence(log: PartitionLog, topic: TopicMetadata, sourceClusterId: string): Promise<void> {
     const { partition, mirror } = this.#parts;
-    const theirs = (await this.source.mirrors()).topics.find(({ topicId }) => topicId === topic.topicId);
-    const at = promotedMirrorOf(theirs, partition).partitions[partition.partition];
+    const remote = (await this.source.mirrors()).topics.find(({ topicId }) => topicId === topic.topicId);
+    const at = promotedMirrorOf(remote, partition).partitions[partition.partition];
     if (at === undefined)
       throw new BarnabasError('INVALID_REQUEST', 'The promoted mirror has fewer partitions than this topic');
     const source = sourceOf(mirror, topic, sourceClusterId);
@@ -350,7 +350,7 @@ export class MirrorPartition {
     const epochs = common === promotion.offset ? [{ leaderEpoch: promotion.leaderEpoch, startOffset: 0 }] : [];
     if (common < log.logEndOffset) await this.#cut(common, epochs, source);
     this.#epochs = epochs.length > 0 ? epochs : [UNKNOWN_EPOCH];
-    await this.#tell({ source });
+    await this.#updateController({ source });
   }
 
   /** Returns the source's end offset for `leaderEpoch` and earlier epochs, or `upTo` if that is lower. */
@@ -384,8 +384,8 @@ export class MirrorPartition {
 
   /** The local log end, or the source's log start if that is later. Records in between are permanently lost. */
   async #firstOffset(log: PartitionLog, { name, topicId }: TopicMetadata): Promise<number> {
-    const question = { topic: name, topicId, partition: this.#parts.partition.partition, spec: 'earliest' as const };
-    const [start] = await this.source.admin.listOffsets([question]);
+    const query = { topic: name, topicId, partition: this.#parts.partition.partition, spec: 'earliest' as const };
+    const [start] = await this.source.admin.listOffsets([query]);
     return Math.max(log.logEndOffset, start?.offset ?? 0);
   }
 }
@@ -430,7 +430,7 @@ function stopped(): BarnabasError {
 }
 
 class AppendToken implements ProduceToken {
-  isRefused = false;
+  isRejected = false;
   #isReleased = false;
 
   constructor(
@@ -444,7 +444,7 @@ class AppendToken implements ProduceToken {
 
   answer(outcome: ProduceOutcome): void {
     if (outcome.kind === 'refused') {
-      this.isRefused = true;
+      this.isRejected = true;
       this.fail(outcome.error);
     }
     if (this.#isReleased) return;

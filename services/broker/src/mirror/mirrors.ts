@@ -17,13 +17,13 @@ import type { v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 import { writeMarker } from '../transaction/end-parts.js';
-import { LinkKeeper } from './link-keeper.js';
-import type { MirrorController } from './link-keeper.js';
+import { LinkSynchronizer } from './link-synchronizer.js';
+import type { MirrorController } from './link-synchronizer.js';
 import { MirrorMetrics } from './mirror-metrics.js';
 import { MirrorPartition } from './mirror-partition.js';
 import { SourceCluster } from './source-cluster.js';
 import type { OpenKafkaLink } from './source-cluster.js';
-import { promotedMirrorOf } from './ways-back.js';
+import { promotedMirrorOf } from './reverse-mirrors.js';
 
 export interface MirrorsOptions {
   readonly nodeId: number;
@@ -39,7 +39,7 @@ export interface MirrorsOptions {
   readonly onFault: (fault: Error) => void;
 }
 
-const END_AGAIN_MS = 5_000;
+const END_RETRY_MS = 5_000;
 
 export class Mirrors {
   readonly #options: MirrorsOptions;
@@ -47,7 +47,7 @@ export class Mirrors {
   readonly #sources = new Map<string, SourceCluster>();
   /** Links whose configuration is unusable, with that configuration and the error. */
   readonly #unusable = new Map<string, { readonly entries: unknown; readonly error: v1.Error }>();
-  readonly #keepers = new Map<string, LinkKeeper>();
+  readonly #synchronizers = new Map<string, LinkSynchronizer>();
   readonly #partitions = new Map<ReplicaPartition, MirrorPartition>();
   /** Serializes the aborts of transactions that promotions have left open. */
   #endings = Promise.resolve();
@@ -77,8 +77,8 @@ export class Mirrors {
   stop(): void {
     this.#serves = false;
     this.#stopWhere(() => true);
-    for (const keeper of this.#keepers.values()) keeper.stop();
-    this.#keepers.clear();
+    for (const synchronizer of this.#synchronizers.values()) synchronizer.stop();
+    this.#synchronizers.clear();
     for (const link of [...this.#sources.keys()]) this.#disconnect(link);
   }
 
@@ -86,7 +86,9 @@ export class Mirrors {
   status(link: string): LinkStatus {
     const unusable = this.#unusable.get(link);
     if (unusable !== undefined) return { sourceClusterId: '', problems: [unusable.error.message] };
-    return this.#keepers.get(link)?.status ?? { sourceClusterId: '', problems: ["The link's coordinator is changing"] };
+    return (
+      this.#synchronizers.get(link)?.status ?? { sourceClusterId: '', problems: ["The link's coordinator is changing"] }
+    );
   }
 
   /**
@@ -96,19 +98,19 @@ export class Mirrors {
   async cannotFollow(link: string, names: readonly string[]): Promise<ReadonlyMap<string, BarnabasError>> {
     const source = this.#source(link);
     if (source === undefined) throw errorFromProto(this.#unusable.get(link)?.error ?? notServing());
-    const theirs = new Map((await source.mirrors()).topics.map((topic) => [topic.topic, topic]));
-    const refusals = new Map<string, BarnabasError>();
+    const remote = new Map((await source.mirrors()).topics.map((topic) => [topic.topic, topic]));
+    const rejections = new Map<string, BarnabasError>();
     for (const name of names) {
       const topic = this.#options.image().topics.named(name);
       if (topic === undefined || isMirror(topic)) continue;
       const sourceName = name.slice(source.config['topic.prefix'].length);
       try {
-        promotedMirrorOf(theirs.get(sourceName), { topic: name, topicId: topic.id });
+        promotedMirrorOf(remote.get(sourceName), { topic: name, topicId: topic.id });
       } catch (error) {
-        refusals.set(name, toBarnabasError(error));
+        rejections.set(name, toBarnabasError(error));
       }
     }
-    return refusals;
+    return rejections;
   }
 
   /** The progress of a partition that this broker leads, or undefined if it is not a mirror. */
@@ -132,12 +134,12 @@ export class Mirrors {
     for (const link of this.#unusable.keys()) if (!configs.mirrors.has(link)) this.#unusable.delete(link);
     for (const link of configs.mirrors.keys()) {
       const isOurs = mirrorCoordinatorOf(image(), link) === nodeId;
-      const keeper = this.#keepers.get(link);
-      if (keeper !== undefined && !isOurs) {
-        keeper.stop();
-        this.#keepers.delete(link);
+      const synchronizer = this.#synchronizers.get(link);
+      if (synchronizer !== undefined && !isOurs) {
+        synchronizer.stop();
+        this.#synchronizers.delete(link);
       }
-      if (keeper === undefined && isOurs) this.#keep(link);
+      if (synchronizer === undefined && isOurs) this.#keep(link);
     }
   }
 
@@ -148,9 +150,9 @@ export class Mirrors {
     const { clock, timers, logger } = environment;
     const admin = new Admin(router);
     const { clusterId } = image();
-    this.#keepers.set(
+    this.#synchronizers.set(
       link,
-      new LinkKeeper({ source, clusterId, image, controller, admin, clock, timers, logger, onFault }),
+      new LinkSynchronizer({ source, clusterId, image, controller, admin, clock, timers, logger, onFault }),
     );
   }
 
@@ -180,8 +182,8 @@ export class Mirrors {
     const source = this.#sources.get(link);
     if (source === undefined) return;
     this.#sources.delete(link);
-    this.#keepers.get(link)?.stop();
-    this.#keepers.delete(link);
+    this.#synchronizers.get(link)?.stop();
+    this.#synchronizers.delete(link);
     for (const [partition, followed] of this.#partitions) {
       if (followed.source !== source) continue;
       followed.stop();
@@ -229,7 +231,7 @@ export class Mirrors {
       onFault,
       clusterId: image().clusterId,
       fetched: (bytes) => this.#metrics.fetched(bytes),
-      tell: async (learned) => {
+      updateController: async (learned) => {
         await controller.alterMirrorPartition({ brokerId: nodeId, brokerEpoch: brokerEpoch() ?? -1, ...learned });
       },
     });
@@ -275,7 +277,7 @@ export class Mirrors {
           error: toBarnabasError(error).message,
         });
         // Retry only in the same leader epoch. A new leader runs its own check.
-        environment.timers.after(END_AGAIN_MS, () => {
+        environment.timers.after(END_RETRY_MS, () => {
           if (partition.leaderEpoch === leaderEpoch) this.#endOpenTransactions(topic, number, partition);
         });
       });

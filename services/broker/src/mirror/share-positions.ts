@@ -9,12 +9,12 @@
 import { readShareGroupState, writeShareGroupState } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { FORGET, clipped } from '../share/core/index.js';
-import { MissingTwice, followEach, hasMembersHere } from './followed-groups.js';
+import { DISCARD_POSITION, clipped } from '../share/core/index.js';
+import { DeletionDetector, syncEachGroup, hasLocalMembers } from './followed-groups.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
 export class SharePositions {
-  readonly #missing = new MissingTwice();
+  readonly #missing = new DeletionDetector();
 
   constructor(
     private readonly source: Pick<SourceCluster, 'admin'>,
@@ -26,24 +26,24 @@ export class SharePositions {
     if (pairs.length === 0) return [];
     this.#missing.begin();
     const [listed, ours] = await Promise.all([listShareGroups(this.source.admin), listShareGroups(this.admin)]);
-    const theirs = new Set(listed);
-    return followEach('share group', [...new Set([...listed, ...ours])].filter(isFollowed), (groupId) =>
-      this.#followGroup(groupId, theirs.has(groupId), pairs),
+    const source = new Set(listed);
+    return syncEachGroup('share group', [...new Set([...listed, ...ours])].filter(isFollowed), (groupId) =>
+      this.#syncGroup(groupId, source.has(groupId), pairs),
     );
   }
 
-  async #followGroup(groupId: string, isListed: boolean, pairs: readonly MirroredTopic[]): Promise<void> {
-    const here = await stateOf(this.admin, groupId);
+  async #syncGroup(groupId: string, isListed: boolean, pairs: readonly MirroredTopic[]): Promise<void> {
+    const local = await stateOf(this.admin, groupId);
     // An unlisted group may only be hidden from the link. A request for the group itself reveals that.
-    if (!isListed && here?.mirrored !== true) return;
-    const there = await stateOf(this.source.admin, groupId);
-    const wanted = await this.#upToEnds(there === undefined ? [] : asMirrored(there, pairs));
+    if (!isListed && local?.mirrored !== true) return;
+    const remote = await stateOf(this.source.admin, groupId);
+    const wanted = await this.#clampToLogEnds(remote === undefined ? [] : asMirrored(remote, pairs));
     const names = new Set(pairs.map(({ mirror }) => mirror.name));
-    const known = new Map((here?.partitions ?? []).map((one) => [placeOf(one), one]));
+    const known = new Map((local?.partitions ?? []).map((one) => [placeOf(one), one]));
     const kept = new Set(wanted.map(placeOf));
     const gone = [...known.values()].filter(
       (one) =>
-        here?.mirrored === true &&
+        local?.mirrored === true &&
         names.has(one.topic) &&
         !kept.has(placeOf(one)) &&
         this.#missing.isDeleted(`${placeOf(one)}/${groupId}`),
@@ -53,7 +53,7 @@ export class SharePositions {
       await this.#unlessUsed(() => this.admin.shareGroups().delete([groupId]));
       return;
     }
-    const { settings, config } = there ?? here ?? {};
+    const { settings, config } = remote ?? local ?? {};
     const state: v1.ShareGroupState = {
       groupId,
       mirrored: true,
@@ -61,17 +61,17 @@ export class SharePositions {
       config: withMirrors(config, pairs),
       partitions: [],
     };
-    const isLevel = here !== undefined && isSame(state, { ...here, partitions: [] });
+    const isInSync = local !== undefined && isSame(state, { ...local, partitions: [] });
     const changed = wanted.filter((one) => {
       const before = known.get(placeOf(one));
       return before === undefined || !isSame(asState(one), asState(before));
     });
-    const partitions = [...changed, ...gone.map((one) => ({ ...one, startOffset: FORGET, pages: [] }))];
-    if (partitions.length === 0 && (isLevel || wanted.length === 0)) return;
+    const partitions = [...changed, ...gone.map((one) => ({ ...one, startOffset: DISCARD_POSITION, pages: [] }))];
+    if (partitions.length === 0 && (isInSync || wanted.length === 0)) return;
     await this.#unlessUsed(() => writeShareGroupState(this.admin, { ...state, partitions }));
   }
 
-  async #upToEnds(partitions: readonly v1.ShareGroupPartitionState[]): Promise<v1.ShareGroupPartitionState[]> {
+  async #clampToLogEnds(partitions: readonly v1.ShareGroupPartitionState[]): Promise<v1.ShareGroupPartitionState[]> {
     if (partitions.length === 0) return [];
     const ends = await this.admin.listOffsets(
       partitions.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const })),
@@ -86,7 +86,7 @@ export class SharePositions {
       const name = error instanceof BarnabasError ? error.errorName : undefined;
       // The topic was promoted meanwhile.
       if (name === 'POLICY_VIOLATION') return;
-      throw name === 'NON_EMPTY_GROUP' ? hasMembersHere() : error;
+      throw name === 'NON_EMPTY_GROUP' ? hasLocalMembers() : error;
     }
   }
 }

@@ -18,19 +18,19 @@ export interface Continuation {
 
 /** `lastEpoch` is the source's leader epoch of the batch before `logEndOffset`, or -1 if unknown. */
 export function continuationOf(sent: Buffer, logEndOffset: number, lastEpoch: number): Continuation {
-  const pieces: Buffer[] = [];
+  const chunks: Buffer[] = [];
   const epochs: { leaderEpoch: number; startOffset: number }[] = [];
   let endOffset = logEndOffset;
   let epoch = lastEpoch;
   for (const { header, bytes } of splitBatches(sent)) {
     const { baseOffset, lastOffset, partitionLeaderEpoch } = header;
     if (lastOffset < endOffset) continue;
-    if (baseOffset > endOffset) pieces.push(fillers(endOffset, baseOffset));
+    if (baseOffset > endOffset) chunks.push(fillers(endOffset, baseOffset));
     if (baseOffset < endOffset) {
       if (!isFiller(header)) throw doesNotFit(baseOffset, endOffset);
-      pieces.push(fillers(endOffset, lastOffset + 1));
+      chunks.push(fillers(endOffset, lastOffset + 1));
     } else {
-      pieces.push(bytes);
+      chunks.push(bytes);
     }
     if (partitionLeaderEpoch > epoch) {
       epoch = partitionLeaderEpoch;
@@ -38,18 +38,18 @@ export function continuationOf(sent: Buffer, logEndOffset: number, lastEpoch: nu
     }
     endOffset = lastOffset + 1;
   }
-  return { batches: Buffer.concat(pieces), endOffset, epochs };
+  return { batches: Buffer.concat(chunks), endOffset, epochs };
 }
 
 /** Builds empty batches that cover the offsets from `from` up to `to`. */
 export function fillers(from: number, to: number): Buffer {
-  const pieces: Buffer[] = [];
+  const chunks: Buffer[] = [];
   for (let baseOffset = from; baseOffset < to; ) {
     const lastOffset = Math.min(to - 1, baseOffset + MAX_OFFSET_DELTA);
-    pieces.push(fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch: 0 }));
+    chunks.push(fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch: 0 }));
     baseOffset = lastOffset + 1;
   }
-  return Buffer.concat(pieces);
+  return Buffer.concat(chunks);
 }
 
 function doesNotFit(baseOffset: number, logEndOffset: number): BarnabasError {

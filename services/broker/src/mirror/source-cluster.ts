@@ -132,9 +132,9 @@ export class SourceCluster {
 }
 
 function noKafkaLink(): never {
-  const why =
+  const reason =
     'This broker was created without support for Apache Kafka sources. Pass kafkaLink from @barnabas/kafka-source to createBroker.';
-  throw new BarnabasError('INVALID_CONFIG', why);
+  throw new BarnabasError('INVALID_CONFIG', reason);
 }
 
 function securityOf(config: LinkConfig) {
@@ -159,7 +159,7 @@ function secretIn(file: string): string {
   try {
     return readTextFile(file).trimEnd();
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new BarnabasError('INVALID_CONFIG', `Cannot read sasl.password.location: ${why}`);
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new BarnabasError('INVALID_CONFIG', `Cannot read sasl.password.location: ${reason}`);
   }
 }

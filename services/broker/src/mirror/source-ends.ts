@@ -11,14 +11,14 @@ import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
 
-export interface FollowedPlace {
+export interface FollowedPartition {
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
 }
 
 /** `askedAt` is the time at which the request was sent, in monotonic milliseconds. */
-type Heard = (endOffset: number, askedAt: number) => void;
+type EndOffsetListener = (endOffset: number, askedAt: number) => void;
 
 const PAUSE_MS = 1_000;
 /** On a slow connection, a response queues behind all the data sent before it. */
@@ -32,19 +32,19 @@ export interface SourceEndsParts {
 }
 
 export class SourceEnds {
-  readonly #followed = new Map<FollowedPlace, Heard>();
+  readonly #followed = new Map<FollowedPartition, EndOffsetListener>();
   /** Addresses of the leaders with a request in flight. */
-  readonly #asked = new Set<string>();
+  readonly #inFlight = new Set<string>();
   #timer: Timer | undefined;
 
   constructor(private readonly parts: SourceEndsParts) {}
 
   /** Starts polling a partition. Returns a function that stops it. */
-  follow(place: FollowedPlace, heard: Heard): () => void {
-    this.#followed.set(place, heard);
+  follow(followed: FollowedPartition, listener: EndOffsetListener): () => void {
+    this.#followed.set(followed, listener);
     this.#timer ??= this.parts.timers.after(0, () => this.#ask());
     return () => {
-      this.#followed.delete(place);
+      this.#followed.delete(followed);
       if (this.#followed.size > 0) return;
       this.#timer?.cancel();
       this.#timer = undefined;
@@ -52,27 +52,27 @@ export class SourceEnds {
   }
 
   #ask(): void {
-    const leaders = new Map<string, FollowedPlace[]>();
-    for (const place of this.#followed.keys()) {
-      const address = this.parts.router.leader(place.topic, place.partition)?.address;
-      if (address === undefined || this.#asked.has(address)) continue;
-      leaders.set(address, [...(leaders.get(address) ?? []), place]);
+    const leaders = new Map<string, FollowedPartition[]>();
+    for (const followed of this.#followed.keys()) {
+      const address = this.parts.router.leader(followed.topic, followed.partition)?.address;
+      if (address === undefined || this.#inFlight.has(address)) continue;
+      leaders.set(address, [...(leaders.get(address) ?? []), followed]);
     }
-    for (const [address, places] of leaders) {
-      this.#asked.add(address);
-      this.#askLeader(address, places)
+    for (const [address, partitions] of leaders) {
+      this.#inFlight.add(address);
+      this.#queryLeader(address, partitions)
         .catch((error: unknown) => {
           if (error instanceof InvariantError) this.parts.onFault(error);
         })
-        .finally(() => this.#asked.delete(address));
+        .finally(() => this.#inFlight.delete(address));
     }
     this.#timer = this.parts.timers.after(PAUSE_MS, () => this.#ask());
   }
 
-  async #askLeader(address: string, places: readonly FollowedPlace[]): Promise<void> {
+  async #queryLeader(address: string, partitions: readonly FollowedPartition[]): Promise<void> {
     const { router, clock } = this.parts;
-    const entries = places.map((place) => ({
-      ...place,
+    const entries = partitions.map((followed) => ({
+      ...followed,
       spec: { $case: 'latest', latest: true } as const,
       currentLeaderEpoch: -1,
     }));
@@ -80,9 +80,9 @@ export class SourceEnds {
     const askedAt = clock.monotonic();
     const client = router.channel(address).client(v1.LogServiceDefinition);
     const { results } = await client.listOffsets(request, { timeoutMs: TIMEOUT_MS });
-    for (const [index, place] of places.entries()) {
+    for (const [index, followed] of partitions.entries()) {
       const result = results[index];
-      if (result !== undefined && result.error === undefined) this.#followed.get(place)?.(result.offset, askedAt);
+      if (result !== undefined && result.error === undefined) this.#followed.get(followed)?.(result.offset, askedAt);
     }
   }
 }

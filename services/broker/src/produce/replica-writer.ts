@@ -14,7 +14,7 @@ import { SCHEMAS_TOPIC } from '@barnabas/metadata';
 import type { TopicConfig } from '@barnabas/metadata';
 import { BarnabasError, BatchBuilder, v1 } from '@barnabas/protocol';
 import type { CompressionType } from '@barnabas/protocol';
-import { refusals } from '../core/index.js';
+import { replicaErrors } from '../core/index.js';
 import type { Acks, ProduceInput } from '../core/index.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
 import type { BrokerMetrics } from '../runtime/metrics.js';
@@ -60,7 +60,7 @@ export class ReplicaWriter implements WritePort, Writer {
   #append(
     leader: ReplicaPartition,
     batches: Buffer,
-    handedOver: boolean,
+    ownsBuffer: boolean,
     { acks, deadlineMs, transactionalId, registersPartitions, condition }: WriteTerms,
     token: Receipt,
   ): void {
@@ -69,7 +69,7 @@ export class ReplicaWriter implements WritePort, Writer {
     if (tenants?.hasFull === true) tenants.check(leader.topic);
     const input = {
       batches,
-      handedOver,
+      ownsBuffer,
       acks: acksOf(acks),
       deadline: deadlineMs,
       token,
@@ -102,7 +102,7 @@ export class ReplicaWriter implements WritePort, Writer {
     const replica = this.parts.lookup.partition({ topic, partition });
     // A client with an older epoch is still served, because this leader is the more recent one.
     if (currentLeaderEpoch <= replica.leaderEpoch) return replica;
-    throw refusals.unknownLeaderEpoch(replica, currentLeaderEpoch, replica.leaderEpoch);
+    throw replicaErrors.unknownLeaderEpoch(replica, currentLeaderEpoch, replica.leaderEpoch);
   }
 }
 

@@ -24,15 +24,15 @@ export class SchemaGate {
 
   constructor(private readonly parts: SchemaGateParts) {}
 
-  /** Calls `append` if all schema ids are valid, and `refuse` otherwise. */
-  pass(partition: ReplicaPartition, batches: Buffer, append: () => void, refuse: (error: BarnabasError) => void): void {
+  /** Calls `append` if all schema ids are valid, and `reject` otherwise. */
+  pass(partition: ReplicaPartition, batches: Buffer, append: () => void, reject: (error: BarnabasError) => void): void {
     const checked = this.#check(partition, batches);
     const turn: Promise<void> = Promise.allSettled([checked, this.#turns.get(partition)])
       .then(() => checked)
       .then(append)
       .catch((thrown: unknown) => {
         if (thrown instanceof InvariantError) this.parts.onFault(thrown);
-        refuse(toBarnabasError(thrown));
+        reject(toBarnabasError(thrown));
       })
       .finally(() => {
         if (this.#turns.get(partition) === turn) this.#turns.delete(partition);
@@ -59,16 +59,16 @@ export class SchemaGate {
       at += sizeInBytes;
     }
     for (const { part, validation, ids } of rules) {
-      for (const id of ids) await this.#mustBeKnown(id, validation, part, topic);
+      for (const id of ids) await this.#requireKnownSchema(id, validation, part, topic);
     }
   }
 
-  async #mustBeKnown(id: number, validation: Validation, part: 'key' | 'value', topic: string): Promise<void> {
+  async #requireKnownSchema(id: number, validation: Validation, part: 'key' | 'value', topic: string): Promise<void> {
     const subject = `${topic}-${part}`;
     await this.parts.registry.read((state) => {
       const versions = state.withId(id).filter(({ deleted }) => !deleted);
       if (versions.some((version) => validation === 'registered' || version.subject === subject)) return;
-      throw refusal(
+      throw rejection(
         topic,
         versions.length === 0
           ? `the ${part} of a record has schema id ${id}, which is not registered`
@@ -81,11 +81,11 @@ export class SchemaGate {
 function idOf(bytes: Uint8Array, part: string, topic: string): number {
   const header = headerOf(bytes);
   if (header !== undefined) return header.id;
-  throw refusal(topic, `the ${part} of a record does not start with a schema id. Use a serializer that writes one.`);
+  throw rejection(topic, `the ${part} of a record does not start with a schema id. Use a serializer that writes one.`);
 }
 
-function refusal(topic: string, why: string): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `Topic ${topic} accepts only records with registered schemas: ${why}`, {
+function rejection(topic: string, reason: string): BarnabasError {
+  return new BarnabasError('INVALID_RECORD', `Topic ${topic} accepts only records with registered schemas: ${reason}`, {
     topic,
   });
 }

@@ -1,5 +1,5 @@
 import { BatchBuilder, fillerBatch, patchBatch, validateBatch } from '@barnabas/protocol';
-import { goingOnAt } from './batch-offsets.js';
+import { alignBatchTo } from './batch-offsets.js';
 
 const FILLER = fillerBatch({ baseOffset: 15, lastOffset: 24, partitionLeaderEpoch: 3 });
 
@@ -14,12 +14,12 @@ function records(baseOffset: number): Buffer {
 
 test('a batch that begins where the log ends is sent as it is', () => {
   const batch = records(19);
-  expect(goingOnAt(19, batch)).toBe(batch);
-  expect(goingOnAt(15, FILLER)).toBe(FILLER);
+  expect(alignBatchTo(19, batch)).toBe(batch);
+  expect(alignBatchTo(15, FILLER)).toBe(FILLER);
 });
 
 test('of what compaction has made of several batches the log gets what it lacks', () => {
-  const rest = goingOnAt(19, FILLER) ?? Buffer.alloc(0);
+  const rest = alignBatchTo(19, FILLER) ?? Buffer.alloc(0);
   const { baseOffset, lastOffset, partitionLeaderEpoch, recordCount } = validateBatch(rest, 0);
   expect({ baseOffset, lastOffset, partitionLeaderEpoch, recordCount }).toEqual({
     baseOffset: 19,
@@ -30,7 +30,7 @@ test('of what compaction has made of several batches the log gets what it lacks'
 });
 
 test('a batch that holds records is never cut, and none is made up', () => {
-  expect(goingOnAt(20, records(19))).toBeUndefined();
-  expect(goingOnAt(14, FILLER)).toBeUndefined();
-  expect(goingOnAt(25, FILLER)).toBeUndefined();
+  expect(alignBatchTo(20, records(19))).toBeUndefined();
+  expect(alignBatchTo(14, FILLER)).toBeUndefined();
+  expect(alignBatchTo(25, FILLER)).toBeUndefined();
 });

@@ -12,7 +12,7 @@ export function baseOffsetOf(batches: Uint8Array): number {
  * batches into one empty batch, and the log may end inside that range; then the remainder is returned. Returns
  * undefined if the batch does not fit.
  */
-export function goingOnAt(position: number, batch: Buffer): Buffer | undefined {
+export function alignBatchTo(position: number, batch: Buffer): Buffer | undefined {
   if (baseOffsetOf(batch) === position) return batch;
   const header = readBatchHeader(batch);
   const { baseOffset, lastOffset, partitionLeaderEpoch } = header;

@@ -13,12 +13,12 @@
  */
 import type { ReadResult } from '@barnabas/log';
 import { Fifo } from '../core/fifo.js';
-import { refusals } from '../core/index.js';
+import { replicaErrors } from '../core/index.js';
 import type { BrokerMetrics } from '../runtime/metrics.js';
-import { goingOnAt } from './batch-offsets.js';
+import { alignBatchTo } from './batch-offsets.js';
 import { markToProto, response } from './messages.js';
-import type { Outlet } from './outlet.js';
-import type { Served } from './served.js';
+import type { SendGate } from './send-gate.js';
+import type { ServedPartition } from './served-partition.js';
 import type { LeaderThrottle, Throttled } from './throttle.js';
 
 /**
@@ -63,7 +63,7 @@ class Credit {
 }
 
 interface Unsent {
-  readonly served: Served;
+  readonly served: ServedPartition;
   /** Reserved until it is sent or dropped. */
   readonly credit: Credit;
   readonly result: ReadResult;
@@ -71,13 +71,13 @@ interface Unsent {
 }
 
 export class BatchSender implements Throttled {
-  readonly #inSync = new Fifo<Served>();
-  readonly #behind = new Fifo<Served>();
-  #isTurnOfBehind = false;
+  readonly #inSync = new Fifo<ServedPartition>();
+  readonly #lagging = new Fifo<ServedPartition>();
+  #isLaggingTurn = false;
   /** Data that has been read and is waiting for credit or for the stream. */
   readonly #unsent = new Fifo<Unsent>();
   /** Handles removed from the queues until the leader's throttle or the throttled credit readmits them. */
-  readonly #heldBack = new Set<Served>();
+  readonly #heldBack = new Set<ServedPartition>();
   readonly #credit = new Credit();
   readonly #throttledCredit = new Credit();
   #reads = 0;
@@ -85,11 +85,11 @@ export class BatchSender implements Throttled {
   constructor(
     private readonly options: BatchSenderOptions,
     private readonly followerId: number,
-    private readonly outlet: Outlet,
+    private readonly sendGate: SendGate,
   ) {}
 
   /** Queues the handle if it has data to send and is not already queued. */
-  consider(served: Served): void {
+  enqueueIfReady(served: ServedPartition): void {
     if (served.state !== 'waiting' || served.position >= served.partition.logEndOffset) return;
     this.#queue(served);
     this.#pump();
@@ -98,17 +98,17 @@ export class BatchSender implements Throttled {
   grant(bytes: number, throttledBytes: number): void {
     this.#credit.grant(bytes);
     this.#throttledCredit.grant(throttledBytes);
-    this.#letIn();
+    this.#admitThrottled();
   }
 
-  throttle(served: Served, throttled: boolean): void {
+  throttle(served: ServedPartition, throttled: boolean): void {
     served.throttled = throttled;
-    this.#letIn();
+    this.#admitThrottled();
   }
 
   /** Called when the leader's throttle has quota again. */
   throttleOpened(): void {
-    this.#letIn();
+    this.#admitThrottled();
   }
 
   /** Called when the stream accepts messages again. */
@@ -117,14 +117,14 @@ export class BatchSender implements Throttled {
   }
 
   /** The handle has ended. Data already read for it is dropped. */
-  forget(served: Served): void {
+  forget(served: ServedPartition): void {
     this.#heldBack.delete(served);
   }
 
   /** All handles have ended. */
   close(): void {
     this.#inSync.drain();
-    this.#behind.drain();
+    this.#lagging.drain();
     this.#unsent.drain();
     this.options.throttle.forget(this);
   }
@@ -132,20 +132,20 @@ export class BatchSender implements Throttled {
   /** Sends buffered data and starts new reads, as far as credit, the stream and scheduling allow. */
   #pump(): void {
     this.#flush();
-    while (!this.outlet.isBlocked && this.#reads + this.#unsent.length < MAX_READS) {
-      const [first, second] = this.#isTurnOfBehind ? [this.#behind, this.#inSync] : [this.#inSync, this.#behind];
+    while (!this.sendGate.isBlocked && this.#reads + this.#unsent.length < MAX_READS) {
+      const [first, second] = this.#isLaggingTurn ? [this.#lagging, this.#inSync] : [this.#inSync, this.#lagging];
       if (!this.#serve(first) && !this.#serve(second)) return;
     }
   }
 
-  #queue(served: Served): void {
+  #queue(served: ServedPartition): void {
     served.state = 'ready';
     const isInSync = served.partition.leading?.isr.maximal.includes(this.followerId) === true;
-    (isInSync ? this.#inSync : this.#behind).push(served);
+    (isInSync ? this.#inSync : this.#lagging).push(served);
   }
 
   /** Returns false if the queue is empty or its first handle must wait. */
-  #serve(line: Fifo<Served>): boolean {
+  #serve(line: Fifo<ServedPartition>): boolean {
     const served = line.peek();
     if (served === undefined) return false;
     if (served.state === 'ready' && !this.#isHeldBack(served)) {
@@ -154,12 +154,12 @@ export class BatchSender implements Throttled {
       this.#read(served);
     }
     line.shift();
-    this.#isTurnOfBehind = line === this.#inSync;
+    this.#isLaggingTurn = line === this.#inSync;
     return true;
   }
 
   /** Sets a throttled handle aside, so that it does not block the others. */
-  #isHeldBack(served: Served): boolean {
+  #isHeldBack(served: ServedPartition): boolean {
     const { throttle } = this.options;
     const mustWait =
       (served.throttled && !this.#throttledCredit.isOpen()) ||
@@ -168,13 +168,13 @@ export class BatchSender implements Throttled {
     return mustWait;
   }
 
-  #letIn(): void {
+  #admitThrottled(): void {
     for (const served of this.#heldBack) this.#queue(served);
     this.#heldBack.clear();
     this.#pump();
   }
 
-  #read(served: Served): void {
+  #read(served: ServedPartition): void {
     const { log, position, partition } = served;
     if (log === undefined) return;
     const { logEndOffset: maxOffset } = partition;
@@ -191,26 +191,26 @@ export class BatchSender implements Throttled {
     );
   }
 
-  #hasRead(served: Served, credit: Credit, use: () => boolean | void): void {
+  #hasRead(served: ServedPartition, credit: Credit, use: () => boolean | void): void {
     this.#reads -= 1;
-    if (this.outlet.isClosed) return;
+    if (this.sendGate.isClosed) return;
     const isKept = served.state === 'reading' && use() === true;
     if (!isKept) credit.release(this.options.maxMessageBytes);
     this.#pump();
   }
 
   /** Returns true if the result was queued for sending. */
-  #take(served: Served, credit: Credit, result: ReadResult): boolean {
+  #take(served: ServedPartition, credit: Credit, result: ReadResult): boolean {
     const [stored, ...others] = result.batches;
     if (stored === undefined) {
       // The log start has moved past the requested data. That move triggers its own notification.
       served.state = 'waiting';
       return false;
     }
-    const first = goingOnAt(served.position, stored);
+    const first = alignBatchTo(served.position, stored);
     if (first === undefined) {
       // Retention deleted the records before the follower fetched them.
-      served.ended(refusals.replicaNotReady(served.partition, 'its log start offset has changed'));
+      served.ended(replicaErrors.replicaNotReady(served.partition, 'its log start offset has changed'));
       return false;
     }
     const batches = [first, ...others];
@@ -223,7 +223,7 @@ export class BatchSender implements Throttled {
   #flush(): void {
     for (let next = this.#unsent.peek(); next !== undefined; next = this.#unsent.peek()) {
       if (next.served.state === 'reading') {
-        if (this.outlet.isBlocked) return;
+        if (this.sendGate.isBlocked) return;
         this.#deliver(next);
       }
       next.credit.release(this.options.maxMessageBytes);
@@ -241,7 +241,7 @@ export class BatchSender implements Throttled {
     served.isMarked = false;
     const { handle } = served;
     const batches = joined(result.batches);
-    this.outlet.send(response({ $case: 'batches', batches: { handle, batches, mark: markToProto(0, served.mark) } }));
+    this.sendGate.send(response({ $case: 'batches', batches: { handle, batches, mark: markToProto(0, served.mark) } }));
     // Requeue at the back for fairness.
     if (served.position < served.partition.logEndOffset) this.#queue(served);
   }

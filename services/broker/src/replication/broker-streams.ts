@@ -5,7 +5,7 @@ import { nodeEndpointOf } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
 import type { Connector } from '@barnabas/rpc';
-import { gatheredLeaderStream } from './messages.js';
+import { coalescingLeaderStream } from './messages.js';
 import type { LeaderStream } from './messages.js';
 
 export function brokerStreams(
@@ -20,6 +20,6 @@ export function brokerStreams(
     const endpoint = nodeEndpointOf(broker, interBrokerListener);
     if (endpoint === undefined) return undefined;
     const client = connector.channel(formatAddress(endpoint)).client(internal.ReplicationServiceDefinition);
-    return gatheredLeaderStream(client.replicate(), timers);
+    return coalescingLeaderStream(client.replicate(), timers);
   };
 }

@@ -13,7 +13,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import type { LeaderMark } from '../core/index.js';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
-import type { Question } from '../runtime/replication-port.js';
+import type { FollowerLogState } from '../runtime/replication-port.js';
 import { LeaderConnection } from './leader-connection.js';
 import type { ConnectionUser, LeaderConnectionOptions } from './leader-connection.js';
 import { positionFromProto, request } from './messages.js';
@@ -33,7 +33,7 @@ export interface FollowerLinkOptions extends LeaderConnectionOptions {
 const GRANT_PARTS = 8;
 
 /** A partition that has sent a Follow request on this stream. */
-interface Asked {
+interface FollowRequest {
   readonly partition: ReplicaPartition;
   throttled: boolean;
 }
@@ -41,7 +41,7 @@ interface Asked {
 export class FollowerLink implements ConnectionUser {
   readonly #connection: LeaderConnection;
   readonly #partitions = new Set<ReplicaPartition>();
-  readonly #asked = new Map<number, Asked>();
+  readonly #requested = new Map<number, FollowRequest>();
   readonly #handles = new Map<ReplicaPartition, number>();
   /** To be acknowledged with the next message. */
   readonly #unacknowledged = new Map<number, ReplicaPartition>();
@@ -77,7 +77,7 @@ export class FollowerLink implements ConnectionUser {
     if (this.#partitions.size === 0) this.#connection.close();
   }
 
-  ask(partition: ReplicaPartition, handle: number, question: Question): void {
+  ask(partition: ReplicaPartition, handle: number, query: FollowerLogState): void {
     const { driver, isThrottled } = this.options;
     if (!this.#connection.isReady) {
       driver.unlinked(partition, handle);
@@ -85,17 +85,17 @@ export class FollowerLink implements ConnectionUser {
     }
     const throttled = isThrottled(partition);
     this.#unfollow(partition);
-    this.#asked.set(handle, { partition, throttled });
+    this.#requested.set(handle, { partition, throttled });
     this.#handles.set(partition, handle);
-    this.#throttled.concerns(this.#throttledHandles());
+    this.#throttled.setPartitionCount(this.#throttledHandles());
     const { topicId, partition: number } = partition;
-    const follow = { handle, topicId, partition: number, throttled, ...question };
+    const follow = { handle, topicId, partition: number, throttled, ...query };
     this.#connection.write(request({ $case: 'follow', follow }));
   }
 
   /** Acknowledgements from one event loop turn share a message, which carries the offsets as of sending. */
   acknowledge(partition: ReplicaPartition, handle: number, isFull = false): void {
-    if (!this.#asked.has(handle)) return;
+    if (!this.#requested.has(handle)) return;
     if (isFull) this.#full.add(handle);
     this.#unacknowledged.set(handle, partition);
     this.#flushSoon();
@@ -103,13 +103,13 @@ export class FollowerLink implements ConnectionUser {
 
   /** Re-evaluates which partitions are throttled, after a change to an ISR or to the throttle configuration. */
   reconsiderThrottles(): void {
-    for (const [handle, asked] of this.#asked) {
-      const throttled = this.options.isThrottled(asked.partition);
-      if (throttled === asked.throttled) continue;
-      asked.throttled = throttled;
+    for (const [handle, requested] of this.#requested) {
+      const throttled = this.options.isThrottled(requested.partition);
+      if (throttled === requested.throttled) continue;
+      requested.throttled = throttled;
       this.#connection.write(request({ $case: 'throttle', throttle: { handle, throttled } }));
     }
-    this.#throttled.concerns(this.#throttledHandles());
+    this.#throttled.setPartitionCount(this.#throttledHandles());
   }
 
   /** This broker has registered again. */
@@ -139,10 +139,10 @@ export class FollowerLink implements ConnectionUser {
     this.#unacknowledged.clear();
     this.#full.clear();
     this.#throttled.end();
-    const asked = [...this.#asked];
-    this.#asked.clear();
+    const requested = [...this.#requested];
+    this.#requested.clear();
     this.#handles.clear();
-    for (const [handle, { partition }] of asked) this.options.driver.unlinked(partition, handle);
+    for (const [handle, { partition }] of requested) this.options.driver.unlinked(partition, handle);
   }
 
   onMessage({ part }: internal.LeaderPart): void {
@@ -150,24 +150,24 @@ export class FollowerLink implements ConnectionUser {
     switch (part?.$case) {
       case 'position': {
         const { handle, mark } = part.position;
-        const asked = this.#asked.get(handle);
-        if (asked === undefined) return;
+        const requested = this.#requested.get(handle);
+        if (requested === undefined) return;
         const position = positionFromProto(part.position);
-        driver.positioned(asked.partition, handle, position, markOf(mark));
+        driver.positioned(requested.partition, handle, position, markOf(mark));
         return;
       }
       case 'batches':
         return this.#batches(part.batches);
       case 'marks':
         for (const mark of part.marks.partitions) {
-          const asked = this.#asked.get(mark.handle);
-          if (asked !== undefined) driver.marked(asked.partition, mark.handle, mark);
+          const requested = this.#requested.get(mark.handle);
+          if (requested !== undefined) driver.marked(requested.partition, mark.handle, mark);
         }
         return;
       case 'ended': {
         const { handle } = part.ended;
-        const asked = this.#forget(handle);
-        if (asked !== undefined) driver.followEnded(asked.partition, handle);
+        const requested = this.#forget(handle);
+        if (requested !== undefined) driver.followEnded(requested.partition, handle);
         return;
       }
       default:
@@ -176,15 +176,16 @@ export class FollowerLink implements ConnectionUser {
   }
 
   #batches({ handle, batches, mark }: internal.ReplicatedBatches): void {
-    const asked = this.#asked.get(handle);
+    const requested = this.#requested.get(handle);
     const bytes = batches.length;
-    const throttled = asked?.throttled === true;
+    const throttled = requested?.throttled === true;
     const { session } = this.#connection;
     const release = (): void => {
       if (this.#connection.session === session) this.#release(bytes, throttled);
     };
-    if (asked === undefined) release();
-    else this.options.driver.batches(asked.partition, handle, { bytes: batches, taken: false, release }, markOf(mark));
+    if (requested === undefined) release();
+    else
+      this.options.driver.batches(requested.partition, handle, { bytes: batches, taken: false, release }, markOf(mark));
   }
 
   // --- credit and acknowledgements ---
@@ -209,7 +210,7 @@ export class FollowerLink implements ConnectionUser {
 
   #throttledHandles(): number {
     let count = 0;
-    for (const { throttled } of this.#asked.values()) if (throttled) count += 1;
+    for (const { throttled } of this.#requested.values()) if (throttled) count += 1;
     return count;
   }
 
@@ -220,14 +221,14 @@ export class FollowerLink implements ConnectionUser {
     this.#connection.write(request({ $case: 'unfollow', unfollow: { handle } }));
   }
 
-  #forget(handle: number): Asked | undefined {
-    const asked = this.#asked.get(handle);
-    if (asked === undefined) return undefined;
-    this.#asked.delete(handle);
-    this.#handles.delete(asked.partition);
+  #forget(handle: number): FollowRequest | undefined {
+    const requested = this.#requested.get(handle);
+    if (requested === undefined) return undefined;
+    this.#requested.delete(handle);
+    this.#handles.delete(requested.partition);
     this.#unacknowledged.delete(handle);
     this.#full.delete(handle);
-    return asked;
+    return requested;
   }
 
   #flushSoon(): void {

@@ -4,7 +4,7 @@
  */
 import type { IsrProposal } from '../core/index.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
-import type { Question, ReplicationPort } from '../runtime/replication-port.js';
+import type { FollowerLogState, ReplicationPort } from '../runtime/replication-port.js';
 import { FollowerLink } from './follower-link.js';
 import type { FollowerLinkOptions } from './follower-link.js';
 
@@ -36,8 +36,8 @@ export class FollowerSide implements ReplicationPort {
     if (link?.partitions === 0) this.#links.delete(leader);
   }
 
-  ask(partition: ReplicaPartition, handle: number, question: Question): void {
-    this.#links.get(partition.leader)?.ask(partition, handle, question);
+  ask(partition: ReplicaPartition, handle: number, query: FollowerLogState): void {
+    this.#links.get(partition.leader)?.ask(partition, handle, query);
   }
 
   acknowledge(partition: ReplicaPartition, handle: number, isFull?: boolean): void {

@@ -47,7 +47,7 @@ export interface ConnectionUser {
 }
 
 const BACKOFF = { minMs: 20, maxMs: 1_000 };
-const PINGS_IN_TIMEOUT = 3;
+const PINGS_PER_TIMEOUT = 3;
 
 interface Open {
   readonly stream: LeaderStream;
@@ -59,7 +59,7 @@ interface Open {
 
 export class LeaderConnection {
   #open: Open | undefined;
-  #heardAt = 0;
+  #lastReceivedAt = 0;
   #pings = 0;
   #failures = 0;
   #isFull = false;
@@ -107,7 +107,7 @@ export class LeaderConnection {
   /** Closes the stream once no partitions are followed from this leader. */
   close(): void {
     const open = this.#open;
-    this.#forgetStream();
+    this.#clearStream();
     this.#failures = 0;
     this.user.onOver();
     open?.stream.end();
@@ -136,7 +136,7 @@ export class LeaderConnection {
     const open: Open = { stream, brokerEpoch: followerEpoch, session, isReady: false };
     this.#open = open;
     this.#isFull = false;
-    this.#heardAt = clock.monotonic();
+    this.#lastReceivedAt = clock.monotonic();
     stream.handle({
       onMessage: (message) => {
         if (this.#open === open) this.#receive(open, message);
@@ -151,13 +151,13 @@ export class LeaderConnection {
     });
     const hello = { clusterId, followerId, followerEpoch, session, leaderId: this.leaderId };
     this.write(request({ $case: 'hello', hello }));
-    this.#watch(timeoutMs / PINGS_IN_TIMEOUT);
+    this.#watch(timeoutMs / PINGS_PER_TIMEOUT);
   }
 
   #receive(open: Open, message: internal.LeaderPart): void {
-    this.#heardAt = this.options.clock.monotonic();
+    this.#lastReceivedAt = this.options.clock.monotonic();
     try {
-      if (message.part?.$case === 'hello') this.#greeted(open, message.part.hello);
+      if (message.part?.$case === 'hello') this.#onHello(open, message.part.hello);
       else if (message.part?.$case !== 'pong') this.user.onMessage(message);
     } catch (caught) {
       if (!(caught instanceof BarnabasError)) throw caught;
@@ -165,7 +165,7 @@ export class LeaderConnection {
     }
   }
 
-  #greeted(open: Open, { leaderId }: internal.LeaderHello): void {
+  #onHello(open: Open, { leaderId }: internal.LeaderHello): void {
     if (open.isReady || leaderId !== this.leaderId) {
       throw new BarnabasError(
         'INVALID_REQUEST',
@@ -179,7 +179,7 @@ export class LeaderConnection {
   /** Handles a stream that has ended or that this side has aborted. */
   #lost(open: Open, error: BarnabasError | undefined): void {
     if (this.#open !== open) return;
-    this.#forgetStream();
+    this.#clearStream();
     if (open.isReady) this.#failures = 0;
     this.#note(error);
     this.user.onOver();
@@ -195,7 +195,7 @@ export class LeaderConnection {
     this.#lost(open, error);
   }
 
-  #forgetStream(): void {
+  #clearStream(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#open = undefined;
@@ -225,7 +225,7 @@ export class LeaderConnection {
     const { timers, clock, timeoutMs } = this.options;
     this.#timer = timers.after(everyMs, () => {
       this.#timer = undefined;
-      if (clock.monotonic() - this.#heardAt >= timeoutMs) {
+      if (clock.monotonic() - this.#lastReceivedAt >= timeoutMs) {
         this.#breakOff(
           new BarnabasError('NETWORK_EXCEPTION', `No message was received from the leader for ${timeoutMs} ms`),
         );

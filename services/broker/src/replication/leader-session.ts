@@ -10,18 +10,18 @@
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
-import { refusals } from '../core/index.js';
+import { replicaErrors } from '../core/index.js';
 import type { Follow, FollowPosition } from '../core/index.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import { BatchSender } from './batch-sender.js';
 import type { BatchSenderOptions } from './batch-sender.js';
 import { MarkSender } from './mark-sender.js';
 import { ended, positionToProto, response } from './messages.js';
-import { Outlet } from './outlet.js';
-import type { Send } from './outlet.js';
+import { SendGate } from './send-gate.js';
+import type { Send } from './send-gate.js';
 import { canSkipRemotePart, mayMissTombstones, restartPosition } from './restart-position.js';
-import { Served } from './served.js';
-import type { ServedEvents } from './served.js';
+import { ServedPartition } from './served-partition.js';
+import type { ServedPartitionEvents } from './served-partition.js';
 
 /** Bounds memory use, and is far above the number of partitions that two brokers share. */
 const MAX_HANDLES = 100_000;
@@ -37,9 +37,9 @@ interface FollowerIdentity {
   readonly brokerEpoch: number;
 }
 
-export class LeaderSession implements ServedEvents {
-  readonly #handles = new Map<number, Served>();
-  readonly #outlet: Outlet;
+export class LeaderSession implements ServedPartitionEvents {
+  readonly #handles = new Map<number, ServedPartition>();
+  readonly #outlet: SendGate;
   readonly #batches: BatchSender;
   readonly #marks: MarkSender;
 
@@ -48,7 +48,7 @@ export class LeaderSession implements ServedEvents {
     private readonly follower: FollowerIdentity,
     send: Send,
   ) {
-    this.#outlet = new Outlet(send);
+    this.#outlet = new SendGate(send);
     this.#batches = new BatchSender(options, follower.brokerId, this.#outlet);
     this.#marks = new MarkSender(this.#outlet);
   }
@@ -66,12 +66,12 @@ export class LeaderSession implements ServedEvents {
     const { driver } = this.options;
     const partition = driver.findById(topicId, number);
     if (partition === undefined) {
-      this.#outlet.send(ended(handle, refusals.unknownTopicId({ topicId, partition: number })));
+      this.#outlet.send(ended(handle, replicaErrors.unknownTopicId({ topicId, partition: number })));
       return;
     }
-    const served = new Served(handle, partition, this.#followOf(request), request.throttled, this);
+    const served = new ServedPartition(handle, partition, this.#followOf(request), request.throttled, this);
     this.#handles.set(handle, served);
-    const error = partition.epochRefusal(request.leaderEpoch);
+    const error = partition.epochError(request.leaderEpoch);
     if (error !== undefined) {
       this.ended(served, error);
       return;
@@ -132,7 +132,7 @@ export class LeaderSession implements ServedEvents {
 
   // --- callbacks from the core ---
 
-  positioned(served: Served, position: FollowPosition): void {
+  positioned(served: ServedPartition, position: FollowPosition): void {
     const { log, follow } = served;
     if (served.state !== 'opening' || log === undefined) return;
     const mayContinue = position.kind === 'agreed' && !mayMissTombstones(log, follow);
@@ -141,25 +141,25 @@ export class LeaderSession implements ServedEvents {
       return;
     }
     restartPosition(log, follow, mayContinue).then(
-      (answer) => (served.state === 'opening' ? this.#answer(served, answer) : undefined),
+      (result) => (served.state === 'opening' ? this.#answer(served, result) : undefined),
       (caught: unknown) => this.failed(served, caught),
     );
   }
 
-  ended(served: Served, error: BarnabasError): void {
+  ended(served: ServedPartition, error: BarnabasError): void {
     if (served.state === 'ended') return;
     this.#forget(served);
     this.#outlet.send(ended(served.handle, error));
   }
 
-  moved(served: Served): void {
+  moved(served: ServedPartition): void {
     if (served.state === 'opening' || served.state === 'ended') return;
-    this.#batches.consider(served);
+    this.#batches.enqueueIfReady(served);
     this.#marks.moved(served);
   }
 
   /** Handles an error from the partition's log. */
-  failed(served: Served, caught: unknown): void {
+  failed(served: ServedPartition, caught: unknown): void {
     if (caught instanceof InvariantError) this.options.onFault(caught);
     this.ended(served, toBarnabasError(caught));
   }
@@ -173,16 +173,16 @@ export class LeaderSession implements ServedEvents {
     return { ...this.follower, leaderEpoch, partitionEpoch, ...log };
   }
 
-  #answer(served: Served, position: FollowPosition): void {
+  #answer(served: ServedPartition, position: FollowPosition): void {
     if (position.kind === 'agreed') served.state = 'waiting';
     const message = positionToProto(served.handle, position, served.mark);
     // The follower sends a new Follow, under another handle, once it has truncated or emptied its log.
     if (position.kind !== 'agreed') this.#forget(served);
     this.#outlet.send(response({ $case: 'position', position: message }));
-    if (position.kind === 'agreed') this.#batches.consider(served);
+    if (position.kind === 'agreed') this.#batches.enqueueIfReady(served);
   }
 
-  #forget(served: Served): void {
+  #forget(served: ServedPartition): void {
     if (served.state === 'ended') return;
     served.state = 'ended';
     this.#handles.delete(served.handle);

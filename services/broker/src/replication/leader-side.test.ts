@@ -5,7 +5,7 @@ import { until } from '../../../../test/support/until.js';
 import { CLUSTER_ID } from '../test-kit/scripted-controller.js';
 import { Recorded, batchEntry, batchOf, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
-import { gatheredLeaderStream, request } from './messages.js';
+import { coalescingLeaderStream, request } from './messages.js';
 
 const FOLLOWER = 2;
 const FOLLOWER_EPOCH = 1000;
@@ -34,7 +34,7 @@ type Follower = Recorded<internal.LeaderPart, internal.FollowerPart>;
 
 function connect(): Follower {
   const client = broker.connector.channel(BROKER_ADDRESS).client(internal.ReplicationServiceDefinition);
-  return new Recorded(gatheredLeaderStream(client.replicate(), new VirtualTime()));
+  return new Recorded(coalescingLeaderStream(client.replicate(), new VirtualTime()));
 }
 
 const hello = (change: Partial<internal.FollowerHello> = {}) =>

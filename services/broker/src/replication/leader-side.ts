@@ -87,7 +87,7 @@ export class LeaderSide {
 /** One stream from its first message to its end. */
 class ServedStream {
   #session: LeaderSession | undefined;
-  #heardAt: number;
+  #lastReceivedAt: number;
   #timer: Timer | undefined;
   #over = false;
 
@@ -97,7 +97,7 @@ class ServedStream {
     private readonly registry: Set<(error: BarnabasError) => void>,
     private readonly accept: (hello: internal.FollowerHello, end: (error: BarnabasError) => void) => void,
   ) {
-    this.#heardAt = options.clock.monotonic();
+    this.#lastReceivedAt = options.clock.monotonic();
     registry.add(this.#end);
     stream.handle({
       onMessage: (message) => this.#receive(message),
@@ -112,7 +112,7 @@ class ServedStream {
   }
 
   #receive(message: internal.FollowerPart): void {
-    this.#heardAt = this.options.clock.monotonic();
+    this.#lastReceivedAt = this.options.clock.monotonic();
     try {
       this.#dispatch(message);
     } catch (error) {
@@ -162,9 +162,9 @@ class ServedStream {
 
   /** Applies backpressure: stops reading from a follower that is not reading. */
   #write(message: internal.LeaderPart): boolean {
-    const goOn = this.stream.write(message);
-    if (!goOn) this.stream.pause();
-    return goOn;
+    const canContinue = this.stream.write(message);
+    if (!canContinue) this.stream.pause();
+    return canContinue;
   }
 
   readonly #end = (error: BarnabasError | undefined): void => {
@@ -184,7 +184,7 @@ class ServedStream {
   #watch(): void {
     const { timers, clock, timeoutMs } = this.options;
     this.#timer = timers.after(timeoutMs, () => {
-      if (clock.monotonic() - this.#heardAt >= timeoutMs) {
+      if (clock.monotonic() - this.#lastReceivedAt >= timeoutMs) {
         this.#close();
         this.stream.cancel();
       } else {

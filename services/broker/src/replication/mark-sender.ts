@@ -4,16 +4,16 @@
  */
 import type { internal } from '@barnabas/protocol';
 import { markToProto, response } from './messages.js';
-import type { Outlet } from './outlet.js';
-import type { Served } from './served.js';
+import type { SendGate } from './send-gate.js';
+import type { ServedPartition } from './served-partition.js';
 
 export class MarkSender {
-  readonly #marked: Served[] = [];
+  readonly #marked: ServedPartition[] = [];
   #isDue = false;
 
-  constructor(private readonly outlet: Outlet) {}
+  constructor(private readonly sendGate: SendGate) {}
 
-  moved(served: Served): void {
+  moved(served: ServedPartition): void {
     if (served.isMarked) return;
     served.isMarked = true;
     this.#marked.push(served);
@@ -28,7 +28,7 @@ export class MarkSender {
   }
 
   #send(): void {
-    if (this.outlet.isBlocked) return;
+    if (this.sendGate.isBlocked) return;
     this.#isDue = false;
     const partitions: internal.LeaderMark[] = [];
     for (const served of this.#marked.splice(0)) {
@@ -37,6 +37,6 @@ export class MarkSender {
       served.isMarked = false;
       partitions.push(markToProto(served.handle, served.mark));
     }
-    if (partitions.length > 0) this.outlet.send(response({ $case: 'marks', marks: { partitions } }));
+    if (partitions.length > 0) this.sendGate.send(response({ $case: 'marks', marks: { partitions } }));
   }
 }

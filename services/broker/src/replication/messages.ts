@@ -4,7 +4,7 @@ import { BarnabasError, errorToProto } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import type { MessageStream } from '@barnabas/rpc';
 import type { FollowPosition, LeaderMark } from '../core/index.js';
-import { GatheredStream } from './gathered-stream.js';
+import { CoalescingStream } from './coalescing-stream.js';
 
 /** The follower's end of a stream. */
 export type LeaderStream = MessageStream<internal.LeaderPart, internal.FollowerPart>;
@@ -18,25 +18,25 @@ export const request = (part: RequestPart): internal.FollowerPart => ({ part });
 export const response = (part: ResponsePart): internal.LeaderPart => ({ part });
 
 /** Wraps the follower's end of a gRPC stream, so that parts are coalesced. */
-export function gatheredLeaderStream(
+export function coalescingLeaderStream(
   stream: MessageStream<internal.ReplicateResponse, internal.ReplicateRequest>,
   timers: Timers,
 ): LeaderStream {
-  return new GatheredStream(stream, timers, () => SMALL);
+  return new CoalescingStream(stream, timers, () => SMALL_PART_BYTES);
 }
 
 /** Wraps the leader's end of a gRPC stream, so that parts are coalesced. */
-export function gatheredFollowerStream(
+export function coalescingFollowerStream(
   stream: MessageStream<internal.ReplicateRequest, internal.ReplicateResponse>,
   timers: Timers,
 ): FollowerStream {
-  return new GatheredStream(stream, timers, ({ part }) =>
-    part?.$case === 'batches' ? part.batches.batches.length : SMALL,
+  return new CoalescingStream(stream, timers, ({ part }) =>
+    part?.$case === 'batches' ? part.batches.batches.length : SMALL_PART_BYTES,
   );
 }
 
 /** Approximate size in bytes of a part without batches. */
-const SMALL = 64;
+const SMALL_PART_BYTES = 64;
 
 export function markToProto(handle: number, mark: LeaderMark): internal.LeaderMark {
   const { highWatermark, logStartOffset, logEndOffset } = mark;
@@ -44,7 +44,7 @@ export function markToProto(handle: number, mark: LeaderMark): internal.LeaderMa
 }
 
 export function positionToProto(handle: number, position: FollowPosition, mark: LeaderMark): internal.FollowPosition {
-  return { handle, answer: answerToProto(position), mark: markToProto(0, mark) };
+  return { handle, answer: responseToProto(position), mark: markToProto(0, mark) };
 }
 
 /** Throws INVALID_REQUEST if this version does not recognize the leader's response. */
@@ -67,7 +67,7 @@ export function ended(handle: number, error: BarnabasError): internal.LeaderPart
   return response({ $case: 'ended', ended: { handle, error: errorToProto(error) } });
 }
 
-function answerToProto(position: FollowPosition): NonNullable<internal.FollowPosition['answer']> {
+function responseToProto(position: FollowPosition): NonNullable<internal.FollowPosition['answer']> {
   switch (position.kind) {
     case 'agreed':
       return { $case: 'agreed', agreed: {} };

@@ -77,8 +77,8 @@ describe('the credit of a follower that is throttled', () => {
     for (const credit of credits) credit.begin();
     clock.advance(500);
     expect(granted).toEqual([0, 0]);
-    credits[0]?.concerns(1);
-    credits[1]?.concerns(2);
+    credits[0]?.setPartitionCount(1);
+    credits[1]?.setPartitionCount(2);
     expect(granted).toEqual([1000, 0]);
     for (let n = 0; n < 20; n++) clock.advance(50);
     expect((granted[0] ?? 0) + (granted[1] ?? 0)).toBe(2000);
@@ -93,7 +93,7 @@ describe('the credit of a follower that is throttled', () => {
     const bucket = new TokenBucket(() => 1e9, clock);
     const credit = new ThrottledCredit(bucket, 5000, clock, (bytes) => void (granted += bytes));
     credit.begin();
-    credit.concerns(1);
+    credit.setPartitionCount(1);
     clock.advance(10_000);
     expect(granted).toBe(5000);
     credit.released(1200);

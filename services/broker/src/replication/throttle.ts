@@ -82,7 +82,7 @@ export class LeaderThrottle {
 
   /** Whether this partition may be sent to the follower now. If not, `waiting` is notified once it may. */
   admits(partition: ThrottledPartition, followerId: number, waiting: Throttled): boolean {
-    if (!this.#concerns(partition, followerId) || this.#bucket.tokens > 0) return true;
+    if (!this.#appliesTo(partition, followerId) || this.#bucket.tokens > 0) return true;
     this.#waiting.add(waiting);
     this.#timer ??= this.timers.after(this.#bucket.waitMs, () => {
       this.#timer = undefined;
@@ -94,7 +94,7 @@ export class LeaderThrottle {
   }
 
   sent(partition: ThrottledPartition, followerId: number, bytes: number): void {
-    if (this.#concerns(partition, followerId)) this.#bucket.take(bytes);
+    if (this.#appliesTo(partition, followerId)) this.#bucket.take(bytes);
   }
 
   forget(waiting: Throttled): void {
@@ -107,7 +107,7 @@ export class LeaderThrottle {
   }
 
   /** An in-sync replica is never throttled, because it would drop out of the ISR. */
-  #concerns({ topic, partition, isr }: ThrottledPartition, followerId: number): boolean {
+  #appliesTo({ topic, partition, isr }: ThrottledPartition, followerId: number): boolean {
     if (this.rules.rate() === Infinity || isr.includes(followerId)) return false;
     return this.rules.names(topic, partition, followerId);
   }

@@ -26,7 +26,7 @@ export class ThrottledCredit {
   begin(): void {
     this.#isOpen = true;
     this.#outstanding = 0;
-    this.#handOut();
+    this.#distribute();
   }
 
   end(): void {
@@ -36,18 +36,18 @@ export class ThrottledCredit {
   }
 
   /** Sets the number of throttled partitions on this stream. */
-  concerns(partitions: number): void {
+  setPartitionCount(partitions: number): void {
     this.#wanted = partitions;
-    this.#handOut();
+    this.#distribute();
   }
 
   /** Called when bytes received under this credit have been processed. */
   released(bytes: number): void {
     this.#outstanding -= bytes;
-    this.#handOut();
+    this.#distribute();
   }
 
-  #handOut(): void {
+  #distribute(): void {
     if (!this.#isOpen || this.#wanted === 0) return;
     const bytes = Math.floor(Math.min(this.windowBytes - this.#outstanding, this.bucket.tokens));
     if (bytes > 0) {
@@ -57,7 +57,7 @@ export class ThrottledCredit {
     }
     this.#timer ??= this.timers.after(INTERVAL_MS, () => {
       this.#timer = undefined;
-      this.#handOut();
+      this.#distribute();
     });
   }
 }

@@ -10,7 +10,7 @@ import type { Logger, Timer, Timers } from '@barnabas/common';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import { BarnabasError, errorFromProto, toBarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
-import type { IsrAnswer, IsrProposal } from '../core/index.js';
+import type { IsrResponse, IsrProposal } from '../core/index.js';
 import type { BrokerMetrics } from './metrics.js';
 import type { ReplicaDriver, ReplicaPartition } from './replica-driver.js';
 
@@ -101,13 +101,13 @@ export class IsrProposals {
   async #call(brokerEpoch: number, sent: readonly [ReplicaPartition, IsrProposal][]): Promise<void> {
     const { nodeId: brokerId, controller, driver, timeoutMs, logger } = this.options;
     const request = { brokerId, brokerEpoch, partitions: sent.map(([at, proposal]) => entryOf(at, proposal)) };
-    let answers: readonly IsrAnswer[];
+    let responses: readonly IsrResponse[];
     try {
       const { signal } = this.#abort;
       const { results } = await controller.alterPartition(request, { timeoutMs, signal });
       if (results.length !== sent.length)
         throw new BarnabasError('UNKNOWN_SERVER_ERROR', "The controller's response is missing a result");
-      answers = results.map((result, index) => this.#answerOf(result, sent[index]?.[0]));
+      responses = results.map((result, index) => this.#responseOf(result, sent[index]?.[0]));
       this.#failures = 0;
     } catch (caught) {
       if (this.#abort.signal.aborted) return;
@@ -116,16 +116,16 @@ export class IsrProposals {
         partitions: sent.length,
         error: toBarnabasError(caught).message,
       });
-      answers = sent.map(() => ({ kind: 'unknown' }));
+      responses = sent.map(() => ({ kind: 'unknown' }));
     }
     for (const [index, [partition, proposal]] of sent.entries()) {
-      const answer = answers[index] ?? { kind: 'unknown' };
-      if (answer.kind !== 'committed') this.options.metrics?.isrUpdateFailed();
-      driver.isrAnswered(partition, proposal, answer);
+      const response = responses[index] ?? { kind: 'unknown' };
+      if (response.kind !== 'committed') this.options.metrics?.isrUpdateFailed();
+      driver.onIsrResponse(partition, proposal, response);
     }
   }
 
-  #answerOf(result: internal.AlterPartitionResult, partition: ReplicaPartition | undefined): IsrAnswer {
+  #responseOf(result: internal.AlterPartitionResult, partition: ReplicaPartition | undefined): IsrResponse {
     if (result.error === undefined) {
       const { leader, leaderEpoch, isr, partitionEpoch, eligibleLeaderReplicas } = result;
       return { kind: 'committed', leader, leaderEpoch, isr, eligibleLeaderReplicas, partitionEpoch };
@@ -136,7 +136,7 @@ export class IsrProposals {
       partition: partition?.partition,
       error: error.message,
     });
-    return meaningOf(error);
+    return responseForError(error);
   }
 }
 
@@ -145,7 +145,7 @@ function entryOf({ topicId, partition }: ReplicaPartition, proposal: IsrProposal
   return { topicId, partition, leaderEpoch, partitionEpoch, isr: [...isr] };
 }
 
-function meaningOf({ errorName }: BarnabasError): IsrAnswer {
+function responseForError({ errorName }: BarnabasError): IsrResponse {
   switch (errorName) {
     case 'INVALID_UPDATE_VERSION':
     case 'FENCED_LEADER_EPOCH':

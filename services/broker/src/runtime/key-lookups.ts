@@ -41,15 +41,15 @@ export class KeyLookups {
     const { openedLog, append } = this.options;
     const keys = input.condition?.keys ?? [];
     if (keys.length === 0 && this.#lines.size === 0) return append(partition, input);
-    const name = lineOf(partition, input);
+    const name = queueKeyOf(partition, input);
     const line = name === undefined ? undefined : this.#lines.get(name);
     const isKnown = keys.length === 0 || openedLog(partition)?.knowsKeys(keys.map(({ key }) => key)) === true;
     if (isKnown && line === undefined) return append(partition, input);
     const waiting: Waiting = { input, outcome: isKnown ? 'found' : undefined };
-    const waitingLine = line ?? [];
-    waitingLine.push(waiting);
-    if (name !== undefined) this.#lines.set(name, waitingLine);
-    if (!isKnown) this.#lookUp(partition, waiting, () => this.#advance(partition, name, waitingLine));
+    const waitQueue = line ?? [];
+    waitQueue.push(waiting);
+    if (name !== undefined) this.#lines.set(name, waitQueue);
+    if (!isKnown) this.#lookUp(partition, waiting, () => this.#advance(partition, name, waitQueue));
   }
 
   #lookUp(partition: ReplicaPartition, waiting: Waiting, done: () => void): void {
@@ -86,7 +86,7 @@ export class KeyLookups {
 }
 
 /** The queue key. Undefined for batches without a producer id, which have no defined order. */
-function lineOf({ topicId, partition }: ReplicaPartition, { batches }: Input): string | undefined {
+function queueKeyOf({ topicId, partition }: ReplicaPartition, { batches }: Input): string | undefined {
   try {
     const { producerId } = readBatchHeader(batches as Buffer);
     return producerId === -1 ? undefined : `${topicId}/${partition}/${producerId}`;

@@ -4,11 +4,11 @@
 import { NO_LEADER, topicNameProblem } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
-import { refusals } from '../core/index.js';
+import { replicaErrors } from '../core/index.js';
 import type { ReplicaDriver, ReplicaPartition } from './replica-driver.js';
 
 /** A partition named in a client request. */
-export interface AskedPartition {
+export interface RequestedPartition {
   readonly topic: string;
   readonly partition: number;
   /** The expected topic id. If absent or empty, the topic that currently has the name is used. */
@@ -26,18 +26,18 @@ export class LeaderLookup {
    * UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, INCONSISTENT_TOPIC_ID, NOT_LEADER_OR_FOLLOWER,
    * LEADER_NOT_AVAILABLE, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH or KAFKA_STORAGE_ERROR.
    */
-  partition(asked: AskedPartition, leaderEpoch?: number): ReplicaPartition {
-    const replica = this.#find(asked);
-    const refusal = replica.refusal(leaderEpoch);
-    if (refusal !== undefined) throw refusal;
+  partition(requested: RequestedPartition, leaderEpoch?: number): ReplicaPartition {
+    const replica = this.#find(requested);
+    const rejection = replica.refusal(leaderEpoch);
+    if (rejection !== undefined) throw rejection;
     return replica;
   }
 
   /** Like `partition`, with the same errors, but also accepts a follower replica. */
-  readable(asked: AskedPartition, leaderEpoch?: number): ReplicaPartition {
-    const replica = this.#find(asked);
-    const refusal = replica.readRefusal(leaderEpoch);
-    if (refusal !== undefined) throw refusal;
+  readable(requested: RequestedPartition, leaderEpoch?: number): ReplicaPartition {
+    const replica = this.#find(requested);
+    const rejection = replica.readError(leaderEpoch);
+    if (rejection !== undefined) throw rejection;
     return replica;
   }
 
@@ -48,28 +48,28 @@ export class LeaderLookup {
     return topic;
   }
 
-  #find(asked: AskedPartition): ReplicaPartition {
-    const replica = this.driver.find(asked.topic, asked.partition);
-    if (replica === undefined) throw this.#elsewhere(asked);
-    checkTopicId(asked, replica.topicId);
+  #find(requested: RequestedPartition): ReplicaPartition {
+    const replica = this.driver.find(requested.topic, requested.partition);
+    if (replica === undefined) throw this.#notLeader(requested);
+    checkTopicId(requested, replica.topicId);
     return replica;
   }
 
-  #elsewhere(asked: AskedPartition): BarnabasError {
-    const { topic, partition } = asked;
+  #notLeader(requested: RequestedPartition): BarnabasError {
+    const { topic, partition } = requested;
     const found = this.image().topics.named(topic);
     if (found === undefined) return unknownTopic(topic);
-    checkTopicId(asked, found.id);
+    checkTopicId(requested, found.id);
     const at = found.partitions[partition];
-    if (at === undefined) return refusals.unknownPartition({ topic, partition });
-    if (at.leader === NO_LEADER) return refusals.noLeader({ topic, partition });
-    return refusals.notLeader({ topic, partition }, at.leader, at.leaderEpoch);
+    if (at === undefined) return replicaErrors.unknownPartition({ topic, partition });
+    if (at.leader === NO_LEADER) return replicaErrors.noLeader({ topic, partition });
+    return replicaErrors.notLeader({ topic, partition }, at.leader, at.leaderEpoch);
   }
 }
 
 /** Epochs and offsets are not comparable between two topics that have had the same name. */
-function checkTopicId({ topic, topicId: asked = '' }: AskedPartition, topicId: string): void {
-  if (asked !== '' && asked !== topicId) throw refusals.anotherTopic({ topic, topicId }, asked);
+function checkTopicId({ topic, topicId: requested = '' }: RequestedPartition, topicId: string): void {
+  if (requested !== '' && requested !== topicId) throw replicaErrors.topicIdMismatch({ topic, topicId }, requested);
 }
 
 function unknownTopic(name: string): BarnabasError {

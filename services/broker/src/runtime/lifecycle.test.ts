@@ -79,7 +79,7 @@ afterEach(() => lifecycle.stop());
 test('a broker that the controller answers is sure of what it leads', async () => {
   for (let beats = 0; beats < 5; beats++) {
     await pass(1_900);
-    expect(lifecycle.whenSure()).toBeUndefined();
+    expect(lifecycle.confirmLeadership()).toBeUndefined();
   }
 });
 
@@ -87,9 +87,9 @@ test('a broker whose watched stream closes is unsure until its next heartbeat, a
   await pass(3 * INTERVAL_MS);
   expect(watches).toHaveLength(1);
   watches[0]?.();
-  expect(lifecycle.whenSure()).toBeInstanceOf(Promise);
+  expect(lifecycle.confirmLeadership()).toBeInstanceOf(Promise);
   await settle();
-  expect([lifecycle.whenSure(), watches.length]).toEqual([undefined, 2]);
+  expect([lifecycle.confirmLeadership(), watches.length]).toEqual([undefined, 2]);
 });
 
 test('one that has stood still asks first, and has then heard what was decided meanwhile', async () => {
@@ -97,28 +97,28 @@ test('one that has stood still asks first, and has then heard what was decided m
   time.advance(10 * INTERVAL_MS);
   answer = async () => ({ ...(await calm()), metadataOffset: 20 });
   let isSure = false;
-  void lifecycle.whenSure()?.then(() => (isSure = true));
+  void lifecycle.confirmLeadership()?.then(() => (isSure = true));
   await pass(200);
   expect(isSure).toBe(false);
   followed = 20;
   for (const wake of waiting) wake();
   await settle();
   expect(isSure).toBe(true);
-  expect(lifecycle.whenSure()).toBeUndefined();
+  expect(lifecycle.confirmLeadership()).toBeUndefined();
 });
 
 test('one that no controller answers goes on when that is plain, and asks again', async () => {
   answer = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'cut off'));
   await pass(3 * INTERVAL_MS);
   let isSure = false;
-  void lifecycle.whenSure()?.then(() => (isSure = true));
+  void lifecycle.confirmLeadership()?.then(() => (isSure = true));
   expect(isSure).toBe(false);
   await pass(200);
   expect(isSure).toBe(true);
-  expect(lifecycle.whenSure()).toBeInstanceOf(Promise);
+  expect(lifecycle.confirmLeadership()).toBeInstanceOf(Promise);
   answer = calm;
   await pass(INTERVAL_MS);
-  expect(lifecycle.whenSure()).toBeUndefined();
+  expect(lifecycle.confirmLeadership()).toBeUndefined();
 });
 
 test('who waits for a heartbeat that is on its way goes on when the broker stops', async () => {
@@ -126,7 +126,7 @@ test('who waits for a heartbeat that is on its way goes on when the broker stops
   let cutOff: (error: Error) => void = () => undefined;
   answer = () => new Promise((_, reject) => (cutOff = reject));
   let hasGoneOn = false;
-  void lifecycle.whenSure()?.then(() => (hasGoneOn = true));
+  void lifecycle.confirmLeadership()?.then(() => (hasGoneOn = true));
   await pass(200);
   expect(hasGoneOn).toBe(false);
   const stopping = lifecycle.stop();

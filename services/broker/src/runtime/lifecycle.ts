@@ -8,7 +8,7 @@
  * It neither fetches the metadata log (the metadata follower does) nor moves leadership itself.
  *
  * After a network partition or a process pause, a broker may have been fenced and have lost its leaderships without
- * knowing it. Code that must not respond as a deposed leader awaits `whenSure` first.
+ * knowing it. Code that must not respond as a deposed leader awaits `confirmLeadership` first.
  * Protocol: docs/protocols/metadata.md.
  */
 import { deferred } from '@barnabas/common';
@@ -27,7 +27,7 @@ import { metadataRolledBack, RestoreDetector } from './restore-detector.js';
  * and the metadata has been applied up to that response. It also resolves if the heartbeat fails, so callers must call
  * again: only undefined is a confirmation.
  */
-export type WhenSure = () => Promise<void> | undefined;
+export type ConfirmLeadership = () => Promise<void> | undefined;
 
 export interface TenantReports {
   usage(): internal.TenantUsage[];
@@ -61,12 +61,12 @@ export interface LifecycleOptions {
 }
 
 /** The shorter heartbeat interval used while the broker is waiting for the controller to act. */
-const IMPATIENT_MS = 100;
+const FAST_HEARTBEAT_MS = 100;
 /** A stalled disk must not delay moving the leaderships away. */
 const LAST_GENERATION_TIMEOUT_MS = 500;
-const SHORTEST_CALL_TIMEOUT_MS = 1_000;
+const MIN_CALL_TIMEOUT_MS = 1_000;
 /** Well within broker.session.timeout.ms, before which the controller does not replace an unresponsive leader. */
-const INTERVALS_UNTIL_UNSURE = 2;
+const LEADERSHIP_LEASE_INTERVALS = 2;
 
 export class BrokerLifecycle {
   /** Unique to each broker process. */
@@ -86,13 +86,13 @@ export class BrokerLifecycle {
   #running: Promise<void> = Promise.resolve();
   #pause: { readonly timer: Timer; readonly done: Deferred<void> } | undefined;
   /** Send time of the latest heartbeat that got a response. */
-  #answeredSentAtMs = -Infinity;
+  #lastAckedHeartbeatSentAtMs = -Infinity;
   /** Set while the stream of `watch` is open. */
   #watchedEpoch: number | undefined;
   /** When that stream last closed. The controller may fence this broker soon afterwards. */
   #unwatchedAtMs = -Infinity;
-  /** Callers of `whenSure` that are waiting for the next heartbeat. */
-  #unsure: Deferred<void>[] = [];
+  /** Callers of `confirmLeadership` that are waiting for the next heartbeat. */
+  #confirmationWaiters: Deferred<void>[] = [];
 
   constructor(private readonly options: LifecycleOptions) {
     this.incarnationId = randomUuid(options.random);
@@ -109,13 +109,14 @@ export class BrokerLifecycle {
     throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is registering with the controller. Retry the call.');
   }
 
-  /** See WhenSure. */
-  whenSure(): ReturnType<WhenSure> {
+  /** See ConfirmLeadership. */
+  confirmLeadership(): ReturnType<ConfirmLeadership> {
     const { clock, heartbeatIntervalMs } = this.options;
-    if (clock.monotonic() - this.#answeredSentAtMs <= INTERVALS_UNTIL_UNSURE * heartbeatIntervalMs) return undefined;
+    if (clock.monotonic() - this.#lastAckedHeartbeatSentAtMs <= LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs)
+      return undefined;
     if (this.#over) return undefined;
     const sure = deferred<void>();
-    this.#unsure.push(sure);
+    this.#confirmationWaiters.push(sure);
     this.#wake();
     return sure.promise;
   }
@@ -176,7 +177,7 @@ export class BrokerLifecycle {
     this.#over = true;
     this.#abort.abort();
     this.#left.resolve();
-    resolveAll(this.#unsure.splice(0));
+    resolveAll(this.#confirmationWaiters.splice(0));
     this.#wake();
     await this.#running;
   }
@@ -186,9 +187,9 @@ export class BrokerLifecycle {
       while (!this.#over) {
         if (this.#brokerEpoch === undefined) await this.#registerUntil(Infinity);
         await this.#sawOwnRegistration();
-        const calm = await this.#beat();
+        const isSteady = await this.#sendHeartbeat();
         const { heartbeatIntervalMs } = this.options;
-        await this.#wait(calm ? heartbeatIntervalMs : Math.min(heartbeatIntervalMs, IMPATIENT_MS));
+        await this.#wait(isSteady ? heartbeatIntervalMs : Math.min(heartbeatIntervalMs, FAST_HEARTBEAT_MS));
       }
     } catch (error) {
       if (!this.#over) this.options.onFault(toBarnabasError(error));
@@ -199,7 +200,7 @@ export class BrokerLifecycle {
   async #sawOwnRegistration(): Promise<void> {
     const { source, nodeId } = this.options;
     const epoch = this.#brokerEpoch;
-    await source.waitFor((image) => image.brokers.get(nodeId)?.epoch === epoch, IMPATIENT_MS);
+    await source.waitFor((image) => image.brokers.get(nodeId)?.epoch === epoch, FAST_HEARTBEAT_MS);
   }
 
   /** Retries until registration succeeds, fails permanently, or the deadline passes. */
@@ -210,9 +211,9 @@ export class BrokerLifecycle {
         return await this.#register(deadline);
       } catch (caught) {
         const error = toBarnabasError(caught);
-        if (this.#over || !mayPass(error) || clock.monotonic() >= deadline) throw error;
+        if (this.#over || !isRetriable(error) || clock.monotonic() >= deadline) throw error;
         logger.debug('Failed to register with the controller; retrying', { error: error.message });
-        await this.#wait(IMPATIENT_MS);
+        await this.#wait(FAST_HEARTBEAT_MS);
       }
     }
   }
@@ -248,10 +249,10 @@ export class BrokerLifecycle {
   }
 
   /** Sends a heartbeat. Returns true if the next one can wait for the regular interval. */
-  async #beat(): Promise<boolean> {
+  async #sendHeartbeat(): Promise<boolean> {
     const { nodeId, controller, source, tenants, heartbeatIntervalMs, clock, logger } = this.options;
     const sentAtMs = clock.monotonic();
-    const unsure = this.#unsure.splice(0);
+    const waiters = this.#confirmationWaiters.splice(0);
     const usages = tenants?.usage() ?? [];
     const full = this.options.fullReplicas?.() ?? [];
     const request = {
@@ -266,30 +267,30 @@ export class BrokerLifecycle {
     };
     this.#restores?.advanceIfDue();
     try {
-      const answer = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
-      if (answer.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
-      tenants?.heard(answer.fullTenants?.names ?? []);
-      if (answer.shouldShutDown) this.#left.resolve();
+      const response = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
+      if (response.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
+      tenants?.heard(response.fullTenants?.names ?? []);
+      if (response.shouldShutDown) this.#left.resolve();
       this.#watch(request.brokerEpoch);
-      void this.#heard(answer, sentAtMs, unsure);
-      return !answer.fenced && !this.#leaving;
+      void this.#onHeartbeatResponse(response, sentAtMs, waiters);
+      return !response.fenced && !this.#leaving;
     } catch (caught) {
       if (this.#over) {
-        resolveAll(unsure);
+        resolveAll(waiters);
         return true;
       }
       const error = toBarnabasError(caught);
-      if (isUnknownThere(error)) {
+      if (isUnknownToController(error)) {
         logger.warn("Controller no longer recognizes this broker's registration", {
           action:
             'no action is needed, because the broker registers again; if this recurs, check whether load or the network delays heartbeats',
           error: error.message,
         });
         this.#brokerEpoch = undefined;
-        this.#unsure.push(...unsure);
+        this.#confirmationWaiters.push(...waiters);
       } else {
         logger.debug('Failed to send heartbeat', { error: error.message });
-        resolveAll(unsure);
+        resolveAll(waiters);
       }
       return false;
     }
@@ -313,26 +314,27 @@ export class BrokerLifecycle {
         // A controller of an earlier release rejects the stream. The next regular heartbeat tries again.
         if (!isAccepted) return;
         this.#unwatchedAtMs = clock.monotonic();
-        this.#answeredSentAtMs = -Infinity;
+        this.#lastAckedHeartbeatSentAtMs = -Infinity;
         this.#wake();
       },
     });
   }
 
   /** Waits for the metadata that had been committed when the controller received the heartbeat. */
-  async #heard(
+  async #onHeartbeatResponse(
     { metadataOffset = 0 }: internal.BrokerHeartbeatResponse,
     sentAtMs: number,
-    unsure: readonly Deferred<void>[],
+    waiters: readonly Deferred<void>[],
   ): Promise<void> {
     const { source, heartbeatIntervalMs } = this.options;
-    const hasCome = await source.waitFor(({ offset }) => offset >= metadataOffset, heartbeatIntervalMs);
-    if (hasCome && sentAtMs >= this.#unwatchedAtMs) this.#answeredSentAtMs = Math.max(this.#answeredSentAtMs, sentAtMs);
-    resolveAll(unsure);
+    const hasArrived = await source.waitFor(({ offset }) => offset >= metadataOffset, heartbeatIntervalMs);
+    if (hasArrived && sentAtMs >= this.#unwatchedAtMs)
+      this.#lastAckedHeartbeatSentAtMs = Math.max(this.#lastAckedHeartbeatSentAtMs, sentAtMs);
+    resolveAll(waiters);
   }
 
   #within(ms: number) {
-    return { timeoutMs: Math.max(SHORTEST_CALL_TIMEOUT_MS, ms), signal: this.#abort.signal };
+    return { timeoutMs: Math.max(MIN_CALL_TIMEOUT_MS, ms), signal: this.#abort.signal };
   }
 
   /** Resolves after the time, or at once when #wake() is called. */
@@ -351,12 +353,12 @@ export class BrokerLifecycle {
 }
 
 /** The controller has fenced and dropped this registration, or another registration has replaced it. */
-function isUnknownThere({ errorName }: BarnabasError): boolean {
+function isUnknownToController({ errorName }: BarnabasError): boolean {
   return errorName === 'STALE_BROKER_EPOCH' || errorName === 'BROKER_ID_NOT_REGISTERED';
 }
 
 /** Whether a failed registration is worth retrying. */
-function mayPass(error: BarnabasError): boolean {
+function isRetriable(error: BarnabasError): boolean {
   // The previous incarnation of this broker may still count as alive, until its session ends.
   return error.retriable || error.errorName === 'DUPLICATE_BROKER_REGISTRATION';
 }

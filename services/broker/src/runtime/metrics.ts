@@ -181,7 +181,7 @@ export class BrokerMetrics {
   }
 
   /** See ProduceMetrics of log-service. A name that a client made up does not become a metric of its own. */
-  entryAnswered(topic: string, error: ErrorName | undefined, bytes: number): void {
+  recordEntryResponse(topic: string, error: ErrorName | undefined, bytes: number): void {
     if (error === undefined) return;
     const isUnknown = error === 'UNKNOWN_TOPIC_OR_PARTITION' || error === 'INVALID_TOPIC_EXCEPTION';
     this.#produceFailed(isUnknown ? '' : topic, error, bytes);
@@ -203,12 +203,12 @@ export class BrokerMetrics {
     this.#failedFetchRequests.add(1, { topic, error });
   }
 
-  requestTook(ms: number, request: TimedRequest = 'Produce'): void {
+  recordRequestTime(ms: number, request: TimedRequest = 'Produce'): void {
     this.#requestSeconds.observe(ms / 1000, { request });
   }
 
   /** See ProduceMetrics of log-service. */
-  entryTook(localMs: number, remoteMs: number): void {
+  recordEntryTime(localMs: number, remoteMs: number): void {
     this.#localSeconds.observe(localMs / 1000, { request: 'Produce' });
     this.#remoteSeconds.observe(remoteMs / 1000, { request: 'Produce' });
   }

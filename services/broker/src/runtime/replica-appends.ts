@@ -1,6 +1,6 @@
 /**
  * Appends to local logs: producers' batches on a leader, and the leader's batches on a follower. Acceptance or
- * rejection is reported within the turn that requested the append (TU1 in turns.ts). Durability or a disk failure is
+ * rejection is reported within the turn that requested the append (TU1 in replica-event-loop.ts). Durability or a disk failure is
  * reported when the write completes.
  *
  * Results go to the partition object that made the append. A replica that was removed and added again has a different
@@ -12,22 +12,22 @@ import type { AppendResult, PartitionLog } from '@barnabas/log';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { PendingProduce } from '../core/index.js';
-import type { DiskRoom } from './disk-room.js';
+import type { DiskSpaceMonitor } from './disk-space-monitor.js';
 import type { BrokerMetrics } from './metrics.js';
 import type { ReplicaLogs } from './replica-logs.js';
 import type { ProduceToken, ReplicaPartition } from './replica-partition.js';
 import type { InboundBatches } from './replication-port.js';
-import type { Turns } from './turns.js';
+import type { ReplicaEventLoop } from './replica-event-loop.js';
 
 export interface ReplicaAppendsOptions {
-  readonly turns: Turns;
+  readonly eventLoop: ReplicaEventLoop;
   readonly logs: ReplicaLogs;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: BrokerMetrics;
-  readonly room?: DiskRoom | undefined;
+  readonly diskSpace?: DiskSpaceMonitor | undefined;
   /** The log end offset has advanced on a leader. */
-  readonly onLed: (partition: ReplicaPartition) => void;
+  readonly onLeaderAppend: (partition: ReplicaPartition) => void;
   readonly onFailed: (partition: ReplicaPartition, error: BarnabasError) => void;
   /** There is no disk space for the leader's batches. */
   readonly onFull: (partition: ReplicaPartition, handle: number) => void;
@@ -37,38 +37,38 @@ export class ReplicaAppends {
   constructor(private readonly options: ReplicaAppendsOptions) {}
 
   asLeader(partition: ReplicaPartition, produce: PendingProduce<ProduceToken>, leaderEpoch: number): void {
-    const { turns, clock, metrics, onLed, onFailed } = this.options;
+    const { eventLoop, clock, metrics, onLeaderAppend, onFailed } = this.options;
     const log = this.options.logs.ofOnline(partition);
-    const { token, handedOver, origin, inTransaction, condition } = produce;
+    const { token, ownsBuffer, origin, inTransaction, condition } = produce;
     let result;
     try {
-      const options = { leaderEpoch, now: clock.now(), handedOver, origin, inTransaction, condition };
+      const options = { leaderEpoch, now: clock.now(), ownsBuffer, origin, inTransaction, condition };
       result = log.appendAsLeader(produce.takeBatches() as Buffer, options);
     } catch (caught) {
       if (caught instanceof InvariantError) throw caught;
       const error = toBarnabasError(caught);
-      turns.within({ type: 'refused', partition, produce, error });
+      eventLoop.handleNow({ type: 'refused', partition, produce, error });
       if (error.errorName === 'KAFKA_STORAGE_ERROR') onFailed(partition, error);
       return;
     }
     token.appended();
     const { baseOffset, lastOffset, logAppendTime: logAppendTimeMs, duplicate } = result;
     const endOffset = lastOffset + 1;
-    turns.within({ type: 'appended', partition, produce, baseOffset, endOffset, logAppendTimeMs, duplicate });
+    eventLoop.handleNow({ type: 'appended', partition, produce, baseOffset, endOffset, logAppendTimeMs, duplicate });
     if (!duplicate) metrics.appended(partition.topic, endOffset - baseOffset, produce.sizeInBytes);
     // Replicate while the local sync is still running, so that acks=all costs the slower of two syncs, not their sum.
     // This is safe because a log that may have lost a suffix never continues in its leader epoch (replication.md, R7).
-    onLed(partition);
+    onLeaderAppend(partition);
     this.#awaitStable(partition, log, result, () => token.written());
   }
 
   /** Appends the leader's batches unchanged. */
   asFollower(partition: ReplicaPartition, handle: number, data: InboundBatches): void {
-    const { turns, logger, metrics, room, onFailed, onFull } = this.options;
+    const { eventLoop, logger, metrics, diskSpace, onFailed, onFull } = this.options;
     const log = this.options.logs.ofOnline(partition);
-    if (room?.refusal(partition, data.bytes.length) !== undefined) {
+    if (diskSpace?.refusal(partition, data.bytes.length) !== undefined) {
       onFull(partition, handle);
-      turns.within({ type: 'followEnded', partition, handle });
+      eventLoop.handleNow({ type: 'followEnded', partition, handle });
       return;
     }
     let result;
@@ -89,30 +89,30 @@ export class ReplicaAppends {
         leader: partition.leader,
         error: error.message,
       });
-      turns.within({ type: 'followEnded', partition, handle });
+      eventLoop.handleNow({ type: 'followEnded', partition, handle });
       return;
     }
     data.taken = true;
-    turns.within({ type: 'replicated', partition, handle, endOffset: result.lastOffset + 1 });
+    eventLoop.handleNow({ type: 'replicated', partition, handle, endOffset: result.lastOffset + 1 });
     metrics.replicatedIn(data.bytes.length);
     this.#awaitStable(partition, log, result, () => data.release());
   }
 
   #awaitStable(partition: ReplicaPartition, log: PartitionLog, append: AppendResult, written: () => void): void {
-    const { turns, onFailed } = this.options;
+    const { eventLoop, onFailed } = this.options;
     append.stable
       .then(
         () => {
           written();
           // One coalesced write makes many appends stable; the first of them reports for all.
           const endOffset = log.stableEndOffset;
-          if (endOffset > partition.stableEndOffset) turns.take({ type: 'stable', partition, endOffset });
+          if (endOffset > partition.stableEndOffset) eventLoop.take({ type: 'stable', partition, endOffset });
         },
         (error: unknown) => {
           written();
           onFailed(partition, toBarnabasError(error));
         },
       )
-      .catch((fault: unknown) => turns.fail(fault));
+      .catch((fault: unknown) => eventLoop.fail(fault));
   }
 }

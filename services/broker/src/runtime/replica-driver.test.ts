@@ -79,10 +79,10 @@ const noReplication: ReplicationPort = {
 };
 
 /** Resolves with the one answer. */
-function produced(driven: Driven, batches: Buffer, handedOver = false): Promise<ProduceOutcome> {
+function produced(driven: Driven, batches: Buffer, ownsBuffer = false): Promise<ProduceOutcome> {
   const { promise, resolve } = deferred<ProduceOutcome>();
   const token = { answer: resolve, appended() {}, written() {} };
-  driven.driver.produce(driven.partition, { batches, handedOver, acks: 'leader', deadline: 1000, token });
+  driven.driver.produce(driven.partition, { batches, ownsBuffer, acks: 'leader', deadline: 1000, token });
   return promise;
 }
 
@@ -122,7 +122,7 @@ describe('a replica that is taken away and comes back', () => {
     const goOn = present(factory.store(location), 'the store of an open log').stallWrites();
     const written = deferred<void>();
     const token = { answer() {}, appended() {}, written: written.resolve };
-    const input = { batches: aBatch(), handedOver: false, acks: 'all' as const, deadline: 1000, token };
+    const input = { batches: aBatch(), ownsBuffer: false, acks: 'all' as const, deadline: 1000, token };
     driver.produce(driven.partition, input);
     driver.assigned([{ kind: 'unassign', topicId: assignment.topicId, partition: 0, deleted: false }]);
     driver.assigned([{ kind: 'assign', assignment }]);

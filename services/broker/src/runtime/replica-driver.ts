@@ -19,13 +19,13 @@ import type {
   Follow,
   FollowPosition,
   FollowSink,
-  IsrAnswer,
+  IsrResponse,
   IsrProposal,
   LeaderMark,
   ProduceInput,
 } from '../core/index.js';
-import type { DiskRoom } from './disk-room.js';
-import { GatheredLog } from './gathered-log.js';
+import type { DiskSpaceMonitor } from './disk-space-monitor.js';
+import { AggregatingLogger } from './aggregating-logger.js';
 import { KeyLookups } from './key-lookups.js';
 import type { BrokerMetrics } from './metrics.js';
 import { PartitionListeners } from './partition-listeners.js';
@@ -36,7 +36,7 @@ import type { ProduceToken, ReplicaPartition } from './replica-partition.js';
 import { ReplicaTimers } from './replica-timers.js';
 import type { InboundBatches, ReplicationPort } from './replication-port.js';
 import type { TopicConfigs } from './topic-configs.js';
-import { Turns } from './turns.js';
+import { ReplicaEventLoop } from './replica-event-loop.js';
 
 export type { ProduceToken, ReplicaPartition } from './replica-partition.js';
 
@@ -49,7 +49,7 @@ export interface ReplicaDriverOptions {
   /** barnabas.log.stray.delete.delay.ms. Defaults to one week. */
   readonly strayKeepMs?: number;
   /** If absent, free space is not checked and writes continue until the disk fails them. */
-  readonly room?: DiskRoom;
+  readonly diskSpace?: DiskSpaceMonitor;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -64,55 +64,60 @@ const WEEK_MS = 7 * 24 * 3_600_000;
 
 export class ReplicaDriver {
   readonly #manager: ReplicaManager<ProduceToken>;
-  readonly #turns: Turns;
+  readonly #eventLoop: ReplicaEventLoop;
   readonly #logs: ReplicaLogs;
   readonly #timers: ReplicaTimers;
   readonly #listeners = new PartitionListeners();
   readonly #effects: ReplicaEffects;
   /** Created on the first conditional append. */
   #lookups: KeyLookups | undefined;
-  #refusing = false;
+  #rejecting = false;
   #metadataOffset = -1;
 
   constructor(private readonly options: ReplicaDriverOptions) {
     const { nodeId, logs, configs, clock, timers, logger, metrics, replicaLagTimeMaxMs, onFault } = options;
-    const gathered = new GatheredLog(logger);
+    const aggregatedLog = new AggregatingLogger(logger);
     const onFailed = (partition: ReplicaPartition, error: BarnabasError): void => this.#failed(partition, error);
     this.#manager = new ReplicaManager(nodeId, { replicaLagTimeMaxMs });
-    this.#turns = new Turns({
+    this.#eventLoop = new ReplicaEventLoop({
       manager: this.#manager,
-      carryOut: (effect) => this.#effects.carryOut(effect),
-      onRest: () => gathered.flush(),
+      execute: (effect) => this.#effects.execute(effect),
+      onIdle: () => aggregatedLog.flush(),
       onEnd: () => this.#timers.stop(),
       onFault,
     });
-    this.#timers = new ReplicaTimers({ clock, timers, replicaLagTimeMaxMs, take: (event) => this.#turns.take(event) });
+    this.#timers = new ReplicaTimers({
+      clock,
+      timers,
+      replicaLagTimeMaxMs,
+      take: (event) => this.#eventLoop.take(event),
+    });
     this.#logs = new ReplicaLogs({
       logs,
       configs,
       logger,
-      gathered,
+      aggregatedLog,
       onFailed,
       strayKeepMs: options.strayKeepMs ?? WEEK_MS,
       onOpened: (partition, log) => {
         const { logStartOffset, stableEndOffset: logEndOffset, highWatermark } = log;
         const offsets = { logStartOffset, logEndOffset, highWatermark };
-        this.#turns.take({ type: 'opened', partition, ...offsets, transactions: log });
+        this.#eventLoop.take({ type: 'opened', partition, ...offsets, transactions: log });
       },
       onLogStart: (partition, logStartOffset) => this.logStartMoved(partition, logStartOffset),
-      onFault: (fault) => this.#turns.fail(fault),
+      onFault: (fault) => this.#eventLoop.fail(fault),
     });
     this.#effects = new ReplicaEffects({
-      turns: this.#turns,
+      eventLoop: this.#eventLoop,
       logs: this.#logs,
       timers: this.#timers,
       listeners: this.#listeners,
       clock,
       logger,
-      gathered,
+      aggregatedLog,
       metrics,
       onFailed,
-      room: options.room,
+      diskSpace: options.diskSpace,
     });
   }
 
@@ -138,35 +143,36 @@ export class ReplicaDriver {
   }
 
   assigned(changes: readonly AssignmentChange[]): void {
-    this.#turns.take({ type: 'assigned', changes, now: this.options.clock.monotonic() });
+    this.#eventLoop.take({ type: 'assigned', changes, now: this.options.clock.monotonic() });
   }
 
   brokers(brokers: ReadonlyMap<number, BrokerView>): void {
-    this.#turns.take({ type: 'brokers', brokers });
+    this.#eventLoop.take({ type: 'brokers', brokers });
   }
 
   /** Enables following leaders and changing ISRs. Called once the broker is registered and unfenced. */
   startReplication(replication: ReplicationPort): void {
     this.#effects.startReplication(replication);
-    this.#turns.take({ type: 'caughtUp', metadataOffset: this.#metadataOffset });
-    this.#turns.take({ type: 'started' });
+    this.#eventLoop.take({ type: 'caughtUp', metadataOffset: this.#metadataOffset });
+    this.#eventLoop.take({ type: 'started' });
     this.#timers.checkIsr();
   }
 
   produce(partition: ReplicaPartition, input: ProduceInput<ProduceToken>): void {
-    if (this.#turns.areOver || this.#refusing) return input.token.answer({ kind: 'refused', error: notServing() });
+    if (this.#eventLoop.isStopped || this.#rejecting)
+      return input.token.answer({ kind: 'refused', error: notServing() });
     const full = partition.isLeader
-      ? this.options.room?.refusal(partition, input.batches.length, input.origin)
+      ? this.options.diskSpace?.refusal(partition, input.batches.length, input.origin)
       : undefined;
     if (full !== undefined) return input.token.answer({ kind: 'refused', error: partition.refusal() ?? full });
     if (input.condition !== undefined) this.#lookups ??= this.#newLookups();
-    if (this.#lookups === undefined) this.#turns.take({ type: 'produce', partition, input });
+    if (this.#lookups === undefined) this.#eventLoop.take({ type: 'produce', partition, input });
     else this.#lookups.produce(partition, input);
   }
 
   /** Returns an error if a partition cannot accept writes on this leader, as when its disk has failed or is full. */
-  writeRefusal(partition: ReplicaPartition): BarnabasError | undefined {
-    return partition.refusal() ?? this.options.room?.refusal(partition, 0);
+  writeError(partition: ReplicaPartition): BarnabasError | undefined {
+    return partition.refusal() ?? this.options.diskSpace?.refusal(partition, 0);
   }
 
   #newLookups(): KeyLookups {
@@ -174,15 +180,15 @@ export class ReplicaDriver {
     return new KeyLookups({
       openedLog: (partition) => this.openedLog(partition),
       openLog: (partition) => this.openLog(partition),
-      append: (partition, input) => this.#turns.take({ type: 'produce', partition, input }),
+      append: (partition, input) => this.#eventLoop.take({ type: 'produce', partition, input }),
       clock,
       timers,
-      onFault: (fault) => this.#turns.fail(fault),
+      onFault: (fault) => this.#eventLoop.fail(fault),
     });
   }
 
   logStartMoved(partition: ReplicaPartition, logStartOffset: number): void {
-    this.#turns.take({ type: 'logStartMoved', partition, logStartOffset });
+    this.#eventLoop.take({ type: 'logStartMoved', partition, logStartOffset });
   }
 
   /** The log manager has found a log to be unusable. */
@@ -198,17 +204,17 @@ export class ReplicaDriver {
 
   /** The open log of a partition that this broker leads or follows. */
   openForReading(partition: ReplicaPartition): Promise<PartitionLog> {
-    return this.#whenOpen(partition, partition.readRefusal());
+    return this.#whenOpen(partition, partition.readError());
   }
 
-  #whenOpen(partition: ReplicaPartition, refusal: BarnabasError | undefined): Promise<PartitionLog> {
+  #whenOpen(partition: ReplicaPartition, rejection: BarnabasError | undefined): Promise<PartitionLog> {
     // A log opened after the driver has stopped is never reported to the core, whose offsets would then be invalid.
-    if (this.#turns.areOver) return Promise.reject(notServing());
-    if (refusal !== undefined) return Promise.reject(refusal);
+    if (this.#eventLoop.isStopped) return Promise.reject(notServing());
+    if (rejection !== undefined) return Promise.reject(rejection);
     const log = this.openedLog(partition);
     if (log !== undefined) return Promise.resolve(log);
     const opening = this.#logs.whenOnline(partition);
-    this.#turns.take({ type: 'wanted', partition });
+    this.#eventLoop.take({ type: 'wanted', partition });
     return opening;
   }
 
@@ -223,27 +229,27 @@ export class ReplicaDriver {
   }
 
   /** Rejects new produce entries. Entries in flight still get their responses. */
-  refuseProduce(): void {
-    this.#refusing = true;
+  rejectProduce(): void {
+    this.#rejecting = true;
   }
 
   /** The controller has recorded the replica as offline, at this offset of the metadata log. */
   offlineReported(partition: ReplicaPartition, metadataOffset: number): void {
-    this.#turns.take({ type: 'offlineReported', partition, metadataOffset });
+    this.#eventLoop.take({ type: 'offlineReported', partition, metadataOffset });
   }
 
   /** The metadata log has been applied up to this offset. */
   caughtUp(metadataOffset: number): void {
     // Only failed logs need this event, and there are hardly ever any.
     this.#metadataOffset = metadataOffset;
-    if (this.#manager.hasFailures) this.#turns.take({ type: 'caughtUp', metadataOffset });
+    if (this.#manager.hasFailures) this.#eventLoop.take({ type: 'caughtUp', metadataOffset });
   }
 
   /** Stops handling events. Appended data stays with the log manager, which its owner closes. */
   async stop(): Promise<void> {
-    this.#turns.end();
+    this.#eventLoop.end();
     const error = notServing();
-    this.#logs.refuseAll(error);
+    this.#logs.rejectAll(error);
     this.#listeners.allUnavailable(error);
     await this.#logs.settled();
   }
@@ -251,11 +257,11 @@ export class ReplicaDriver {
   // --- messages from followers to a local leader ---
 
   followed(partition: ReplicaPartition, follow: Follow, sink: FollowSink): void {
-    this.#turns.take({ type: 'followed', partition, follow, sink });
+    this.#eventLoop.take({ type: 'followed', partition, follow, sink });
   }
 
   unfollowed(partition: ReplicaPartition, brokerId: number, sink: FollowSink): void {
-    this.#turns.take({ type: 'unfollowed', partition, brokerId, sink });
+    this.#eventLoop.take({ type: 'unfollowed', partition, brokerId, sink });
   }
 
   acknowledged(
@@ -266,7 +272,7 @@ export class ReplicaDriver {
   ): void {
     const now = this.options.clock.monotonic();
     const { logEndOffset, logStartOffset, isFull } = said;
-    this.#turns.take({
+    this.#eventLoop.take({
       type: 'followerProgress',
       partition,
       brokerId,
@@ -279,37 +285,37 @@ export class ReplicaDriver {
   }
 
   /** Reports the outcome of an ISR proposal. */
-  isrAnswered(partition: ReplicaPartition, proposal: IsrProposal, answer: IsrAnswer): void {
-    this.#turns.take({ type: 'isrAnswered', partition, proposal, answer, now: this.options.clock.monotonic() });
+  onIsrResponse(partition: ReplicaPartition, proposal: IsrProposal, answer: IsrResponse): void {
+    this.#eventLoop.take({ type: 'isrAnswered', partition, proposal, answer, now: this.options.clock.monotonic() });
   }
 
   // --- messages from leaders to a local follower ---
 
   linked(partition: ReplicaPartition): void {
-    this.#turns.take({ type: 'linked', partition });
+    this.#eventLoop.take({ type: 'linked', partition });
   }
 
   unlinked(partition: ReplicaPartition, handle: number): void {
-    this.#turns.take({ type: 'unlinked', partition, handle });
+    this.#eventLoop.take({ type: 'unlinked', partition, handle });
   }
 
   positioned(partition: ReplicaPartition, handle: number, position: FollowPosition, mark: LeaderMark): void {
     const log = this.openedLog(partition);
     const own = position.kind === 'diverging' ? log?.endOffsetForEpoch(position.epoch) : undefined;
-    this.#turns.take({ type: 'positioned', partition, handle, position, mark, own });
+    this.#eventLoop.take({ type: 'positioned', partition, handle, position, mark, own });
   }
 
   batches(partition: ReplicaPartition, handle: number, data: InboundBatches, mark: LeaderMark): void {
-    if (this.#turns.areOver) data.release();
-    else this.#turns.take({ type: 'batches', partition, handle, batches: data, mark });
+    if (this.#eventLoop.isStopped) data.release();
+    else this.#eventLoop.take({ type: 'batches', partition, handle, batches: data, mark });
   }
 
   marked(partition: ReplicaPartition, handle: number, mark: LeaderMark): void {
-    this.#turns.take({ type: 'marked', partition, handle, mark });
+    this.#eventLoop.take({ type: 'marked', partition, handle, mark });
   }
 
   followEnded(partition: ReplicaPartition, handle: number): void {
-    this.#turns.take({ type: 'followEnded', partition, handle });
+    this.#eventLoop.take({ type: 'followEnded', partition, handle });
   }
 
   #failed(partition: ReplicaPartition, error: BarnabasError): void {
@@ -319,8 +325,8 @@ export class ReplicaDriver {
       return typeof value === 'number' ? value : undefined;
     };
     const lost = { fromOffset: offset('lostFrom'), toOffset: offset('lostTo') };
-    const isPassing = TRANSIENT_FAILURES.has(error.facts?.['kind']);
-    this.#turns.take({ type: 'logFailed', partition, reason: error.message, corrupt, lost, isPassing });
+    const isDiskFull = TRANSIENT_FAILURES.has(error.facts?.['kind']);
+    this.#eventLoop.take({ type: 'logFailed', partition, reason: error.message, corrupt, lost, isDiskFull });
   }
 }
 

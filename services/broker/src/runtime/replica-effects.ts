@@ -11,10 +11,10 @@
 import { growingPauseMs, unreachable } from '@barnabas/common';
 import type { Clock, Logger } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
-import { positionOf, refusals } from '../core/index.js';
+import { positionOf, replicaErrors } from '../core/index.js';
 import type { Follow, FollowSink } from '../core/index.js';
-import type { DiskRoom } from './disk-room.js';
-import type { GatheredLog } from './gathered-log.js';
+import type { DiskSpaceMonitor } from './disk-space-monitor.js';
+import type { AggregatingLogger } from './aggregating-logger.js';
 import type { BrokerMetrics } from './metrics.js';
 import type { PartitionListeners } from './partition-listeners.js';
 import { ReplicaAppends } from './replica-appends.js';
@@ -22,17 +22,17 @@ import type { ReplicaLogs } from './replica-logs.js';
 import type { ReplicaPartition } from './replica-partition.js';
 import type { ReplicaTimers } from './replica-timers.js';
 import type { InboundBatches, ReplicationPort } from './replication-port.js';
-import type { Effect, Turns } from './turns.js';
+import type { Effect, ReplicaEventLoop } from './replica-event-loop.js';
 
 export interface ReplicaEffectsOptions {
-  readonly turns: Turns;
+  readonly eventLoop: ReplicaEventLoop;
   readonly logs: ReplicaLogs;
   readonly timers: ReplicaTimers;
   readonly listeners: PartitionListeners;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly gathered: GatheredLog;
-  readonly room?: DiskRoom | undefined;
+  readonly aggregatedLog: AggregatingLogger;
+  readonly diskSpace?: DiskSpaceMonitor | undefined;
   readonly metrics: BrokerMetrics;
   readonly onFailed: (partition: ReplicaPartition, error: BarnabasError) => void;
 }
@@ -42,9 +42,9 @@ const PAUSE = { minMs: 20, maxMs: 1_000 };
 /** Backoff for a follower whose disk is full. It keeps retrying so that it learns of deletions. */
 const FULL_PAUSE_MS = 5_000;
 /** Backoff for reopening a partition whose disk was full. */
-const REOPENING = { minMs: 1_000, maxMs: 10_000 };
+const REOPEN_BACKOFF = { minMs: 1_000, maxMs: 10_000 };
 /** Backoff for reopening a failed log. */
-const REVIVAL = { minMs: 1_000, maxMs: 60_000 };
+const FAILED_REOPEN_BACKOFF = { minMs: 1_000, maxMs: 60_000 };
 
 export class ReplicaEffects {
   readonly #appends: ReplicaAppends;
@@ -53,7 +53,7 @@ export class ReplicaEffects {
   constructor(private readonly options: ReplicaEffectsOptions) {
     this.#appends = new ReplicaAppends({
       ...options,
-      onLed: tellFollowers,
+      onLeaderAppend: notifyFollowers,
       onFull: (partition, handle) => this.#replication?.acknowledge(partition, handle, true),
     });
   }
@@ -62,7 +62,7 @@ export class ReplicaEffects {
     this.#replication = replication;
   }
 
-  carryOut(effect: Effect): void {
+  execute(effect: Effect): void {
     const { logs, timers } = this.options;
     switch (effect.type) {
       case 'append':
@@ -86,7 +86,7 @@ export class ReplicaEffects {
       case 'reportOffline':
         return this.#replication?.reportOffline(effect.partition, effect.leaderEpoch);
       case 'reviveLog':
-        return this.#revive(effect.partition, effect.corrupt, effect.attempt);
+        return this.#reopenFailed(effect.partition, effect.corrupt, effect.attempt);
       case 'reopenLater':
         return this.#reopenLater(effect.partition, effect.attempt);
       case 'position':
@@ -128,21 +128,21 @@ export class ReplicaEffects {
     const { logs, listeners } = this.options;
     logs.get(partition)?.noteHighWatermark(partition.highWatermark);
     listeners.highWatermarkMoved(partition);
-    tellFollowers(partition);
+    notifyFollowers(partition);
   }
 
   #unavailable(partition: ReplicaPartition, error: BarnabasError): void {
     const { logs, listeners } = this.options;
-    logs.refuse(partition, error);
+    logs.reject(partition, error);
     listeners.unavailable(partition, error);
   }
 
   /** Reopens a failed log, deleting it first if it is corrupt. No replica depends on its records by now. */
-  #revive(partition: ReplicaPartition, corrupt: boolean, attempt: number): void {
+  #reopenFailed(partition: ReplicaPartition, corrupt: boolean, attempt: number): void {
     const { logs, timers, logger } = this.options;
     const { topic, partition: number, leader } = partition;
-    const isAtOnce = (attempt === 1 && corrupt) || partition.isLossAccepted;
-    const pauseMs = isAtOnce ? 0 : growingPauseMs(REVIVAL, attempt);
+    const isImmediate = (attempt === 1 && corrupt) || partition.isLossAccepted;
+    const pauseMs = isImmediate ? 0 : growingPauseMs(FAILED_REOPEN_BACKOFF, attempt);
     const message = corrupt ? 'Refetching a corrupt replica from its leader' : 'Reopening an offline replica';
     logger.warn(message, {
       action: 'no action is needed; if this recurs, replace the disk',
@@ -160,11 +160,11 @@ export class ReplicaEffects {
 
   /** Waits for free space before retrying, because every failed attempt would be reported. */
   #reopenLater(partition: ReplicaPartition, attempt: number): void {
-    const { timers, turns, room } = this.options;
-    timers.afterPause(growingPauseMs(REOPENING, attempt), () => {
+    const { timers, eventLoop, diskSpace } = this.options;
+    timers.afterPause(growingPauseMs(REOPEN_BACKOFF, attempt), () => {
       if (partition.log.kind !== 'offline') return;
-      if (room?.mayOpen(partition) === false) this.#reopenLater(partition, 1);
-      else turns.take({ type: 'reopen', partition });
+      if (diskSpace?.mayOpen(partition) === false) this.#reopenLater(partition, 1);
+      else eventLoop.take({ type: 'reopen', partition });
     });
   }
 
@@ -172,7 +172,7 @@ export class ReplicaEffects {
 
   #replicasMoved(partition: ReplicaPartition): void {
     this.options.listeners.replicasMoved(partition);
-    tellFollowers(partition);
+    notifyFollowers(partition);
   }
 
   #position(partition: ReplicaPartition, follow: Follow, sink: FollowSink): void {
@@ -180,18 +180,18 @@ export class ReplicaEffects {
     const found = log.endOffsetForEpoch(follow.lastEpoch);
     const position = positionOf(partition, follow, found);
     if (position.kind !== 'agreed' && partition.isOutdatedBy(follow, found?.endOffset)) {
-      return this.options.onFailed(partition, refusals.outdatedLeader(partition, follow.brokerId));
+      return this.options.onFailed(partition, replicaErrors.outdatedLeader(partition, follow.brokerId));
     }
     sink.positioned(position);
   }
 
   #isrChanged(partition: ReplicaPartition, from: readonly number[]): void {
-    const { metrics, gathered } = this.options;
+    const { metrics, aggregatedLog } = this.options;
     const { topic, isr } = partition;
     const left = from.filter((id) => !isr.includes(id));
     const joined = isr.filter((id) => !from.includes(id));
     metrics.isrChanged(joined.length > 0, left.length > 0);
-    gathered.info('ISR changed', {
+    aggregatedLog.info('ISR changed', {
       topic,
       partition: partition.partition,
       leaderEpoch: partition.leaderEpoch,
@@ -206,20 +206,20 @@ export class ReplicaEffects {
   #ask(partition: ReplicaPartition, handle: number): void {
     const { latestEpoch: lastEpoch, tombstonesExpiredTo, tier } = this.options.logs.ofOnline(partition);
     const { leaderEpoch, partitionEpoch, logStartOffset, logEndOffset } = partition;
-    const question = { leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset };
+    const query = { leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset };
     const hasRemoteStorage = tier?.canAdoptRemotePart === true;
-    this.#replication?.ask(partition, handle, { ...question, tombstonesExpiredTo, hasRemoteStorage });
+    this.#replication?.ask(partition, handle, { ...query, tombstonesExpiredTo, hasRemoteStorage });
   }
 
   #pause(partition: ReplicaPartition, handle: number, attempt: number): void {
-    const { timers, turns, room } = this.options;
-    const pauseMs = room?.refusal(partition, 0) === undefined ? growingPauseMs(PAUSE, attempt) : FULL_PAUSE_MS;
-    timers.afterPause(pauseMs, () => turns.take({ type: 'paused', partition, handle }));
+    const { timers, eventLoop, diskSpace } = this.options;
+    const pauseMs = diskSpace?.refusal(partition, 0) === undefined ? growingPauseMs(PAUSE, attempt) : FULL_PAUSE_MS;
+    timers.afterPause(pauseMs, () => eventLoop.take({ type: 'paused', partition, handle }));
   }
 }
 
 /** Notifies followers that the leader's log end, high watermark or log start has moved. */
-function tellFollowers({ leading }: ReplicaPartition): void {
+function notifyFollowers({ leading }: ReplicaPartition): void {
   if (leading?.hasFollowers !== true) return;
   for (const { sink } of leading.followers()) sink?.moved();
 }

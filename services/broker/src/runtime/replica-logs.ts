@@ -9,7 +9,7 @@ import type { Deferred, Logger } from '@barnabas/common';
 import type { CopySource, LogManager, PartitionLog } from '@barnabas/log';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { LogCut } from '../core/index.js';
-import type { GatheredLog } from './gathered-log.js';
+import type { AggregatingLogger } from './aggregating-logger.js';
 import type { ReplicaPartition } from './replica-partition.js';
 import type { TopicConfigs } from './topic-configs.js';
 
@@ -17,7 +17,7 @@ export interface ReplicaLogsOptions {
   readonly logs: LogManager;
   readonly configs: TopicConfigs;
   readonly logger: Logger;
-  readonly gathered: GatheredLog;
+  readonly aggregatedLog: AggregatingLogger;
   /** barnabas.log.stray.delete.delay.ms. */
   readonly strayKeepMs: number;
   /** The log has been opened, truncated or emptied: its offsets are known, and all of it is stable. */
@@ -45,7 +45,7 @@ export class ReplicaLogs {
     return present(this.#logs.get(partition), 'the log of an online partition');
   }
 
-  /** Resolves with the log once `online` is called for it, or rejects with the error passed to `refuse`. */
+  /** Resolves with the log once `online` is called for it, or rejects with the error passed to `reject`. */
   whenOnline(partition: ReplicaPartition): Promise<PartitionLog> {
     let opening = this.#openings.get(partition);
     if (opening === undefined) {
@@ -64,13 +64,13 @@ export class ReplicaLogs {
     if (log !== undefined) opening?.resolve(log);
   }
 
-  refuse(partition: ReplicaPartition, error: BarnabasError): void {
+  reject(partition: ReplicaPartition, error: BarnabasError): void {
     this.#openings.get(partition)?.reject(error);
     this.#openings.delete(partition);
   }
 
-  refuseAll(error: BarnabasError): void {
-    for (const partition of [...this.#openings.keys()]) this.refuse(partition, error);
+  rejectAll(error: BarnabasError): void {
+    for (const partition of [...this.#openings.keys()]) this.reject(partition, error);
   }
 
   open(partition: ReplicaPartition): void {
@@ -80,8 +80,8 @@ export class ReplicaLogs {
       await this.#orFail(partition, async () => {
         const { isLossAccepted: acceptLoss } = partition;
         const log = await logs.openLog(partition, configs.logConfig(partition.topic), { acceptLoss });
-        mustFit(log, partition);
-        mustBeWhole(log);
+        checkLeaderEpoch(log, partition);
+        checkNoCommittedLoss(log);
         this.#logs.set(partition, log);
         onOpened(partition, log);
       });
@@ -90,7 +90,7 @@ export class ReplicaLogs {
 
   truncate(partition: ReplicaPartition, to: number): void {
     const { topic, partition: number, leader, leaderEpoch, logEndOffset } = partition;
-    this.options.gathered.info('Truncating follower log to the point where it diverges from the leader', {
+    this.options.aggregatedLog.info('Truncating follower log to the point where it diverges from the leader', {
       topic,
       partition: number,
       leader,
@@ -99,13 +99,13 @@ export class ReplicaLogs {
       to,
     });
     // After an unclean election, compaction may have removed records in favor of later ones that are now truncated.
-    this.#reshape(partition, (log) => log.truncateTo(to < log.compactedTo ? Math.min(to, log.logStartOffset) : to));
+    this.#modifyLog(partition, (log) => log.truncateTo(to < log.compactedTo ? Math.min(to, log.logStartOffset) : to));
   }
 
   /** Truncates, once, the records that a mirror's source does not have. */
   cut(partition: ReplicaPartition, { offset, leaderEpoch }: LogCut): void {
     const { logs, logger } = this.options;
-    this.#reshape(partition, async (log) => {
+    this.#modifyLog(partition, async (log) => {
       if (log.latestEpoch >= leaderEpoch || log.logEndOffset <= offset) return;
       const { topic, partition: number, logEndOffset } = log;
       logger.warn('Truncating mirror to the point where it diverges from its source', {
@@ -139,7 +139,7 @@ export class ReplicaLogs {
         at,
       });
     }
-    this.#reshape(partition, (log) => log.truncateFullyAndStartAt(at, source));
+    this.#modifyLog(partition, (log) => log.truncateFullyAndStartAt(at, source));
   }
 
   /** Advances the log start offset. The log allows this while in use, so it is not queued as a file operation. */
@@ -199,12 +199,12 @@ export class ReplicaLogs {
     await Promise.all(this.#fileWork.values());
   }
 
-  #reshape(partition: ReplicaPartition, how: (log: PartitionLog) => Promise<void>): void {
+  #modifyLog(partition: ReplicaPartition, modify: (log: PartitionLog) => Promise<void>): void {
     this.#afterFileWork(partition, async () => {
       const log = this.#logs.get(partition);
       if (log === undefined || partition.log.kind !== 'opening') return;
       await this.#orFail(partition, async () => {
-        await how(log);
+        await modify(log);
         this.options.onOpened(partition, log);
       });
     });
@@ -221,12 +221,12 @@ export class ReplicaLogs {
 
   async #forget(
     partition: ReplicaPartition,
-    how: (logs: LogManager) => (topicId: string, partition: number) => Promise<void>,
+    modify: (logs: LogManager) => (topicId: string, partition: number) => Promise<void>,
   ): Promise<void> {
     this.#logs.delete(partition);
     const { logs, logger } = this.options;
     try {
-      await how(logs).call(logs, partition.topicId, partition.partition);
+      await modify(logs).call(logs, partition.topicId, partition.partition);
     } catch (error) {
       logger.warn('Failed to close or remove the files of a partition', {
         action: 'check the disk; the files of a deleted topic are removed at the next start',
@@ -251,7 +251,7 @@ export class ReplicaLogs {
  * A log that syncs every write cannot end below its committed offset, unless its directory was lost or replaced. Other
  * replicas may be relying on it for records that it no longer has.
  */
-function mustBeWhole(log: PartitionLog): void {
+function checkNoCommittedLoss(log: PartitionLog): void {
   const { checkpointedHighWatermark, logEndOffset } = log;
   if (log.config.flushMessages !== 1 || checkpointedHighWatermark <= logEndOffset) return;
   throw new BarnabasError(
@@ -266,7 +266,7 @@ function mustBeWhole(log: PartitionLog): void {
  * partition's current one. Left to the next append, the mismatch would be a fatal broker fault. Detected here, it is a
  * disk failure that takes only this partition offline.
  */
-function mustFit(log: PartitionLog, { leaderEpoch }: ReplicaPartition): void {
+function checkLeaderEpoch(log: PartitionLog, { leaderEpoch }: ReplicaPartition): void {
   if (log.latestEpoch <= leaderEpoch) return;
   throw new BarnabasError(
     'KAFKA_STORAGE_ERROR',

@@ -3,7 +3,7 @@
  * after `stop`.
  */
 import type { Clock, Timer, Timers } from '@barnabas/common';
-import type { Event } from './turns.js';
+import type { Event } from './replica-event-loop.js';
 
 export interface ReplicaTimersOptions {
   readonly clock: Clock;

@@ -3,13 +3,13 @@ import type { Follow, IsrProposal } from '../core/index.js';
 import type { ReplicaPartition } from './replica-partition.js';
 
 /** The part of a Follow request that describes the follower's log. */
-export type Question = Omit<Follow, 'brokerId' | 'brokerEpoch'>;
+export type FollowerLogState = Omit<Follow, 'brokerId' | 'brokerEpoch'>;
 
 /** Outgoing messages to leaders and to the controller. */
 export interface ReplicationPort {
   attach(partition: ReplicaPartition, leader: number): void;
   detach(partition: ReplicaPartition, leader: number): void;
-  ask(partition: ReplicaPartition, handle: number, question: Question): void;
+  ask(partition: ReplicaPartition, handle: number, query: FollowerLogState): void;
   /** `isFull` reports that there is no disk space for the leader's batches. */
   acknowledge(partition: ReplicaPartition, handle: number, isFull?: boolean): void;
   /** Reports an offline replica to the controller. */

@@ -8,7 +8,7 @@ import type { Logger } from '@barnabas/common';
 import type { LogManager } from '@barnabas/log';
 import type { MetadataImage } from '@barnabas/metadata';
 
-export async function putStrayLogsAside(
+export async function quarantineStrayLogs(
   logs: LogManager,
   image: MetadataImage,
   nodeId: number,

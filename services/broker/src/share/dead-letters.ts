@@ -10,7 +10,7 @@ import type { Logger, Timer, Timers } from '@barnabas/common';
 import { InvariantError } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { v1 } from '@barnabas/protocol';
-import type { DeadLetter, SharePlace, ShareShard } from './core/index.js';
+import type { DeadLetter, SharePartitionId, ShareShard } from './core/index.js';
 import type { RecordLookup } from './record-lookup.js';
 import { toWaiting } from './shared-records.js';
 
@@ -25,10 +25,10 @@ export type SendDeadLetter = (
 export interface DeadLetterOptions {
   readonly shard: ShareShard;
   /** Returns up to `max` dead letters once their state is committed. Otherwise a record could be dead and accepted. */
-  readonly letters: (max: number) => Promise<readonly DeadLetter[]>;
+  readonly deadLetters: (max: number) => Promise<readonly DeadLetter[]>;
   readonly lookup: RecordLookup;
   readonly send: SendDeadLetter;
-  readonly buried: (place: SharePlace, offsets: readonly number[]) => Promise<void>;
+  readonly markDeadLettered: (sharePartition: SharePartitionId, offsets: readonly number[]) => Promise<void>;
   readonly image: () => MetadataImage;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -45,7 +45,7 @@ export const DEAD_LETTER_HEADERS = {
   message: '__dlq.errors.message',
 } as const;
 
-const AT_ONCE = 500;
+const MAX_BATCH_RECORDS = 500;
 const RETRY_MS = 1_000;
 
 export class DeadLetters {
@@ -58,7 +58,7 @@ export class DeadLetters {
   constructor(private readonly options: DeadLetterOptions) {}
 
   /** Checks for dead letters and writes them. */
-  look(): void {
+  poll(): void {
     this.#isDue = true;
     if (this.#isWriting || this.#isStopped) return;
     this.#isWriting = true;
@@ -76,11 +76,11 @@ export class DeadLetters {
         }
         this.#isFailing = true;
         this.#isDue = false;
-        if (!this.#isStopped) this.#retry = this.options.timers.after(RETRY_MS, () => this.look());
+        if (!this.#isStopped) this.#retry = this.options.timers.after(RETRY_MS, () => this.poll());
       })
       .finally(() => {
         this.#isWriting = false;
-        if (this.#isDue) this.look();
+        if (this.#isDue) this.poll();
       });
   }
 
@@ -94,23 +94,25 @@ export class DeadLetters {
     await Promise.resolve();
     while (this.#isDue && !this.#isStopped) {
       this.#isDue = false;
-      const byPlace = new Map<SharePlace, DeadLetter[]>();
-      const letters = await this.options.letters(AT_ONCE);
+      const byPartition = new Map<SharePartitionId, DeadLetter[]>();
+      const letters = await this.options.deadLetters(MAX_BATCH_RECORDS);
       for (const letter of letters) {
-        const some = byPlace.get(letter.place);
-        if (some === undefined) byPlace.set(letter.place, [letter]);
-        else some.push(letter);
+        const group = byPartition.get(letter.sharePartition);
+        if (group === undefined) byPartition.set(letter.sharePartition, [letter]);
+        else group.push(letter);
       }
-      if (letters.length === AT_ONCE) this.#isDue = true;
-      const results = await Promise.allSettled([...byPlace].map(([place, letters]) => this.#bury(place, letters)));
+      if (letters.length === MAX_BATCH_RECORDS) this.#isDue = true;
+      const results = await Promise.allSettled(
+        [...byPartition].map(([sharePartition, letters]) => this.#writeDeadLetters(sharePartition, letters)),
+      );
       const failed = results.find(({ status }) => status === 'rejected') as PromiseRejectedResult | undefined;
       if (failed !== undefined) throw failed.reason;
     }
   }
 
-  async #bury(place: SharePlace, letters: readonly DeadLetter[]): Promise<void> {
-    const { shard, lookup, send, buried, image } = this.options;
-    const { groupId, topicId, partition } = place;
+  async #writeDeadLetters(sharePartition: SharePartitionId, letters: readonly DeadLetter[]): Promise<void> {
+    const { shard, lookup, send, markDeadLettered, image } = this.options;
+    const { groupId, topicId, partition } = sharePartition;
     const deadLetterTopic = shard.group(groupId)?.settings.deadLetterTopic ?? '';
     const topic = image().topics.withId(topicId)?.name;
     const offsets = letters.map(({ offset }) => offset);
@@ -129,16 +131,16 @@ export class DeadLetters {
         }),
       );
     }
-    await buried(place, offsets);
+    await markDeadLettered(sharePartition, offsets);
   }
 }
 
-function headersOf({ place, offset, deliveries, deadReason }: DeadLetter, topic: string): v1.Header[] {
+function headersOf({ sharePartition, offset, deliveries, deadReason }: DeadLetter, topic: string): v1.Header[] {
   const entries: readonly (readonly [string, string])[] = [
     [DEAD_LETTER_HEADERS.topic, topic],
-    [DEAD_LETTER_HEADERS.partition, String(place.partition)],
+    [DEAD_LETTER_HEADERS.partition, String(sharePartition.partition)],
     [DEAD_LETTER_HEADERS.offset, String(offset)],
-    [DEAD_LETTER_HEADERS.group, place.groupId],
+    [DEAD_LETTER_HEADERS.group, sharePartition.groupId],
     [DEAD_LETTER_HEADERS.deliveries, String(deliveries)],
     [DEAD_LETTER_HEADERS.message, deadReason],
   ];

@@ -8,7 +8,7 @@ import { ShareCoordinator } from './share-coordinator.js';
 import type { ShareCoordinatorOptions } from './share-coordinator.js';
 import { shareTopic } from './share-topic.js';
 
-type Given = 'nodeId' | 'topic' | 'defaults' | 'commitTimeoutMs' | 'sendDeadLetter';
+type ProvidedOption = 'nodeId' | 'topic' | 'defaults' | 'commitTimeoutMs' | 'sendDeadLetter';
 
 export interface Shares {
   readonly coordinator: ShareCoordinator;
@@ -19,7 +19,7 @@ export interface Shares {
 export function makeShares(
   config: BrokerConfig,
   topic: InternalTopicOptions,
-  options: Omit<ShareCoordinatorOptions, Given>,
+  options: Omit<ShareCoordinatorOptions, ProvidedOption>,
 ): Shares {
   const deadLetters = new DeadLetterProducer(options.router);
   const coordinator = new ShareCoordinator({

@@ -44,7 +44,7 @@ export class PartitionReading {
     this.readsUncommitted = readsUncommitted;
     const { READ_COMMITTED, READ_UNCOMMITTED } = v1.IsolationLevel;
     const isolationLevel = readsUncommitted ? READ_UNCOMMITTED : READ_COMMITTED;
-    const { topicId, partition: number } = partition.place;
+    const { topicId, partition: number } = partition.sharePartition;
     this.#session = new FetchSession(router, { ...SHARE_FETCH_LIMITS, isolationLevel, windowBytes: WINDOW_BYTES });
     partition.begin();
     this.#session.subscribe(
@@ -71,9 +71,9 @@ export class PartitionReading {
     while (this.#fetched.length > 0 && this.partition.hasRoom) {
       const data = this.#fetched.shift() as FetchedData;
       const { topic } = this;
-      const { place, readOffset } = this.partition;
-      const all = decodeBatches({ topic, partition: place.partition, from: readOffset }, data.batches);
-      const records = all.filter((record) => isFor(place.groupId, record));
+      const { sharePartition, readOffset } = this.partition;
+      const all = decodeBatches({ topic, partition: sharePartition.partition, from: readOffset }, data.batches);
+      const records = all.filter((record) => isFor(sharePartition.groupId, record));
       this.partition.offer(
         records.map((record) => toReadRecord(record, ordersByKey)),
         data.nextOffset,

@@ -9,18 +9,18 @@ import { v1 } from '@barnabas/protocol';
 import { SHARE_FETCH_LIMITS } from './partition-reading.js';
 import { decodeBatches } from './shared-records.js';
 
-export interface LookupPlace {
+export interface LookupTarget {
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
 }
 
 /** Offsets at least this far apart are read separately. */
-const NEAR = 200;
+const MAX_OFFSET_GAP = 200;
 /** Runs of more offsets than this use full-size fetches. Shorter runs fetch one batch at a time. */
-const MANY = 100;
+const FULL_FETCH_OFFSETS = 100;
 /** Maximum number of concurrent reads. */
-const READS_AT_ONCE = 32;
+const MAX_CONCURRENT_READS = 32;
 const WINDOW_BYTES = 16 * 1024 * 1024;
 /** Needs no isolation: the group has already read these records once, under its own isolation level. */
 const LIMITS = { ...SHARE_FETCH_LIMITS, isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED };
@@ -34,21 +34,21 @@ export class RecordLookup {
   }
 
   /** Returns the records by offset. Missing ones have been deleted from the log. Rejects on a read error or `close`. */
-  async find(place: LookupPlace, offsets: readonly number[]): Promise<Map<number, v1.ConsumedRecord>> {
+  async find(sharePartition: LookupTarget, offsets: readonly number[]): Promise<Map<number, v1.ConsumedRecord>> {
     const sorted = [...offsets].sort((one, other) => one - other);
     const runs: number[][] = [];
     for (const offset of sorted) {
       const run = runs.at(-1);
-      if (run !== undefined && offset - (run.at(-1) as number) < NEAR) run.push(offset);
+      if (run !== undefined && offset - (run.at(-1) as number) < MAX_OFFSET_GAP) run.push(offset);
       else runs.push([offset]);
     }
     const found = new Map<number, v1.ConsumedRecord>();
     const readOn = async (): Promise<void> => {
       for (let run = runs.pop(); run !== undefined; run = runs.pop()) {
-        for (const record of await this.#run(place, run)) found.set(record.offset, record);
+        for (const record of await this.#run(sharePartition, run)) found.set(record.offset, record);
       }
     };
-    await Promise.all(Array.from({ length: READS_AT_ONCE }, readOn));
+    await Promise.all(Array.from({ length: MAX_CONCURRENT_READS }, readOn));
     return found;
   }
 
@@ -57,22 +57,22 @@ export class RecordLookup {
     for (const reject of this.#waiting) reject(error);
   }
 
-  async #run(place: LookupPlace, offsets: readonly number[]): Promise<v1.ConsumedRecord[]> {
+  async #run(sharePartition: LookupTarget, offsets: readonly number[]): Promise<v1.ConsumedRecord[]> {
     const from = offsets[0] as number;
     const last = offsets.at(-1) as number;
     const wanted = new Set(offsets);
     const found: v1.ConsumedRecord[] = [];
     const done = deferred<void>();
     this.#waiting.add(done.reject);
-    let isGone = false;
+    let isRemoved = false;
     let subscription: FetchSubscription | undefined;
     try {
       subscription = this.#session.subscribe(
-        place,
+        sharePartition,
         { offset: from },
         {
           onData: ({ batches, nextOffset, release }) => {
-            const { topic, partition } = place;
+            const { topic, partition } = sharePartition;
             for (const record of decodeBatches({ topic, partition, from, until: last + 1 }, batches)) {
               if (wanted.delete(record.offset)) found.push(record);
             }
@@ -80,17 +80,17 @@ export class RecordLookup {
             if (nextOffset > last) done.resolve();
           },
           onError: (error) => {
-            isGone = error.errorName === 'OFFSET_OUT_OF_RANGE';
-            if (isGone) done.resolve();
+            isRemoved = error.errorName === 'OFFSET_OUT_OF_RANGE';
+            if (isRemoved) done.resolve();
             else done.reject(error);
           },
         },
-        offsets.length > MANY ? LIMITS : { ...LIMITS, maxBytes: 1 },
+        offsets.length > FULL_FETCH_OFFSETS ? LIMITS : { ...LIMITS, maxBytes: 1 },
       );
       await done.promise;
       // The log start may fall within the run, so try each offset separately.
-      if (isGone && offsets.length > 1) {
-        return (await Promise.all(offsets.map((offset) => this.#run(place, [offset])))).flat();
+      if (isRemoved && offsets.length > 1) {
+        return (await Promise.all(offsets.map((offset) => this.#run(sharePartition, [offset])))).flat();
       }
       return found;
     } finally {

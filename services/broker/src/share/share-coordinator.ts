@@ -6,11 +6,11 @@ import type { ClusterRouter } from '@barnabas/client/internals';
 import type { LogConfig } from '@barnabas/log';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { Coordinator } from '../coordinator/coordinator.js';
-import type { CoordinatorOptions, ShardPlace } from '../coordinator/coordinator.js';
+import type { CoordinatorOptions, ShardLocation } from '../coordinator/coordinator.js';
 import { loadShard } from '../coordinator/shard-loader.js';
-import type { WhenSure } from '../runtime/lifecycle.js';
+import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import { ShareShard } from './core/index.js';
-import type { ShareDefaults, TopicLife } from './core/index.js';
+import type { ShareDefaults, TopicRetention } from './core/index.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import type { ShareMetrics } from './share-metrics.js';
 import { SHARE_RECORDS, ShareRunner } from './share-runner.js';
@@ -21,7 +21,7 @@ export interface ShareCoordinatorOptions extends CoordinatorOptions {
   readonly router: ClusterRouter;
   readonly sendDeadLetter: SendDeadLetter;
   readonly metrics: ShareMetrics;
-  readonly whenSure: WhenSure;
+  readonly confirmLeadership: ConfirmLeadership;
   /** Returns a topic's retention settings, as known to this broker. */
   readonly logConfig: (topic: string) => Pick<LogConfig, 'cleanupPolicy' | 'retentionMs' | 'retentionBytes'>;
 }
@@ -36,20 +36,21 @@ export class ShareCoordinator extends Coordinator<ShareRunner> {
     });
   }
 
-  protected async load(log: CoordinatorLog, place: ShardPlace): Promise<ShareRunner | undefined> {
+  protected async load(log: CoordinatorLog, sharePartition: ShardLocation): Promise<ShareRunner | undefined> {
     const { defaults, clock, timers } = this.options;
     const shard = new ShareShard(
       defaults,
       () => this.sum(({ size }) => size),
       (topicId) => this.#lifeOf(topicId),
     );
-    if (!(await loadShard(shard, { log, codec: SHARE_RECORDS, clock, timers, isOver: place.isOver }))) return undefined;
+    if (!(await loadShard(shard, { log, codec: SHARE_RECORDS, clock, timers, isOver: sharePartition.isOver })))
+      return undefined;
     return new ShareRunner({ ...this.options, shard, log });
   }
 
-  protected tookToLoad(): void {}
+  protected recordLoadTime(): void {}
 
-  #lifeOf(topicId: string): TopicLife {
+  #lifeOf(topicId: string): TopicRetention {
     const topic = this.options.image().topics.withId(topicId)?.name;
     if (topic === undefined) return { retentionMs: Infinity, isUncertain: false };
     const { cleanupPolicy, retentionMs, retentionBytes } = this.options.logConfig(topic);

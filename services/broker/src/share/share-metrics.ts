@@ -38,7 +38,7 @@ export class ShareMetrics {
     this.#acknowledged.add(records, { type: (v1.AcknowledgeType[type] ?? '').toLowerCase() });
   }
 
-  gaveUp(cause: string, isDropped: boolean, records: number): void {
+  recordAbandoned(cause: string, isDropped: boolean, records: number): void {
     (isDropped ? this.#dropped : this.#deadLettered).add(records, { cause });
   }
 

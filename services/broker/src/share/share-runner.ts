@@ -5,7 +5,7 @@
  * records. It runs after each event and at each time that the shard requests. A record is sent once all state that its
  * delivery depends on is committed: the log as it was loaded, the completion of the previous record with its key, and
  * its own failed deliveries. Most records depend on nothing new and wait for no disk write.
- * Locks and consumers last for as long as this broker leads, even while the log rejects writes (steady-writes.ts).
+ * Locks and consumers last for as long as this broker leads, even while the log rejects writes (retrying-writes.ts).
  *
  * Owns: when the shard is called, and what is read. Does not own: assigning records to consumers (share/core).
  * Protocol: docs/protocols/share-groups.md.
@@ -21,7 +21,7 @@ import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Runner } from '../coordinator/coordinator.js';
 import type { Now, RecordCodec } from '../coordinator/core/coordinator-shard.js';
 import { nowOf } from '../coordinator/shard-loader.js';
-import type { WhenSure } from '../runtime/lifecycle.js';
+import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import { decodeShareRecord, encodeShareRecord } from './core/index.js';
 import type {
   Acknowledgement,
@@ -36,12 +36,12 @@ import type {
 } from './core/index.js';
 import { DeadLetters } from './dead-letters.js';
 import type { SendDeadLetter } from './dead-letters.js';
-import { reportGivenUp } from './given-up.js';
+import { reportAbandoned } from './abandoned-records.js';
 import { PartitionReading } from './partition-reading.js';
 import { RecordLookup } from './record-lookup.js';
 import type { ShareMetrics } from './share-metrics.js';
 import { toReadRecord } from './shared-records.js';
-import { SteadyWrites } from './steady-writes.js';
+import { RetryingWrites } from './retrying-writes.js';
 
 export const SHARE_RECORDS: RecordCodec<ShareRecord> = {
   topic: SHARE_GROUP_STATE_TOPIC,
@@ -60,7 +60,7 @@ export interface ShareRunnerOptions {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly metrics: ShareMetrics;
-  readonly whenSure: WhenSure;
+  readonly confirmLeadership: ConfirmLeadership;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -71,19 +71,19 @@ export interface ShareConsumer {
   end(error: BarnabasError): void;
 }
 
-const LONGEST_PAUSE_MS = 60_000;
+const MAX_PAUSE_MS = 60_000;
 const RETRY_MS = 500;
-const TURN_EVERY_MS = 5;
+const DISPATCH_INTERVAL_MS = 5;
 /** Consumers count as busy when they hold more than this many records each, on average. */
-const MUCH_TO_DO = 10;
+const BUSY_RECORDS_PER_CONSUMER = 10;
 const LIST_OFFSETS_MS = 10_000;
 /** Maximum number of due records to read at a time. */
-const DUE_AT_ONCE = 1_000;
+const MAX_DUE_PER_READ = 1_000;
 /** Delayed records are reread this long before they are due, along with all others due within `PREPARE_FOR_MS`. */
 const PREPARE_MS = 1_000;
 const PREPARE_FOR_MS = 3_000;
 
-type LogPlace = 'earliest' | 'latest' | { readonly timestamp: number };
+type LogPartition = 'earliest' | 'latest' | { readonly timestamp: number };
 
 export class ShareRunner implements Runner {
   readonly #runtime: CoordinatorRuntime<ShareShard, ShareRecord>;
@@ -92,14 +92,14 @@ export class ShareRunner implements Runner {
   /** Partitions with no subscribed consumer that still have locks whose release has not been persisted. */
   readonly #abandoned = new Set<SharePartition>();
   readonly #starting = new Set<string>();
-  readonly #writes: SteadyWrites;
+  readonly #writes: RetryingWrites;
   readonly #lookup: RecordLookup;
   readonly #deadLetters: DeadLetters;
   /** The log end offset when this coordinator finished loading. */
   #loadedEndOffset = 0;
-  #isTurnDue = false;
-  #turnedAtMs = -Infinity;
-  #nextTurn: Timer | undefined;
+  #isDispatchDue = false;
+  #dispatchedAtMs = -Infinity;
+  #nextDispatch: Timer | undefined;
   #isBusy = false;
   #timer: Timer | undefined;
 
@@ -108,15 +108,15 @@ export class ShareRunner implements Runner {
     this.#runtime = new CoordinatorRuntime<ShareShard, ShareRecord>({
       ...options,
       codec: SHARE_RECORDS,
-      longestPauseMs: LONGEST_PAUSE_MS,
+      maxPauseMs: MAX_PAUSE_MS,
       hooks: { written: (records) => this.#written(records) },
     });
-    this.#writes = new SteadyWrites({
+    this.#writes = new RetryingWrites({
       runtime: this.#runtime,
       log,
       timers,
-      onRetried: () => this.#turnSoon(),
-      onGivenUp: (givenUp) => reportGivenUp(givenUp, options),
+      onRetried: () => this.#scheduleDispatch(),
+      onAbandoned: (givenUp) => reportAbandoned(givenUp, options),
     });
     this.#lookup = new RecordLookup(router);
     this.#deadLetters = new DeadLetters({
@@ -125,9 +125,10 @@ export class ShareRunner implements Runner {
       send: sendDeadLetter,
       timers,
       image,
-      letters: (max) =>
+      deadLetters: (max) =>
         this.request((shard, _now, newest) => ({ records: [], response: shard.deadLetters(max, newest) })),
-      buried: (place, offsets) => this.request((shard) => shard.buried(place, offsets)),
+      markDeadLettered: (sharePartition, offsets) =>
+        this.request((shard) => shard.markDeadLettered(sharePartition, offsets)),
       logger: options.logger,
       onFault: options.onFault,
     });
@@ -148,7 +149,7 @@ export class ShareRunner implements Runner {
   start(removed: ReadonlyMap<string, TopicImage>): void {
     this.#loadedEndOffset = this.options.log.logEndOffset;
     this.#runtime.start(removed);
-    this.#deadLetters.look();
+    this.#deadLetters.poll();
   }
 
   metadataChanged(changes: ImageChanges): void {
@@ -157,10 +158,10 @@ export class ShareRunner implements Runner {
     const isPromoted = changes.changedTopics.some(
       ({ topic, previous }) => previous !== undefined && isMirror(previous) && !isMirror(topic),
     );
-    if (isPromoted) this.#deadLetters.look();
+    if (isPromoted) this.#deadLetters.poll();
     if (this.#consumers.size === 0) return;
     for (const [{ topicIds }, consumer] of [...this.#consumers]) {
-      if (topicIds.some((id) => changes.removedTopics.has(id))) consumer.end(topicGone());
+      if (topicIds.some((id) => changes.removedTopics.has(id))) consumer.end(topicDeleted());
     }
     if (changes.changedTopics.length > 0 || changes.removedTopics.size > 0) this.#followAll();
   }
@@ -174,7 +175,7 @@ export class ShareRunner implements Runner {
     this.#runtime.stop(error);
     this.#writes.stop();
     this.#timer?.cancel();
-    this.#nextTurn?.cancel();
+    this.#nextDispatch?.cancel();
     this.#deadLetters.stop();
     this.#lookup.close(error);
     for (const reading of this.#readings.values()) reading.close();
@@ -217,23 +218,23 @@ export class ShareRunner implements Runner {
   }
 
   async acknowledge(groupId: string, member: ShareMember, request: Acknowledgement): Promise<readonly number[]> {
-    const answer = this.#writes.request((shard, now) => shard.acknowledge(groupId, member.memberId, request, now));
-    this.#turnSoon(request.offsets.length >= member.maxRecords);
-    const refused = await answer;
-    this.options.metrics.acknowledged(request.type, request.offsets.length - refused.length);
-    return refused;
+    const response = this.#writes.request((shard, now) => shard.acknowledge(groupId, member.memberId, request, now));
+    this.#scheduleDispatch(request.offsets.length >= member.maxRecords);
+    const rejected = await response;
+    this.options.metrics.acknowledged(request.type, request.offsets.length - rejected.length);
+    return rejected;
   }
 
   /** Sets the number of records that the consumer is requesting. */
   demand(member: ShareMember, records: number): void {
     member.demand = records;
-    if (records > 0) this.#turnSoon(true);
+    if (records > 0) this.#scheduleDispatch(true);
   }
 
   /** Called when the consumer's stream accepts records again. */
   unblocked(member: ShareMember): void {
     member.isBlocked = false;
-    this.#turnSoon();
+    this.#scheduleDispatch();
   }
 
   // --- reading ---
@@ -248,7 +249,7 @@ export class ShareRunner implements Runner {
     const group = this.shard.group(groupId);
     const wanted = group?.wanted() ?? new Set();
     for (const [partition, reading] of this.#readings) {
-      if (partition.place.groupId !== groupId) continue;
+      if (partition.sharePartition.groupId !== groupId) continue;
       const isWanted = wanted.has(partition);
       if (isWanted && reading.readsUncommitted === group?.settings.readsUncommitted) continue;
       this.#readings.delete(partition);
@@ -259,7 +260,7 @@ export class ShareRunner implements Runner {
     for (const partition of wanted) if (!this.#readings.has(partition)) this.#read(partition);
     this.#forgetAbandoned();
     if (group !== undefined) this.#startPartitions(group);
-    this.#turnSoon();
+    this.#scheduleDispatch();
   }
 
   /**
@@ -275,20 +276,20 @@ export class ShareRunner implements Runner {
   }
 
   /** Whether any of the group's readers uses a different isolation level than the group's current one. */
-  #readsOtherwise(groupId: string): boolean {
+  #hasIsolationMismatch(groupId: string): boolean {
     const wanted = this.shard.group(groupId)?.settings.readsUncommitted;
     return [...this.#readings.values()].some(
-      ({ partition, readsUncommitted }) => partition.place.groupId === groupId && readsUncommitted !== wanted,
+      ({ partition, readsUncommitted }) => partition.sharePartition.groupId === groupId && readsUncommitted !== wanted,
     );
   }
 
   #read(partition: SharePartition): void {
-    const topic = this.options.image().topics.withId(partition.place.topicId)?.name;
+    const topic = this.options.image().topics.withId(partition.sharePartition.topicId)?.name;
     if (topic === undefined) return;
     const reading = new PartitionReading(topic, partition, {
       router: this.options.router,
-      readsUncommitted: this.shard.group(partition.place.groupId)?.settings.readsUncommitted ?? false,
-      onData: () => this.#turnSoon(),
+      readsUncommitted: this.shard.group(partition.sharePartition.groupId)?.settings.readsUncommitted ?? false,
+      onData: () => this.#scheduleDispatch(),
       onError: (error) => this.#readingFailed(reading, error),
     });
     this.#readings.set(partition, reading);
@@ -301,19 +302,19 @@ export class ShareRunner implements Runner {
     if (this.#readings.get(partition) !== reading) return;
     this.#readings.delete(partition);
     reading.close();
-    const mend = async (): Promise<void> => {
+    const repair = async (): Promise<void> => {
       if (error.errorName !== 'OFFSET_OUT_OF_RANGE') return;
       const [[start = 0], [end = 0]] = await Promise.all([
         this.#endsOf([partition], 'earliest'),
         this.#endsOf([partition], 'latest'),
       ]);
-      const { startOffset, place } = partition;
-      await this.request((shard) => shard.within(place, start, end));
+      const { startOffset, sharePartition } = partition;
+      await this.request((shard) => shard.clampToLog(sharePartition, start, end));
       if (start <= startOffset) return;
       this.options.logger.warn('Share group skipped records that were deleted before it consumed them', {
-        groupId: place.groupId,
-        topic: this.#lookupPlace(partition).topic,
-        partition: place.partition,
+        groupId: sharePartition.groupId,
+        topic: this.#lookupTarget(partition).topic,
+        partition: sharePartition.partition,
         fromOffset: startOffset,
         toOffset: start,
         action: "add consumers, or raise the topic's retention",
@@ -321,10 +322,10 @@ export class ShareRunner implements Runner {
     };
     const again = (): void => {
       this.options.timers.after(RETRY_MS, () => {
-        if (this.#runtime.stopped === undefined) this.#follow(partition.place.groupId);
+        if (this.#runtime.stopped === undefined) this.#follow(partition.sharePartition.groupId);
       });
     };
-    mend().then(again, again);
+    repair().then(again, again);
   }
 
   /** Determines the group's start offsets in partitions that it has not consumed yet. */
@@ -341,7 +342,7 @@ export class ShareRunner implements Runner {
         [true, false].map(async (areNew) => {
           const partitions = unstarted.filter(({ isNew }) => isNew === areNew).map(({ partition }) => partition);
           const offsets = await this.#startsOf(partitions, areNew ? 'earliest' : ofKnown);
-          return partitions.map(({ place }, at) => ({ ...place, startOffset: offsets[at] ?? 0 }));
+          return partitions.map(({ sharePartition }, at) => ({ ...sharePartition, startOffset: offsets[at] ?? 0 }));
         }),
       );
       await this.request((shard) => shard.start(starts.flat()));
@@ -365,7 +366,7 @@ export class ShareRunner implements Runner {
   }
 
   /** Like `#endsOf`, but returns the log end if there is no record at or after the timestamp. */
-  async #startsOf(partitions: readonly SharePartition[], spec: LogPlace): Promise<number[]> {
+  async #startsOf(partitions: readonly SharePartition[], spec: LogPartition): Promise<number[]> {
     const offsets = await this.#endsOf(partitions, spec);
     const without = partitions.filter((_, index) => (offsets[index] ?? -1) < 0);
     const ends = new Map((await this.#endsOf(without, 'latest')).map((end, index) => [without[index], end]));
@@ -373,17 +374,17 @@ export class ShareRunner implements Runner {
   }
 
   /** Looks up each log's start, end, or first offset for a timestamp. Returns -1 if there is no such offset. */
-  async #endsOf(partitions: readonly SharePartition[], spec: LogPlace): Promise<number[]> {
+  async #endsOf(partitions: readonly SharePartition[], spec: LogPartition): Promise<number[]> {
     if (partitions.length === 0) return [];
     const { topics } = this.options.image();
-    const questions = partitions.map(({ place: { topicId, partition } }) => ({
+    const queries = partitions.map(({ sharePartition: { topicId, partition } }) => ({
       topic: topics.withId(topicId)?.name ?? '',
       topicId,
       partition,
       spec,
     }));
     const isolationLevel = v1.IsolationLevel.READ_UNCOMMITTED;
-    const found = await listOffsets(this.options.router, questions, { isolationLevel, timeoutMs: LIST_OFFSETS_MS });
+    const found = await listOffsets(this.options.router, queries, { isolationLevel, timeoutMs: LIST_OFFSETS_MS });
     return found.map(({ offset }) => offset);
   }
 
@@ -393,22 +394,22 @@ export class ShareRunner implements Runner {
    * Schedules a turn. It runs immediately unless consumers are busy. In that case events within a few milliseconds
    * share a turn, so that each consumer gets more records per message.
    */
-  #turnSoon(isUrgent = false): void {
-    if (this.#isTurnDue) return;
+  #scheduleDispatch(isUrgent = false): void {
+    if (this.#isDispatchDue) return;
     const { clock, timers } = this.options;
-    if (isUrgent || !this.#isBusy || clock.monotonic() - this.#turnedAtMs >= TURN_EVERY_MS) {
-      this.#isTurnDue = true;
+    if (isUrgent || !this.#isBusy || clock.monotonic() - this.#dispatchedAtMs >= DISPATCH_INTERVAL_MS) {
+      this.#isDispatchDue = true;
       queueMicrotask(() => {
-        this.#isTurnDue = false;
-        this.#turnNow();
+        this.#isDispatchDue = false;
+        this.#dispatchNow();
       });
-    } else this.#nextTurn ??= timers.after(TURN_EVERY_MS, () => this.#turnNow());
+    } else this.#nextDispatch ??= timers.after(DISPATCH_INTERVAL_MS, () => this.#dispatchNow());
   }
 
-  #turnNow(): void {
-    this.#nextTurn?.cancel();
-    this.#nextTurn = undefined;
-    this.#turnedAtMs = this.options.clock.monotonic();
+  #dispatchNow(): void {
+    this.#nextDispatch?.cancel();
+    this.#nextDispatch = undefined;
+    this.#dispatchedAtMs = this.options.clock.monotonic();
     if (this.#runtime.stopped === undefined) this.#runtime.guarded(() => this.#turn());
   }
 
@@ -425,12 +426,12 @@ export class ShareRunner implements Runner {
     const groupIds = new Set<string>();
     let acquired = 0;
     for (const reading of this.#readings.values()) {
-      const { groupId } = reading.partition.place;
+      const { groupId } = reading.partition.sharePartition;
       reading.feed(now.wallMs, this.#ordersByKey(groupId));
       groupIds.add(groupId);
       acquired += reading.partition.acquired;
     }
-    this.#isBusy = acquired > this.#consumers.size * MUCH_TO_DO;
+    this.#isBusy = acquired > this.#consumers.size * BUSY_RECORDS_PER_CONSUMER;
     for (const groupId of groupIds) this.#dispatch(groupId);
     this.#arm();
   }
@@ -479,20 +480,23 @@ export class ShareRunner implements Runner {
       { isPatient: true },
     );
     if (missing.length > 0) {
-      const found = await this.#lookup.find(this.#lookupPlace(partition), missing);
+      const found = await this.#lookup.find(this.#lookupTarget(partition), missing);
       for (const [offset, record] of found) records.set(offset, record);
       const gone = missing.filter((offset) => !found.has(offset));
-      if (gone.length > 0) await this.#writes.request((shard) => shard.buried(partition.place, gone));
+      if (gone.length > 0)
+        await this.#writes.request((shard) => shard.markDeadLettered(partition.sharePartition, gone));
     }
     const consumer = this.#consumers.get(member);
     if (consumer === undefined || records.size === 0) return;
     // Locks start when the records are sent. Records that this consumer no longer holds are skipped.
-    const { recordLockDurationMs } = this.shard.group(partition.place.groupId)?.settings ?? { recordLockDurationMs: 0 };
+    const { recordLockDurationMs } = this.shard.group(partition.sharePartition.groupId)?.settings ?? {
+      recordLockDurationMs: 0,
+    };
     const lockedUntilMs = this.options.clock.monotonic() + recordLockDurationMs;
     const shared = entries.flatMap((entry): v1.SharedRecord[] => {
       const [record, deliveryCount = 0] = [records.get(entry.offset), counts.get(entry.offset)];
-      const isIts = entry.state === 'acquired' && entry.holder === member && entry.deliveries === deliveryCount;
-      if (record === undefined || !isIts) return [];
+      const isOwn = entry.state === 'acquired' && entry.holder === member && entry.deliveries === deliveryCount;
+      if (record === undefined || !isOwn) return [];
       partition.sent(entry, lockedUntilMs);
       return [{ record, deliveryCount }];
     });
@@ -507,7 +511,7 @@ export class ShareRunner implements Runner {
     if (partition.firstUnpreparedMs - PREPARE_MS > now.wallMs) return;
     const offsets = partition.prepare(now.wallMs + PREPARE_FOR_MS);
     if (offsets.length === 0) return;
-    this.#lookup.find(this.#lookupPlace(partition), offsets).then(
+    this.#lookup.find(this.#lookupTarget(partition), offsets).then(
       (found) => {
         for (const record of found.values()) reading.keep(record);
       },
@@ -518,7 +522,7 @@ export class ShareRunner implements Runner {
   /** Makes due records ready. */
   #readDue(reading: PartitionReading, now: Now): void {
     const { partition } = reading;
-    const offsets = partition.takeDue(now.wallMs, DUE_AT_ONCE);
+    const offsets = partition.takeDue(now.wallMs, MAX_DUE_PER_READ);
     const kept = offsets.flatMap((offset) => reading.take(offset) ?? []);
     if (kept.length > 0)
       this.#offerDue(
@@ -530,24 +534,24 @@ export class ShareRunner implements Runner {
     const isKept = new Set(kept.map(({ offset }) => offset));
     const missing = offsets.filter((offset) => !isKept.has(offset));
     const { readOffset } = partition;
-    this.#lookup.find(this.#lookupPlace(partition), missing).then(
+    this.#lookup.find(this.#lookupTarget(partition), missing).then(
       (found) => {
         // The partition may have been closed and restarted from its start offset in the meantime.
         if (partition.readOffset >= readOffset) this.#offerDue(reading, [...found.values()], missing);
-        this.#turnSoon();
+        this.#scheduleDispatch();
       },
       () => {
         if (partition.readOffset >= readOffset) partition.postpone(missing, now.wallMs + RETRY_MS);
-        this.#turnSoon();
+        this.#scheduleDispatch();
       },
     );
   }
 
-  #offerDue(reading: PartitionReading, records: readonly v1.ConsumedRecord[], asked: readonly number[]): void {
+  #offerDue(reading: PartitionReading, records: readonly v1.ConsumedRecord[], requested: readonly number[]): void {
     const { partition } = reading;
-    const ordersByKey = this.#ordersByKey(partition.place.groupId);
+    const ordersByKey = this.#ordersByKey(partition.sharePartition.groupId);
     const due = records.map((record) => toReadRecord(record, ordersByKey));
-    partition.offerDue(due, asked, nowOf(this.options.clock).wallMs);
+    partition.offerDue(due, requested, nowOf(this.options.clock).wallMs);
     for (const record of records) reading.keep(record);
   }
 
@@ -555,7 +559,7 @@ export class ShareRunner implements Runner {
     return this.shard.group(groupId)?.settings.ordersByKey ?? true;
   }
 
-  #lookupPlace({ place: { topicId, partition } }: SharePartition) {
+  #lookupTarget({ sharePartition: { topicId, partition } }: SharePartition) {
     return { topic: this.options.image().topics.withId(topicId)?.name ?? '', topicId, partition };
   }
 
@@ -568,7 +572,7 @@ export class ShareRunner implements Runner {
     this.#timer =
       at === Infinity || isPaused
         ? undefined
-        : this.options.timers.after(Math.max(1, at - now.monotonicMs), () => this.#turnSoon());
+        : this.options.timers.after(Math.max(1, at - now.monotonicMs), () => this.#scheduleDispatch());
   }
 
   #dueAt(now: Now): number {
@@ -579,16 +583,16 @@ export class ShareRunner implements Runner {
 
   #written(records: readonly ShareRecord[]): void {
     // Later records with the same keys may now be ready.
-    this.#turnSoon();
+    this.#scheduleDispatch();
     for (const { type, groupId } of records)
-      if (type === 'group' && this.#readsOtherwise(groupId)) this.#follow(groupId);
+      if (type === 'group' && this.#hasIsolationMismatch(groupId)) this.#follow(groupId);
     const hasDead = records.some(
       (record) => record.type === 'page' && record.value?.tries.some(({ deadReason }) => deadReason !== ''),
     );
-    if (hasDead) this.#deadLetters.look();
+    if (hasDead) this.#deadLetters.poll();
   }
 }
 
-function topicGone(): BarnabasError {
+function topicDeleted(): BarnabasError {
   return new BarnabasError('UNKNOWN_TOPIC_ID', 'A subscribed topic was deleted. Reopen the stream.');
 }

@@ -10,7 +10,7 @@ import type { InvariantError, Random } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Handlers } from '@barnabas/rpc';
 import { errorOf } from '../coordinator/error-of.js';
-import { FORGET, topicIdOf } from './core/index.js';
+import { DISCARD_POSITION, topicIdOf } from './core/index.js';
 import type { GroupState, ShareGroup, SharePartition, ShareSettings } from './core/index.js';
 import type { ShareCoordinator } from './share-coordinator.js';
 import { ShareSession } from './share-session.js';
@@ -40,9 +40,9 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
     describeShareGroups: async ({ groupIds }) => ({
       groups: await Promise.all(groupIds.map((groupId) => describe(groupId, now(), parts.router))),
     }),
-    alterShareGroupOffsets: async (request) => ({ error: await refusal(() => alter(request, now())) }),
+    alterShareGroupOffsets: async (request) => ({ error: await rejection(() => alter(request, now())) }),
     alterShareGroupConfig: async ({ groupId, config = v1.ShareGroupSettings.create() }) => ({
-      error: await refusal(async () => {
+      error: await rejection(async () => {
         const runner = await now().runnerFor(groupId);
         await runner.request((shard, _now, image) => shard.alterConfig(groupId, config, image));
       }),
@@ -51,7 +51,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
       groups: await Promise.all(
         groupIds.map(async (groupId) => ({
           groupId,
-          error: await refusal(async () => {
+          error: await rejection(async () => {
             const runner = await now().runnerFor(groupId);
             await runner.request((shard) => shard.delete(groupId));
           }),
@@ -69,7 +69,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
       }
     },
     writeShareGroupState: async ({ state = v1.ShareGroupState.create() }) => ({
-      error: await refusal(async () => {
+      error: await rejection(async () => {
         const coordinator = now();
         const written = stateFromProto(state, coordinator);
         const runner = await coordinator.runnerFor(state.groupId);
@@ -79,7 +79,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
   };
 }
 
-async function refusal(run: () => Promise<void>): Promise<v1.Error | undefined> {
+async function rejection(run: () => Promise<void>): Promise<v1.Error | undefined> {
   try {
     await run();
     return undefined;
@@ -116,8 +116,11 @@ function checkedStart({ topic, partition, startOffset }: v1.ShareGroupOffset, { 
       `Topic ${topic} has no partition ${partition} (its partition count is ${count})`,
     );
   }
-  if (startOffset < FORGET) {
-    throw new BarnabasError('INVALID_REQUEST', `An offset must be non-negative or ${FORGET}, not ${startOffset}`);
+  if (startOffset < DISCARD_POSITION) {
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `An offset must be non-negative or ${DISCARD_POSITION}, not ${startOffset}`,
+    );
   }
   return { topicId, partition, startOffset };
 }
@@ -173,21 +176,21 @@ async function describePartitions(
   router: ClusterRouter,
 ): Promise<v1.ShareGroupPartition[]> {
   const known = [...group.partitions()].flatMap((partition) => {
-    const topic = coordinator.image.topics.withId(partition.place.topicId)?.name;
+    const topic = coordinator.image.topics.withId(partition.sharePartition.topicId)?.name;
     return topic === undefined || partition.startOffset < 0 ? [] : [{ topic, partition }];
   });
-  const questions = known.map(({ topic, partition: { place, progress } }) => ({
+  const queries = known.map(({ topic, partition: { sharePartition, progress } }) => ({
     topic,
-    topicId: place.topicId,
-    partition: place.partition,
+    topicId: sharePartition.topicId,
+    partition: sharePartition.partition,
     spec: 'latest' as const,
     lagFrom: progress.finishedTo,
   }));
   const isolationLevel = v1.IsolationLevel.READ_UNCOMMITTED;
-  const ends = await listOffsets(router, questions, { isolationLevel, timeoutMs: END_OFFSETS_MS }).catch(() => []);
+  const ends = await listOffsets(router, queries, { isolationLevel, timeoutMs: END_OFFSETS_MS }).catch(() => []);
   return known.map(({ topic, partition }, index) => {
     const { offset = -1, lag } = ends[index] ?? {};
-    const lagFrom = questions[index]?.lagFrom ?? 0;
+    const lagFrom = queries[index]?.lagFrom ?? 0;
     // Markers that the group has read past are finished already. Those after them are counted by the leader.
     const markers =
       lag === undefined || partition.progress.finishedTo !== lagFrom ? 0 : Math.max(0, offset - lagFrom - lag);
@@ -205,7 +208,7 @@ function describePartition(
   const depth = endOffset < 0 ? -1 : Math.max(0, endOffset - startOffset - progress.finishedAhead - markers);
   return {
     topic,
-    partition: partition.place.partition,
+    partition: partition.sharePartition.partition,
     startOffset,
     endOffset,
     depth,

@@ -97,7 +97,7 @@ export class ShareSession implements ShareConsumer {
     if (request?.$case === 'demand' && this.#running !== undefined) {
       const { runner, member } = this.#running;
       const records = checkedDemand(request.demand, member);
-      if (request.demand.partitions.length > 0) member.partitions = this.#placesOf(request.demand.partitions);
+      if (request.demand.partitions.length > 0) member.partitions = this.#partitionsOf(request.demand.partitions);
       runner.demand(member, records);
       return;
     }
@@ -136,7 +136,7 @@ export class ShareSession implements ShareConsumer {
   }
 
   /** Resolves partitions by topic id. Unknown topics are ignored. */
-  #placesOf(all: readonly v1.TopicPartitions[]): ReadonlyMap<string, ReadonlySet<number>> {
+  #partitionsOf(all: readonly v1.TopicPartitions[]): ReadonlyMap<string, ReadonlySet<number>> {
     const { topics } = this.parts.coordinator.image;
     return new Map(
       all.flatMap(({ topic, partitions }) => {

@@ -12,7 +12,7 @@ const GROUP_HEADER = 'barnabas.group.id';
 /** On a record that was rewritten to outlive retention: its earlier delivery count. */
 const DELIVERIES_HEADER = 'barnabas.delivery.count';
 
-export interface WantedOf {
+export interface ReadRecordOptions {
   readonly topic: string;
   readonly partition: number;
   readonly from: number;
@@ -22,7 +22,7 @@ export interface WantedOf {
 
 /** Decodes the records in the requested offset range, in order. */
 export function decodeBatches(
-  { topic, partition, from, until = Infinity }: WantedOf,
+  { topic, partition, from, until = Infinity }: ReadRecordOptions,
   batches: Buffer,
 ): v1.ConsumedRecord[] {
   const wanted = { topic, partition, from, until };

@@ -3,7 +3,7 @@ import { MetadataDelta, emptyImage, randomUuid } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { Random } from '@barnabas/common';
 import { BarnabasError, errorToProto, internal, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { Handlers, LocalNetwork, ResponseStream } from '@barnabas/rpc';
 
 export const CONTROLLER_ADDRESS = '127.0.0.1:1';
@@ -46,7 +46,7 @@ export class ScriptedController {
     this.append({ $case: 'clusterId', clusterId: { clusterId: CLUSTER_ID } });
     network.register(CONTROLLER_ADDRESS, [
       service(internal.ControllerServiceDefinition, this.#handlers()),
-      service(v1.AdminServiceDefinition, refuseAll(v1.AdminServiceDefinition)),
+      service(v1.AdminServiceDefinition, rejectAll(v1.AdminServiceDefinition)),
     ]);
   }
 
@@ -105,7 +105,7 @@ export class ScriptedController {
 
   #handlers(): Handlers<typeof internal.ControllerServiceDefinition> {
     return {
-      ...refuseAll(internal.ControllerServiceDefinition),
+      ...rejectAll(internal.ControllerServiceDefinition),
       registerBroker: async (request) => {
         this.registerRequests.push(request);
         const refusal = this.refusals.shift();

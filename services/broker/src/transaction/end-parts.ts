@@ -6,13 +6,13 @@ import { InvariantError, deferred } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { BarnabasError, buildTransactionMarker, errorToProto, toBarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
-import { refusals } from '../core/index.js';
+import { replicaErrors } from '../core/index.js';
 import type { ProduceOutcome } from '../core/index.js';
 import type { GroupCoordinator } from '../group/group-coordinator.js';
 import type { ProduceToken, ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 import type { TransactionGate } from './transaction-gate.js';
 
-export interface PartsHere {
+export interface LocalParticipants {
   readonly driver: ReplicaDriver;
   readonly groups: GroupCoordinator;
   readonly clock: Clock;
@@ -22,7 +22,10 @@ export interface PartsHere {
 /** How long to wait for the in-sync replicas. */
 const TIMEOUT_MS = 10_000;
 
-export async function endParts(request: internal.EndPartsRequest, here: PartsHere): Promise<internal.EndPartsResponse> {
+export async function endParts(
+  request: internal.EndPartsRequest,
+  local: LocalParticipants,
+): Promise<internal.EndPartsResponse> {
   const failures: internal.EndPartFailure[] = [];
   const kept: internal.GroupTopicPartitions[] = [];
   const attempt = async (part: Omit<internal.EndPartFailure, 'error'>, end: () => Promise<unknown>): Promise<void> => {
@@ -36,7 +39,7 @@ export async function endParts(request: internal.EndPartsRequest, here: PartsHer
   const partitions = request.partitions.flatMap(({ topicId, partitions: numbers }) =>
     numbers.map((partition) =>
       attempt({ topicId, partition, groupId: '' }, async () => {
-        const isKept = await endPartition(request, topicId, partition, here);
+        const isKept = await endPartition(request, topicId, partition, local);
         if (isKept) kept.push({ topicId, partitions: [partition], assignmentEpochs: [] });
       }),
     ),
@@ -44,7 +47,7 @@ export async function endParts(request: internal.EndPartsRequest, here: PartsHer
   const keptGroups: string[] = [];
   const groups = request.groups.map((groupId) =>
     attempt({ topicId: '', partition: 0, groupId }, async () => {
-      if (await endGroup(request, groupId, here)) keptGroups.push(groupId);
+      if (await endGroup(request, groupId, local)) keptGroups.push(groupId);
     }),
   );
   await Promise.all([...partitions, ...groups]);
@@ -52,7 +55,11 @@ export async function endParts(request: internal.EndPartsRequest, here: PartsHer
 }
 
 /** Like endPartition, for a group. */
-async function endGroup(request: internal.EndPartsRequest, groupId: string, { groups }: PartsHere): Promise<boolean> {
+async function endGroup(
+  request: internal.EndPartsRequest,
+  groupId: string,
+  { groups }: LocalParticipants,
+): Promise<boolean> {
   const runner = await groups.runnerFor(groupId);
   return runner.request((shard, now) => shard.endTransaction(groupId, request, now));
 }
@@ -62,7 +69,7 @@ async function endPartition(
   request: internal.EndPartsRequest,
   topicId: string,
   number: number,
-  { driver, clock, gate }: PartsHere,
+  { driver, clock, gate }: LocalParticipants,
 ): Promise<boolean> {
   const partition = driver.findById(topicId, number);
   if (partition === undefined) {
@@ -94,8 +101,8 @@ export async function writeMarker(
   { producerId, producerEpoch, committed, coordinatorEpoch }: Marker,
   appended: () => void = () => undefined,
 ): Promise<void> {
-  const refusal = partition.refusal();
-  if (refusal !== undefined) throw refusal;
+  const rejection = partition.refusal();
+  if (rejection !== undefined) throw rejection;
   // A log that is still opening would delay the marker, and with it the other participants.
   if (partition.log.kind !== 'online') await driver.openLog(partition);
   const outcome = committed ? 'commit' : 'abort';
@@ -103,15 +110,15 @@ export async function writeMarker(
   const token = new MarkerToken(appended);
   driver.produce(partition, {
     batches: buildTransactionMarker({ outcome, coordinatorEpoch, producerId, producerEpoch, timestamp }),
-    handedOver: true,
+    ownsBuffer: true,
     acks: 'all',
     deadline: clock.monotonic() + TIMEOUT_MS,
     token,
     origin: 'coordinator',
   });
-  const answer = await token.answered;
-  if (answer.kind === 'refused') throw answer.error;
-  if (partition.log.kind === 'removed') throw refusals.unknownPartition(partition);
+  const response = await token.answered;
+  if (response.kind === 'refused') throw response.error;
+  if (partition.log.kind === 'removed') throw replicaErrors.unknownPartition(partition);
 }
 
 class MarkerToken implements ProduceToken {

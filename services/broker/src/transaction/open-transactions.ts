@@ -29,7 +29,7 @@ export interface OpenTransactionsOptions {
 }
 
 const CHECK_MS = 1_000;
-const ASK_TIMEOUT_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 
 interface Open {
   readonly producerId: number;
@@ -39,7 +39,7 @@ interface Open {
   askAtMs: number;
 }
 
-interface Answer {
+interface CallResult {
   readonly left: readonly internal.TransactionTimeLeft[];
   readonly error?: v1.Error;
 }
@@ -71,7 +71,7 @@ export class OpenTransactions {
     if (!leadersMayCommit(image().features)) return;
     this.#look();
     const now = clock.monotonic();
-    const due = [...this.#open.values()].filter(({ askAtMs }) => askAtMs <= now);
+    const due = [...this.#open.values()].filter(({ askAtMs: checkAtMs }) => checkAtMs <= now);
     if (due.length === 0) return;
     const left = await this.#ask(due, now);
     for (const one of due) {
@@ -113,16 +113,16 @@ export class OpenTransactions {
     const open = due.map(({ producerId, producerEpoch, sinceMs }) => {
       return { producerId, producerEpoch, openMs: now - sinceMs };
     });
-    const answers = await callLeaders<{ topic: string; partition: number }, Answer>(router, {
+    const responses = await callLeaders<{ topic: string; partition: number }, CallResult>(router, {
       entries: partitions.map((_, partition) => ({ topic: TRANSACTION_STATE_TOPIC, partition })),
-      timeoutMs: ASK_TIMEOUT_MS,
+      timeoutMs: REQUEST_TIMEOUT_MS,
       send: async (channel, entries, options) => {
         const stub = channel.client(internal.TransactionParticipantServiceDefinition);
         const { left } = await stub.expireTransactions({ open }, options);
         return entries.map(() => ({ left }));
       },
     });
-    const left = answers.flatMap((answer) => ('left' in answer ? answer.left : []));
+    const left = responses.flatMap((response) => ('left' in response ? response.left : []));
     return new Map(left.map(({ producerId, leftMs }) => [producerId, leftMs]));
   }
 }

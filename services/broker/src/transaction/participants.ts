@@ -7,15 +7,15 @@ import type { ClusterRouter } from '@barnabas/client/internals';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, CONSUMER_OFFSETS_TOPIC, coordinatorPartition, internal } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import type { Ending, KeptParts } from './core/index.js';
+import type { PendingCompletion, KeptParticipants } from './core/index.js';
 
-export interface ToldParts extends KeptParts {
+export interface NotifiedParticipants extends KeptParticipants {
   /** The participants that still have to be notified, or undefined if there are none. */
-  readonly left: Ending | undefined;
+  readonly left: PendingCompletion | undefined;
 }
 
 /** Never rejects. */
-export type TellParts = (ending: Ending, coordinatorEpoch: number) => Promise<ToldParts>;
+export type NotifyParticipants = (ending: PendingCompletion, coordinatorEpoch: number) => Promise<NotifiedParticipants>;
 
 export interface ParticipantsOptions {
   readonly router: ClusterRouter;
@@ -32,21 +32,21 @@ interface Part {
   readonly groupId: string | undefined;
 }
 
-interface PartResult {
+interface ParticipantResult {
   readonly error?: v1.Error | undefined;
 }
 
-export function tellPartsOver({ router, image, timeoutMs }: ParticipantsOptions): TellParts {
+export function participantNotifier({ router, image, timeoutMs }: ParticipantsOptions): NotifyParticipants {
   return async (ending, coordinatorEpoch) => {
     const entries = partsOf(ending, image());
     const kept: internal.GroupTopicPartitions[] = [];
     const keptGroups: string[] = [];
-    const outcomes = await callLeaders<Part, PartResult>(router, {
+    const outcomes = await callLeaders<Part, ParticipantResult>(router, {
       entries,
       timeoutMs,
-      send: async (channel, asked, options) => {
+      send: async (channel, requested, options) => {
         const { transactionalId, producerId, producerEpoch, committed, keepsPartitions } = ending;
-        const answer = await channel.client(internal.TransactionParticipantServiceDefinition).endParts(
+        const response = await channel.client(internal.TransactionParticipantServiceDefinition).endParts(
           {
             transactionalId,
             producerId,
@@ -54,14 +54,14 @@ export function tellPartsOver({ router, image, timeoutMs }: ParticipantsOptions)
             committed,
             keepsPartitions,
             coordinatorEpoch,
-            partitions: partitionsOf(asked),
-            groups: asked.flatMap(({ groupId }) => (groupId === undefined ? [] : [groupId])),
+            partitions: partitionsOf(requested),
+            groups: requested.flatMap(({ groupId }) => (groupId === undefined ? [] : [groupId])),
           },
           options,
         );
-        kept.push(...answer.kept);
-        keptGroups.push(...answer.keptGroups);
-        return asked.map((part) => ({ error: answer.failures.find((failure) => isOf(failure, part))?.error }));
+        kept.push(...response.kept);
+        keptGroups.push(...response.keptGroups);
+        return requested.map((part) => ({ error: response.failures.find((failure) => isOf(failure, part))?.error }));
       },
     });
     const left = entries.filter((_, index) => outcomes[index] instanceof BarnabasError || outcomes[index]?.error);
@@ -71,7 +71,7 @@ export function tellPartsOver({ router, image, timeoutMs }: ParticipantsOptions)
   };
 }
 
-function partsOf({ partitions, groups }: Ending, image: MetadataImage): Part[] {
+function partsOf({ partitions, groups }: PendingCompletion, image: MetadataImage): Part[] {
   const parts: Part[] = [];
   for (const { topicId, partitions: numbers } of partitions) {
     // The topic existed when the transaction first wrote to it, so if it is missing it was deleted.

@@ -14,22 +14,22 @@ import {
 import { BarnabasError } from '@barnabas/protocol';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { Coordinator } from '../coordinator/coordinator.js';
-import type { CoordinatorOptions, ShardPlace } from '../coordinator/coordinator.js';
+import type { CoordinatorOptions, ShardLocation } from '../coordinator/coordinator.js';
 import { loadShard } from '../coordinator/shard-loader.js';
-import type { WhenSure } from '../runtime/lifecycle.js';
+import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import { TransactionShard } from './core/index.js';
 import type { TransactionSettings } from './core/index.js';
-import type { TellParts } from './participants.js';
+import type { NotifyParticipants } from './participants.js';
 import type { TransactionMetrics } from './transaction-metrics.js';
 import { TRANSACTION_RECORDS, TransactionRunner } from './transaction-runner.js';
 
 export interface TransactionCoordinatorOptions extends CoordinatorOptions {
   readonly settings: TransactionSettings;
   readonly commitTimeoutMs: number;
-  readonly tellParts: TellParts;
+  readonly notifyParticipants: NotifyParticipants;
   readonly nextProducerId: () => Promise<number>;
   readonly metrics: TransactionMetrics;
-  readonly whenSure: WhenSure;
+  readonly confirmLeadership: ConfirmLeadership;
 }
 
 export class TransactionCoordinator extends Coordinator<TransactionRunner> {
@@ -47,16 +47,16 @@ export class TransactionCoordinator extends Coordinator<TransactionRunner> {
     return super.runnerFor(transactionalId);
   }
 
-  protected async load(log: CoordinatorLog, place: ShardPlace): Promise<TransactionRunner | undefined> {
+  protected async load(log: CoordinatorLog, location: ShardLocation): Promise<TransactionRunner | undefined> {
     const { settings, clock, timers } = this.options;
     const shard = new TransactionShard(settings);
-    if (!(await loadShard(shard, { log, codec: TRANSACTION_RECORDS, clock, timers, isOver: place.isOver }))) {
+    if (!(await loadShard(shard, { log, codec: TRANSACTION_RECORDS, clock, timers, isOver: location.isOver }))) {
       return undefined;
     }
-    return new TransactionRunner({ ...this.options, shard, log, leaderEpoch: place.leaderEpoch });
+    return new TransactionRunner({ ...this.options, shard, log, leaderEpoch: location.leaderEpoch });
   }
 
-  protected tookToLoad(): void {}
+  protected recordLoadTime(): void {}
 }
 
 /** Throws UNSUPPORTED_VERSION if transaction.version is too low. Earlier releases time out prepared transactions. */

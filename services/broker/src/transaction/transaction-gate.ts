@@ -77,9 +77,9 @@ export class TransactionGate {
       line.push(input);
       return;
     }
-    const refusal = isTransactional ? this.#refusalOfRegistering(registers) : this.#refusalOfDirect(header, input);
-    if (refusal !== undefined) {
-      input.token.answer({ kind: 'refused', error: refusal });
+    const rejection = isTransactional ? this.#registrationError(registers) : this.#directWriteError(header, input);
+    if (rejection !== undefined) {
+      input.token.answer({ kind: 'refused', error: rejection });
       return;
     }
     const direct = registers || !isTransactional;
@@ -112,7 +112,7 @@ export class TransactionGate {
       .catch((fault: unknown) => this.options.onFault(fault as Error));
   }
 
-  #refusalOfRegistering(registers: boolean): BarnabasError | undefined {
+  #registrationError(registers: boolean): BarnabasError | undefined {
     if (!registers || leadersMayCommit(this.options.image().features)) return undefined;
     return new BarnabasError(
       'UNSUPPORTED_VERSION',
@@ -120,7 +120,7 @@ export class TransactionGate {
     );
   }
 
-  #refusalOfDirect({ sizeInBytes }: BatchHeader, { batches }: Input): BarnabasError | undefined {
+  #directWriteError({ sizeInBytes }: BatchHeader, { batches }: Input): BarnabasError | undefined {
     if (!mayCommitDirectly(this.options.image().features)) {
       return new BarnabasError(
         'UNSUPPORTED_VERSION',

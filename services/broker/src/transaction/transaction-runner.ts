@@ -18,18 +18,18 @@ import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Runner } from '../coordinator/coordinator.js';
 import type { Now, RecordCodec } from '../coordinator/core/coordinator-shard.js';
-import type { WhenSure } from '../runtime/lifecycle.js';
-import { decodeTransactionRecord, encodeTransactionRecord, endingOf } from './core/index.js';
+import type { ConfirmLeadership } from '../runtime/lifecycle.js';
+import { decodeTransactionRecord, encodeTransactionRecord, pendingCompletionOf } from './core/index.js';
 import type {
   EndRequest,
-  Ending,
+  PendingCompletion,
   InitRequest,
   ProducerIdentity,
   TransactionDecision,
   TransactionRecord,
   TransactionShard,
 } from './core/index.js';
-import type { TellParts } from './participants.js';
+import type { NotifyParticipants } from './participants.js';
 import type { TransactionMetrics } from './transaction-metrics.js';
 
 export const TRANSACTION_RECORDS: RecordCodec<TransactionRecord> = {
@@ -43,13 +43,13 @@ export interface TransactionRunnerOptions {
   readonly log: CoordinatorLog;
   readonly leaderEpoch: number;
   readonly commitTimeoutMs: number;
-  readonly tellParts: TellParts;
+  readonly notifyParticipants: NotifyParticipants;
   readonly nextProducerId: () => Promise<number>;
   readonly image: () => MetadataImage;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly metrics: TransactionMetrics;
-  readonly whenSure: WhenSure;
+  readonly confirmLeadership: ConfirmLeadership;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -69,7 +69,7 @@ export class TransactionRunner implements Runner {
     this.#runtime = new CoordinatorRuntime<TransactionShard, TransactionRecord>({
       ...options,
       codec: TRANSACTION_RECORDS,
-      longestPauseMs: LONGEST_PAUSE_MS,
+      maxPauseMs: LONGEST_PAUSE_MS,
       hooks: { written: (records) => this.#written(records) },
     });
   }
@@ -89,7 +89,7 @@ export class TransactionRunner implements Runner {
 
   start(removed: ReadonlyMap<string, TopicImage>): void {
     this.#runtime.start(removed);
-    for (const ending of [...this.shard.endings()]) this.#end(ending);
+    for (const ending of [...this.shard.pendingCompletions()]) this.#end(ending);
   }
 
   metadataChanged(changes: ImageChanges): void {
@@ -116,9 +116,9 @@ export class TransactionRunner implements Runner {
     const deadline = clock.monotonic() + timeoutMs;
     let freshId: number | undefined;
     for (;;) {
-      const answer = await this.request((shard, now) => shard.init(request, freshId, now));
-      if (answer.kind === 'ready') return answer;
-      if (answer.kind === 'needs-id') freshId = await nextProducerId();
+      const response = await this.request((shard, now) => shard.init(request, freshId, now));
+      if (response.kind === 'ready') return response;
+      if (response.kind === 'needs-id') freshId = await nextProducerId();
       else if (!(await this.#settled(request.transactionalId, deadline - clock.monotonic()))) {
         throw new BarnabasError(
           'CONCURRENT_TRANSACTIONS',
@@ -158,19 +158,19 @@ export class TransactionRunner implements Runner {
   #written(records: readonly TransactionRecord[]): void {
     this.options.metrics.wrote(records);
     for (const { transactionalId, value } of records) {
-      const ending = endingOf(transactionalId, value);
+      const ending = pendingCompletionOf(transactionalId, value);
       if (ending !== undefined) this.#end(ending);
     }
   }
 
-  #end(ending: Ending): void {
+  #end(ending: PendingCompletion): void {
     const { transactionalId } = ending;
     if (this.#endings.has(transactionalId)) return;
     const done = deferred<void>();
     done.promise.catch(() => undefined);
     this.#endings.set(transactionalId, done);
     const { logEndOffset } = this.options.log;
-    this.#tell(ending, logEndOffset)
+    this.#notifyParticipants(ending, logEndOffset)
       .catch((error: unknown) => {
         if (!(error instanceof BarnabasError)) this.options.onFault(error as Error);
       })
@@ -181,21 +181,21 @@ export class TransactionRunner implements Runner {
   }
 
   /** Rejects if the shard is stopped. The next coordinator then notifies the remaining participants. */
-  async #tell(ending: Ending, endOffset: number): Promise<void> {
-    const { tellParts, leaderEpoch } = this.options;
+  async #notifyParticipants(ending: PendingCompletion, endOffset: number): Promise<void> {
+    const { notifyParticipants, leaderEpoch } = this.options;
     await this.#whenCommitted(endOffset);
     const kept: internal.GroupTopicPartitions[] = [];
     const keptGroups: string[] = [];
-    let left: Ending | undefined = ending;
+    let left: PendingCompletion | undefined = ending;
     for (let attempt = 1; left !== undefined; attempt++) {
-      const told = await tellParts(left, leaderEpoch);
-      left = told.left;
-      kept.push(...told.kept);
-      keptGroups.push(...told.keptGroups);
+      const reported = await notifyParticipants(left, leaderEpoch);
+      left = reported.left;
+      kept.push(...reported.kept);
+      keptGroups.push(...reported.keptGroups);
       if (this.#runtime.stopped !== undefined) throw this.#runtime.stopped;
       if (left !== undefined) await this.#pause(attempt);
     }
-    this.#runtime.learn((shard, now) => shard.told(ending, { kept, keptGroups }, now));
+    this.#runtime.learn((shard, now) => shard.markNotified(ending, { kept, keptGroups }, now));
   }
 
   async #whenCommitted(endOffset: number): Promise<void> {

@@ -17,7 +17,7 @@ import { fromGroupTopicPartitions } from '../group/core/index.js';
 import type { GroupCoordinator } from '../group/group-coordinator.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
-import { USED_UP_EPOCH, allGroups, allPartitions } from './core/index.js';
+import { EXHAUSTED_EPOCH, allGroups, allPartitions } from './core/index.js';
 import type { ProducerIdentity, TransactionDescription } from './core/index.js';
 import { endParts, writeMarker } from './end-parts.js';
 import { checkPreparedVersion, leadersMayCommit, mayCommitDirectly } from './transaction-coordinator.js';
@@ -53,17 +53,17 @@ export function transactionServices(
   };
   const clients: Handlers<typeof v1.TransactionServiceDefinition> = {
     ...transact,
-    initTransactions: (request) => refusable(NO_PRODUCER, () => init(request, now())),
-    endTransaction: (request) => refusable(NO_PRODUCER, () => end(request, now())),
+    initTransactions: (request) => withErrorInResponse(NO_PRODUCER, () => init(request, now())),
+    endTransaction: (request) => withErrorInResponse(NO_PRODUCER, () => end(request, now())),
     prepareTransaction: (request) =>
-      refusable({ state: '' }, async () => {
+      withErrorInResponse({ state: '' }, async () => {
         const { coordinator } = now();
         const runner = await coordinator.runnerFor(request.transactionalId);
         checkPreparedVersion(coordinator.image.features);
         return { state: await runner.request((shard, at) => shard.prepare(request, at)), error: undefined };
       }),
     completeTransaction: ({ transactionalId, state }) =>
-      refusable<{ committed: boolean | undefined }>({ committed: undefined }, async () => {
+      withErrorInResponse<{ committed: boolean | undefined }>({ committed: undefined }, async () => {
         const runner = await now().coordinator.runnerFor(transactionalId);
         return { committed: await runner.complete(transactionalId, state), error: undefined };
       }),
@@ -74,11 +74,11 @@ export function transactionServices(
     describeProducers: async ({ partitions }) => ({
       partitions: await Promise.all(partitions.slice(0, MAX_PARTITIONS).map((one) => producersOf(one, now()))),
     }),
-    abortTransaction: (request) => refusable({}, () => abort(request, now())),
+    abortTransaction: (request) => withErrorInResponse({}, () => abort(request, now())),
   };
   const brokers: Handlers<typeof internal.TransactionParticipantServiceDefinition> = {
     addToTransaction: (request) =>
-      refusable({}, async () => {
+      withErrorInResponse({}, async () => {
         const runner = await now().coordinator.runnerFor(request.transactionalId);
         const partitions = fromGroupTopicPartitions(request.partitions);
         await runner.request((shard, at, image) => shard.add({ ...request, partitions }, at, image));
@@ -96,14 +96,14 @@ export function transactionServices(
 const NO_PRODUCER: ProducerIdentity = { producerId: -1, producerEpoch: -1 };
 
 /** Returns errors in the response body. Invariant violations are rethrown. */
-async function refusable<T extends object>(
-  refused: T,
-  answer: () => Promise<T & { readonly error: ErrorMessage | undefined }>,
+async function withErrorInResponse<T extends object>(
+  rejected: T,
+  response: () => Promise<T & { readonly error: ErrorMessage | undefined }>,
 ): Promise<T & { error: ErrorMessage | undefined }> {
   try {
-    return await answer();
+    return await response();
   } catch (error) {
-    return { ...refused, error: errorOf(error) };
+    return { ...rejected, error: errorOf(error) };
   }
 }
 
@@ -137,7 +137,7 @@ async function end(
 
 /** The maximum epoch cannot be used to write, so the producer needs a new id. */
 function usable({ producerId, producerEpoch }: ProducerIdentity): ProducerIdentity {
-  return { producerId, producerEpoch: producerEpoch >= USED_UP_EPOCH ? -1 : producerEpoch };
+  return { producerId, producerEpoch: producerEpoch >= EXHAUSTED_EPOCH ? -1 : producerEpoch };
 }
 
 /** A shard that is unavailable is skipped. Its transactions are missing from the response, so the leader asks again. */
@@ -259,7 +259,7 @@ async function abort(
       `Producer ${producerId} has no open transaction in ${at.topic}-${at.partition}`,
     );
   }
-  const producerEpoch = Math.min(USED_UP_EPOCH, producer.producerEpoch + 1);
+  const producerEpoch = Math.min(EXHAUSTED_EPOCH, producer.producerEpoch + 1);
   await writeMarker(driver, partition, clock, { producerId, producerEpoch, committed: false, coordinatorEpoch: -1 });
   return { error: undefined };
 }

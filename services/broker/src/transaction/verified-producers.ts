@@ -21,7 +21,7 @@ interface Verified {
   readonly sinceMs: number;
 }
 
-type Place = Pick<ReplicaPartition, 'topicId' | 'partition' | 'leaderEpoch'>;
+type PartitionInEpoch = Pick<ReplicaPartition, 'topicId' | 'partition' | 'leaderEpoch'>;
 
 export class VerifiedProducers {
   /** Ordered by verification time, oldest first. */
@@ -37,7 +37,7 @@ export class VerifiedProducers {
     return this.#verified.size;
   }
 
-  add(partition: Place, producer: ProducerInEpoch): void {
+  add(partition: PartitionInEpoch, producer: ProducerInEpoch): void {
     const key = keyOf(partition, producer);
     const { producerEpoch } = producer;
     const { leaderEpoch } = partition;
@@ -45,7 +45,7 @@ export class VerifiedProducers {
     this.#verified.set(key, { producerEpoch, leaderEpoch, sinceMs: this.clock.monotonic() });
   }
 
-  has(partition: Place, producer: ProducerInEpoch): boolean {
+  has(partition: PartitionInEpoch, producer: ProducerInEpoch): boolean {
     const since = this.clock.monotonic() - this.forMs;
     for (const [key, { sinceMs }] of this.#verified) {
       if (sinceMs > since) break;
@@ -56,6 +56,6 @@ export class VerifiedProducers {
   }
 }
 
-function keyOf({ topicId, partition }: Place, { producerId }: ProducerInEpoch): string {
+function keyOf({ topicId, partition }: PartitionInEpoch, { producerId }: ProducerInEpoch): string {
   return `${topicId}/${partition}/${producerId}`;
 }

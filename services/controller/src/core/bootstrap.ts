@@ -14,7 +14,7 @@ import {
 } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
-import { Plan, answer } from './decision.js';
+import { Plan, reply } from './decision.js';
 import type { Decision } from './decision.js';
 
 const { ConfigRecordResourceType } = internal;
@@ -34,7 +34,7 @@ export function bootstrapCluster(
   clusterId: string,
   firstUsers: readonly FirstUser[] = [],
 ): Decision<void> {
-  if (image.clusterId !== '') return answer(undefined);
+  if (image.clusterId !== '') return reply(undefined);
   const plan = new Plan(image);
   plan.add([
     { record: { $case: 'clusterId', clusterId: { clusterId } } },

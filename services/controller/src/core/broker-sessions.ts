@@ -76,7 +76,7 @@ export class BrokerSessions {
    * Extends every session to at least half a timeout from now. Called after the controller's own process stalled, when
    * missed heartbeats are not the brokers' fault.
    */
-  forgive(nowMs: number): void {
+  extendSessions(nowMs: number): void {
     for (const session of this.#sessions.values()) {
       session.deadlineMs = Math.max(session.deadlineMs, nowMs + this.timeoutMs / 2);
     }
@@ -88,7 +88,7 @@ export class BrokerSessions {
   }
 
   /** Whether all other unfenced brokers have applied the offset at which they take over its leaderships. */
-  othersTookOver(image: MetadataImage, leaving: BrokerImage, nowMs: number): boolean {
+  hasHandedOverLeadership(image: MetadataImage, leaving: BrokerImage, nowMs: number): boolean {
     const { shutdownOffset } = this.#sessionOf(leaving, nowMs);
     if (shutdownOffset === undefined) return false;
     return [...image.brokers.values()]

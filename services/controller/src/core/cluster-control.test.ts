@@ -232,7 +232,7 @@ test('a new controller gives every broker a whole session, also one that stood s
   expect(core.expire()).toEqual([]);
   expect(core.sessions.nextDeadline(core.image, core.now)).toBe(core.now + SESSION_TIMEOUT_MS);
   core.now += SESSION_TIMEOUT_MS * 3;
-  core.sessions.forgive(core.now);
+  core.sessions.extendSessions(core.now);
   expect(core.expire()).toEqual([]);
   core.now += SESSION_TIMEOUT_MS / 2;
   expect(core.expire()).toEqual([1]);

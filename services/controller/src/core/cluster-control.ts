@@ -20,9 +20,9 @@ import type { BrokerImage, EndpointImage, MetadataImage } from '@barnabas/metada
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import type { BrokerSessions } from './broker-sessions.js';
-import { serves } from './broker-standing.js';
+import { serves } from './broker-states.js';
 import { checkRegistration } from './broker-registration.js';
-import { Plan, answer } from './decision.js';
+import { Plan, reply } from './decision.js';
 import type { Decision } from './decision.js';
 import { DiskGenerations } from './disk-generations.js';
 import { isRolledBack, skipAhead } from './metadata-rollback.js';
@@ -53,15 +53,15 @@ export class ClusterControl {
     const known = { clusterId: image.clusterId, ...(diskGeneration === undefined ? {} : { diskGeneration }) };
     if (existing !== undefined) {
       // A retry: the response to an earlier attempt was lost.
-      if (isSameDisk && isSame(existing, request)) return answer({ brokerEpoch: existing.epoch, ...known });
-      this.#refuseDuplicate(existing, request, nowMs);
+      if (isSameDisk && isSame(existing, request)) return reply({ brokerEpoch: existing.epoch, ...known });
+      this.#rejectDuplicate(existing, request, nowMs);
     }
     const plan = new Plan(image);
     const { brokerId, incarnationId, rack, endpoints, features, flushIntervalMessages } = request;
     const brokerEpoch = plan.nextOffset;
     const { logDirectoryId, machine, seen } = request;
-    const says = { endpoints, rack, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
-    const registerBroker = { brokerId, incarnationId, brokerEpoch, fenced: true, ...says };
+    const registration = { endpoints, rack, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
+    const registerBroker = { brokerId, incarnationId, brokerEpoch, fenced: true, ...registration };
     plan.add([{ record: { $case: 'registerBroker', registerBroker } }]);
     if (existing !== undefined) this.#restarted(plan, existing, request);
     if (seen === undefined || !isRolledBack(image, brokerId, seen)) return plan.decide({ brokerEpoch, ...known });
@@ -101,7 +101,7 @@ export class ClusterControl {
     if (broker.inControlledShutdown && !broker.fenced) return this.#leaving(image, broker, caughtUp, nowMs);
     if (broker.fenced) {
       const shouldShutDown = request.wantShutDown;
-      if (request.wantFence || shouldShutDown || !caughtUp) return answer({ caughtUp, fenced: true, shouldShutDown });
+      if (request.wantFence || shouldShutDown || !caughtUp) return reply({ caughtUp, fenced: true, shouldShutDown });
       return this.#unfence(image, broker);
     }
     if (request.wantShutDown) return this.#beginShutdown(image, broker, caughtUp);
@@ -112,7 +112,7 @@ export class ClusterControl {
     }
     const response = { caughtUp, fenced: false, shouldShutDown: false };
     if (this.#generations.isDueForRecord(broker)) return this.#recordGeneration(image, broker, response);
-    return this.full.isAnyOf(broker.id) ? this.#handOver(image, broker, response) : answer(response);
+    return this.full.isAnyOf(broker.id) ? this.#handOver(image, broker, response) : reply(response);
   }
 
   /** Fences the brokers whose sessions have expired and updates all their partitions. */
@@ -133,7 +133,7 @@ export class ClusterControl {
     return plan.decide(undefined);
   }
 
-  #refuseDuplicate(existing: BrokerImage, request: internal.RegisterBrokerRequest, nowMs: number): void {
+  #rejectDuplicate(existing: BrokerImage, request: internal.RegisterBrokerRequest, nowMs: number): void {
     // Two processes cannot bind the same address. A new incarnation with the same endpoints therefore proves that the
     // previous one is dead, and need not wait for its session to expire.
     const isElsewhere = !sameEndpoints(existing.endpoints, request.endpoints);
@@ -192,8 +192,8 @@ export class ClusterControl {
     caughtUp: boolean,
     nowMs: number,
   ): Decision<internal.BrokerHeartbeatResponse> {
-    if (!this.sessions.othersTookOver(image, broker, nowMs)) {
-      return answer({ caughtUp, fenced: false, shouldShutDown: false });
+    if (!this.sessions.hasHandedOverLeadership(image, broker, nowMs)) {
+      return reply({ caughtUp, fenced: false, shouldShutDown: false });
     }
     const plan = new Plan(image);
     this.#fence(plan, broker);
@@ -241,8 +241,8 @@ export class ClusterControl {
     this.#reelect(plan, ({ leader, isr }) => ids.includes(leader) || isr.some((id) => ids.includes(id)));
   }
 
-  #reelect(plan: Plan, concerns: Parameters<typeof reelect>[2]): void {
-    reelect(plan, this.settings.defaults, concerns, this.full);
+  #reelect(plan: Plan, affects: Parameters<typeof reelect>[2]): void {
+    reelect(plan, this.settings.defaults, affects, this.full);
   }
 
   #recordGeneration<T>(image: MetadataImage, broker: BrokerImage, response: T): Decision<T> {

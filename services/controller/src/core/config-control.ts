@@ -23,7 +23,7 @@ import {
 import type { ConfigResource, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { planConfigChange } from './config-effects.js';
-import { Plan, answer, refusal } from './decision.js';
+import { Plan, reply, rejection } from './decision.js';
 import type { Decision } from './decision.js';
 import { MAX_CONFIG_RESOURCES_PER_REQUEST, MAX_CONFIG_VALUE_LENGTH } from './limits.js';
 import { checkLink } from './mirror-control.js';
@@ -71,10 +71,10 @@ export function alterConfigs(
       planConfigChange(plan, changed, records, defaults);
       return { resource, error: undefined };
     } catch (error) {
-      return { resource, error: refusal(error) };
+      return { resource, error: rejection(error) };
     }
   });
-  return request.validateOnly ? answer(results) : plan.decide(results);
+  return request.validateOnly ? reply(results) : plan.decide(results);
 }
 
 function changesOf(records: readonly internal.MetadataRecord[]): Record<string, string | undefined> {

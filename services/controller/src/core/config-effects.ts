@@ -28,12 +28,12 @@ export function planConfigChange(
   plan.add(records);
   if (!keys.has('unclean.leader.election.enable')) return;
   changePartitions(plan, defaults, ({ topic, partition }) =>
-    partition.leader === NO_LEADER && concerns(resource, topic) ? {} : undefined,
+    partition.leader === NO_LEADER && affects(resource, topic) ? {} : undefined,
   );
 }
 
 /** Elections ignore per-broker overrides. Such a value applies only to the leaders on that broker. */
-function concerns({ type, name }: ConfigResource, topic: TopicImage): boolean {
+function affects({ type, name }: ConfigResource, topic: TopicImage): boolean {
   return type === 'topic' ? topic.name === name : name === '';
 }
 

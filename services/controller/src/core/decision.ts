@@ -19,12 +19,12 @@ export interface Decision<R> {
 }
 
 /** Returns a decision that has a response and no records. */
-export function answer<R>(response: R): Decision<R> {
+export function reply<R>(response: R): Decision<R> {
   return { units: [], response };
 }
 
 /** Converts a typed error to the result for one item of a request. Any other error is a bug and is rethrown. */
-export function refusal(error: unknown): v1.Error {
+export function rejection(error: unknown): v1.Error {
   if (error instanceof BarnabasError) return errorToProto(error);
   throw error;
 }

@@ -11,8 +11,8 @@ import type { BrokerImage, ConfiguredBroker, MetadataImage, PartitionImage } fro
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import type { BrokerSessions } from './broker-sessions.js';
-import { isUp } from './broker-standing.js';
-import { Plan, refusal } from './decision.js';
+import { isUp } from './broker-states.js';
+import { Plan, rejection } from './decision.js';
 import type { Decision, Unit } from './decision.js';
 import { PartitionElections, checkReplicationServed } from './leader-election.js';
 import { targetOf } from './partition-change.js';
@@ -61,7 +61,7 @@ export function cancelDecommission(
         const record = cancellation(elections, { topic, number, partition });
         if (record !== undefined) units.push([record]);
       } catch (error) {
-        stuck.push({ topic: topic.name, partition: number, error: refusal(error) });
+        stuck.push({ topic: topic.name, partition: number, error: rejection(error) });
       }
     }
   }
@@ -114,11 +114,11 @@ function moveAway(
       if (leaving.length === 0) continue;
       try {
         const target = mover.move(targetOf(partition), leaving);
-        if (target === undefined) throw nowhere(brokerId, targetOf(partition));
+        if (target === undefined) throw noTargetBroker(brokerId, targetOf(partition));
         const record = beginReassignment(elections, { topic, number, partition }, target);
         if (record !== undefined) units.push([record]);
       } catch (error) {
-        stuck.push({ topic: topic.name, partition: number, error: refusal(error) });
+        stuck.push({ topic: topic.name, partition: number, error: rejection(error) });
       }
     }
   }
@@ -127,14 +127,18 @@ function moveAway(
 }
 
 /** Returns the brokers to replace in a partition's target: this broker, or replacements for it that are now down. */
-function leavingOf(partition: PartitionImage, brokerId: number, { standings }: PartitionElections): readonly number[] {
+function leavingOf(
+  partition: PartitionImage,
+  brokerId: number,
+  { brokerStates }: PartitionElections,
+): readonly number[] {
   const target = targetOf(partition);
   if (target.includes(brokerId)) return [brokerId];
   if (!partition.removingReplicas.includes(brokerId)) return [];
-  return partition.addingReplicas.filter((id) => !standings.isUp(id));
+  return partition.addingReplicas.filter((id) => !brokerStates.isUp(id));
 }
 
-function nowhere(brokerId: number, target: readonly number[]): BarnabasError {
+function noTargetBroker(brokerId: number, target: readonly number[]): BarnabasError {
   return new BarnabasError(
     'INVALID_REPLICA_ASSIGNMENT',
     `Cannot move the replica off broker ${brokerId}: apart from brokers ${[...target].sort((a, b) => a - b).join(', ')}, every broker is unavailable or being decommissioned. Add a broker, or lower the replication factor.`,

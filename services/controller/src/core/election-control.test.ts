@@ -76,11 +76,11 @@ describe('leaderships go back by themselves', () => {
   test('when a broker lacks more than its share', () => {
     core.writeTopic('a', ...Array.from({ length: 20 }, () => [1, 2]));
     for (const partition of [0, 1]) setPartition('a', partition, 2, [1, 2]);
-    expect(rebalance()).toEqual({ moved: 0, isMore: false });
+    expect(rebalance()).toEqual({ moved: 0, hasMore: false });
     setPartition('a', 2, 2, [1, 2]);
-    expect(rebalance()).toEqual({ moved: 3, isMore: false });
+    expect(rebalance()).toEqual({ moved: 3, hasMore: false });
     expect(new Set(leaders())).toEqual(new Set([1]));
-    expect(rebalance()).toEqual({ moved: 0, isMore: false });
+    expect(rebalance()).toEqual({ moved: 0, hasMore: false });
   });
 
   test('not to brokers that cannot take them, nor in a reassignment', () => {
@@ -94,7 +94,7 @@ describe('leaderships go back by themselves', () => {
       record: { $case: 'partitionChange', partitionChange: { topicId: 'id of a', partition: 2, ...lists } },
     });
     const { image } = core;
-    expect(rebalance()).toEqual({ moved: 0, isMore: false });
+    expect(rebalance()).toEqual({ moved: 0, hasMore: false });
     expect(core.image).toBe(image);
   });
 
@@ -102,16 +102,16 @@ describe('leaderships go back by themselves', () => {
     core.writeTopic('a', [1, 2], [1, 2]);
     setPartition('a', 0, 2, [1, 2]);
     setPartition('a', 1, 2, [2]);
-    expect(rebalance()).toEqual({ moved: 0, isMore: false });
+    expect(rebalance()).toEqual({ moved: 0, hasMore: false });
     setPartition('a', 1, 2, [1, 2]);
-    expect(rebalance()).toEqual({ moved: 2, isMore: false });
+    expect(rebalance()).toEqual({ moved: 2, hasMore: false });
   });
 
   test('so many in one decision, the rest in the next', () => {
     core.writeTopic('a', ...Array.from({ length: MAX_REBALANCED_LEADERS + 5 }, () => [1, 2]));
     for (const partition of leaders()?.keys() ?? []) setPartition('a', partition, 2, [1, 2]);
-    expect(rebalance()).toEqual({ moved: MAX_REBALANCED_LEADERS, isMore: true });
+    expect(rebalance()).toEqual({ moved: MAX_REBALANCED_LEADERS, hasMore: true });
     // 5 of 1,005 are less than a tenth: they wait for the next time that the broker lacks its share.
-    expect(rebalance()).toEqual({ moved: 0, isMore: false });
+    expect(rebalance()).toEqual({ moved: 0, hasMore: false });
   });
 });

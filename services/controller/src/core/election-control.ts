@@ -13,7 +13,7 @@ import { NO_LEADER } from '@barnabas/metadata';
 import type { ConfiguredBroker, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
-import { Plan, refusal } from './decision.js';
+import { Plan, rejection } from './decision.js';
 import type { Decision, Unit } from './decision.js';
 import type { FullReplicas } from './full-replicas.js';
 import { PartitionElections } from './leader-election.js';
@@ -37,12 +37,12 @@ export function electLeaders(
       units.push([elect(elections, partitionNamed(image, topic, partition))]);
       return { topic, partition, error: undefined, notable: true };
     } catch (error) {
-      const notable = !(error instanceof BarnabasError && error.errorName === 'ELECTION_NOT_NEEDED');
-      return { topic, partition, error: refusal(error), notable };
+      const isReportable = !(error instanceof BarnabasError && error.errorName === 'ELECTION_NOT_NEEDED');
+      return { topic, partition, error: rejection(error), notable: isReportable };
     }
   });
   plan.addAll(units);
-  const wanted = request.topics.length > 0 ? outcomes : outcomes.filter(({ notable }) => notable);
+  const wanted = request.topics.length > 0 ? outcomes : outcomes.filter(({ notable: isReportable }) => isReportable);
   const results = wanted.map(({ topic, partition, error }): v1.ElectLeadersResult => {
     const leader = plan.image.topics.named(topic)?.partitions[partition]?.leader ?? NO_LEADER;
     return { topic, partition, leader, error };
@@ -88,8 +88,8 @@ function electUnclean(elections: PartitionElections, at: PartitionAt): internal.
   );
 }
 
-function notNeeded(why: string): BarnabasError {
-  return new BarnabasError('ELECTION_NOT_NEEDED', `No election is needed: ${why}`);
+function notNeeded(reason: string): BarnabasError {
+  return new BarnabasError('ELECTION_NOT_NEEDED', `No election is needed: ${reason}`);
 }
 
 /** Maximum leaderships moved per decision, so that a returning broker does not take its whole load at once. */
@@ -98,7 +98,7 @@ export const MAX_REBALANCED_LEADERS = 1_000;
 export interface Rebalance {
   readonly moved: number;
   /** Whether more leaderships remain to be moved. */
-  readonly isMore: boolean;
+  readonly hasMore: boolean;
 }
 
 /**
@@ -115,21 +115,21 @@ export function rebalanceLeaders(
   const elections = new PartitionElections(image, settings.defaults, full);
   const lacking = imbalancedBrokers(image, settings.leaderImbalancePercentage);
   const units: Unit[] = [];
-  let isMore = false;
+  let hasMore = false;
   for (const topic of image.topics.values()) {
     for (const [number, partition] of topic.partitions.entries()) {
       const [preferred] = partition.replicas;
       if (preferred === undefined || !lacking.has(preferred) || isReassigning(partition)) continue;
       if (!elections.canTakeOver({ topic, number, partition })) continue;
-      isMore = units.length >= MAX_REBALANCED_LEADERS;
-      if (isMore) break;
+      hasMore = units.length >= MAX_REBALANCED_LEADERS;
+      if (hasMore) break;
       const record = elections.change({ topic, number, partition }, { election: 'preferred' });
       if (record !== undefined) units.push([record]);
     }
-    if (isMore) break;
+    if (hasMore) break;
   }
   plan.addAll(units);
-  return plan.decide({ moved: units.length, isMore });
+  return plan.decide({ moved: units.length, hasMore });
 }
 
 function imbalancedBrokers(image: MetadataImage, percentage: number): ReadonlySet<number> {

@@ -27,7 +27,7 @@ import {
 import type { FeatureRangeImage, MetadataImage, PartitionImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
-import { Plan, answer } from './decision.js';
+import { Plan, reply } from './decision.js';
 import type { Decision } from './decision.js';
 import { MAX_FEATURES } from './limits.js';
 
@@ -62,7 +62,7 @@ export function updateFeatures(
     checkBrokers(image, name, level);
     records.push({ record: { $case: 'featureLevel', featureLevel: { name, level } } });
   }
-  if (request.validateOnly) return answer(undefined);
+  if (request.validateOnly) return reply(undefined);
   const plan = new Plan(image);
   // A single unit makes the update atomic.
   plan.add(records);
@@ -99,13 +99,13 @@ function checkDirection(image: MetadataImage, { name, level, allowDowngrade }: v
     throw failed(`Cannot downgrade ${name}: groups may have records that earlier releases cannot read`);
   }
   if (name !== METADATA_VERSION) return;
-  const obstacle =
+  const blocker =
     callersIn(image, level) ??
     mirrorsIn(image, level) ??
     usersIn(image, level) ??
     (level < REPLICATION_METADATA_VERSION ? replicationIn(image) : undefined);
-  if (obstacle === undefined) return;
-  throw failed(`${name} ${level} cannot represent the current metadata: ${obstacle}`);
+  if (blocker === undefined) return;
+  throw failed(`${name} ${level} cannot represent the current metadata: ${blocker}`);
 }
 
 function callersIn({ configs }: MetadataImage, level: number): string | undefined {

@@ -13,14 +13,14 @@ interface Lease {
   readonly set: string;
   readonly address: internal.GatewayAddress;
   readonly isLeaving: boolean;
-  readonly heardAtMs: number;
+  readonly lastHeartbeatMs: number;
 }
 
 export class GatewayLeases {
   /** Keyed by incarnation id. */
   readonly #leases = new Map<string, Lease>();
-  #heardAtMs = Number.NEGATIVE_INFINITY;
-  #listensSinceMs = 0;
+  #lastHeartbeatMs = Number.NEGATIVE_INFINITY;
+  #listeningSinceMs = 0;
 
   /** Throws INVALID_REQUEST. */
   heard(request: internal.GatewayHeartbeatRequest, nowMs: number): internal.GatewayHeartbeatResponse {
@@ -29,23 +29,23 @@ export class GatewayLeases {
       throw new BarnabasError('INVALID_REQUEST', 'A gateway must specify its incarnation, host and port');
     }
     // If all gateways were silent, this controller may have been inactive, stalled or partitioned.
-    if (nowMs - this.#heardAtMs > GATEWAY_LEASE_MS / 2) this.#listensSinceMs = nowMs;
-    this.#heardAtMs = nowMs;
+    if (nowMs - this.#lastHeartbeatMs > GATEWAY_LEASE_MS / 2) this.#listeningSinceMs = nowMs;
+    this.#lastHeartbeatMs = nowMs;
     // A heartbeat that timed out on the gateway may arrive after its final, leaving heartbeat.
     const isLeaving = leaving || this.#leases.get(incarnationId)?.isLeaving === true;
-    this.#leases.set(incarnationId, { set, address, isLeaving, heardAtMs: nowMs });
+    this.#leases.set(incarnationId, { set, address, isLeaving, lastHeartbeatMs: nowMs });
 
     const byAddress = new Map<string, Lease>();
     for (const [id, lease] of this.#leases) {
-      const place = `${lease.address.host}:${lease.address.port}`;
-      if (nowMs - lease.heardAtMs > GATEWAY_LEASE_MS) this.#leases.delete(id);
-      else if (lease.set === set && byAddress.get(place)?.isLeaving !== false) byAddress.set(place, lease);
+      const hostPort = `${lease.address.host}:${lease.address.port}`;
+      if (nowMs - lease.lastHeartbeatMs > GATEWAY_LEASE_MS) this.#leases.delete(id);
+      else if (lease.set === set && byAddress.get(hostPort)?.isLeaving !== false) byAddress.set(hostPort, lease);
     }
     const leases = [...byAddress.values()];
     return {
       alive: leases.filter((lease) => !lease.isLeaving).map((lease) => lease.address),
       leaving: leases.filter((lease) => lease.isLeaving).map((lease) => lease.address),
-      partial: nowMs - this.#listensSinceMs < GATEWAY_LEASE_MS,
+      partial: nowMs - this.#listeningSinceMs < GATEWAY_LEASE_MS,
     };
   }
 }

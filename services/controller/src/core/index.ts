@@ -1,6 +1,6 @@
 export * from './bootstrap.js';
 export * from './broker-sessions.js';
-export * from './broker-standing.js';
+export * from './broker-states.js';
 export * from './cluster-control.js';
 export * from './config-control.js';
 export * from './decision.js';

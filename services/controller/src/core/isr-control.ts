@@ -22,8 +22,8 @@ import { NO_LEADER } from '@barnabas/metadata';
 import type { BrokerImage, ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
-import { serves } from './broker-standing.js';
-import { Plan, refusal } from './decision.js';
+import { serves } from './broker-states.js';
+import { Plan, rejection } from './decision.js';
 import type { Decision, Unit } from './decision.js';
 import { PartitionElections, checkReplicationServed } from './leader-election.js';
 import type { PartitionAt } from './leader-election.js';
@@ -51,10 +51,10 @@ export function alterPartitions(
       const at = existing(image, entry);
       checkEntry(image, broker, entry, at.partition);
       const record = elections.change(at, { isr: entry.isr.map(({ brokerId }) => brokerId) });
-      units.push([record ?? affirmation(at)]);
+      units.push([record ?? epochBumpRecord(at)]);
       return undefined;
     } catch (error) {
-      return refusal(error);
+      return rejection(error);
     }
   });
   // The units can be added together: each partition appears once, so no change depends on another.
@@ -107,7 +107,7 @@ function offlineEvent({ id }: BrokerImage, { lost }: internal.OfflineReplica): P
  * Returns a record that keeps the ISR and bumps the partition epoch. This fences any earlier request that is still in
  * flight, which may be the leader's intent (replication.md, race 8).
  */
-function affirmation({ topic, number, partition }: PartitionAt): internal.MetadataRecord {
+function epochBumpRecord({ topic, number, partition }: PartitionAt): internal.MetadataRecord {
   const partitionChange = { topicId: topic.id, partition: number, isr: { ids: [...partition.isr] } };
   return { record: { $case: 'partitionChange', partitionChange } };
 }
@@ -179,22 +179,22 @@ function checkMembers(sender: BrokerImage, isr: readonly internal.IsrMember[], {
   if (ids.size < isr.length) throw new BarnabasError('INVALID_REQUEST', 'The ISR contains a duplicate broker');
   if (!ids.has(sender.id))
     throw new BarnabasError('INVALID_REQUEST', 'The ISR must contain the leader that proposes it');
-  const stranger = isr.find(({ brokerId }) => !replicas.includes(brokerId));
-  if (stranger === undefined) return;
+  const nonReplica = isr.find(({ brokerId }) => !replicas.includes(brokerId));
+  if (nonReplica === undefined) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `Broker ${stranger.brokerId} in the ISR is not a replica of the partition`,
+    `Broker ${nonReplica.brokerId} in the ISR is not a replica of the partition`,
   );
 }
 
 /** Throws INELIGIBLE_REPLICA. */
 function checkEligible(image: MetadataImage, member: internal.IsrMember, partition: PartitionImage): void {
   const broker = image.brokers.get(member.brokerId);
-  const why = ineligibility(broker, member, partition);
-  if (why !== undefined) {
+  const reason = ineligibility(broker, member, partition);
+  if (reason !== undefined) {
     throw new BarnabasError(
       'INELIGIBLE_REPLICA',
-      `Broker ${member.brokerId} is not eligible for the ISR because it ${why}`,
+      `Broker ${member.brokerId} is not eligible for the ISR because it ${reason}`,
     );
   }
 }
@@ -220,19 +220,19 @@ function ineligibility(
 function resultOf(
   image: MetadataImage,
   { topicId, partition: number, leaderEpoch }: internal.AlterPartitionEntry,
-  refused: v1.Error | undefined,
+  rejected: v1.Error | undefined,
 ): internal.AlterPartitionResult {
   const partition = image.topics.partition(topicId, number);
-  const { leader, leaderEpoch: epoch, partitionEpoch } = partition ?? NOWHERE;
+  const { leader, leaderEpoch: epoch, partitionEpoch } = partition ?? NO_PARTITION_STATE;
   const isr = [...(partition?.isr ?? [])];
   const eligibleLeaderReplicas = [...(partition?.eligibleLeaderReplicas ?? [])];
-  const moved = refused === undefined && epoch !== leaderEpoch;
-  const error = moved ? refusal(newLeader(leader, epoch)) : refused;
+  const moved = rejected === undefined && epoch !== leaderEpoch;
+  const error = moved ? rejection(newLeader(leader, epoch)) : rejected;
   const state = { leader, leaderEpoch: epoch, isr, partitionEpoch, eligibleLeaderReplicas };
   return { topicId, partition: number, error, ...state };
 }
 
-const NOWHERE = { leader: -1, leaderEpoch: -1, partitionEpoch: -1 };
+const NO_PARTITION_STATE = { leader: -1, leaderEpoch: -1, partitionEpoch: -1 };
 
 function newLeader(leader: number, epoch: number): BarnabasError {
   return new BarnabasError(

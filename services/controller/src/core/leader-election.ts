@@ -6,8 +6,8 @@ import { METADATA_VERSION, REPLICATION_METADATA_VERSION } from '@barnabas/metada
 import type { ConfiguredBroker, MetadataImage, PartitionImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
-import { standingsOf } from './broker-standing.js';
-import type { Standings } from './broker-standing.js';
+import { brokerStatesOf } from './broker-states.js';
+import type { BrokerStates } from './broker-states.js';
 import type { Plan, Unit } from './decision.js';
 import type { FullReplicas } from './full-replicas.js';
 import { changePartition, changeRecord } from './partition-change.js';
@@ -37,7 +37,7 @@ export function checkReplicationServed(image: MetadataImage): void {
 
 /** Computes changes to the partitions of one image, caching the lookups that they share. */
 export class PartitionElections {
-  readonly standings: Standings;
+  readonly brokerStates: BrokerStates;
   readonly #rules = new Map<string, TopicRules>();
   readonly #remembersLeaders: boolean;
 
@@ -46,7 +46,7 @@ export class PartitionElections {
     private readonly defaults: ConfiguredBroker,
     private readonly full?: FullReplicas,
   ) {
-    this.standings = standingsOf(image);
+    this.brokerStates = brokerStatesOf(image);
     this.#remembersLeaders = isReplicationServed(image);
   }
 
@@ -63,14 +63,14 @@ export class PartitionElections {
     const { replicas, isr, leader, offlineReplicas } = partition;
     const [preferred] = replicas;
     if (preferred === undefined || preferred === leader || this.full?.has(preferred, topic.id, number)) return false;
-    return isr.includes(preferred) && this.standings.serves(preferred) && !offlineReplicas.includes(preferred);
+    return isr.includes(preferred) && this.brokerStates.serves(preferred) && !offlineReplicas.includes(preferred);
   }
 
   /** Returns the record that results from the event, or undefined if nothing changes. */
   change({ topic, number, partition }: PartitionAt, event: PartitionEvent): internal.MetadataRecord | undefined {
-    const { standings, full } = this;
+    const { brokerStates, full } = this;
     const surroundings = {
-      standings,
+      brokerStates,
       rules: this.rulesOf(topic),
       remembersLeaders: this.#remembersLeaders,
       ...(full && { isFull: (id: number) => full.has(id, topic.id, number) }),
@@ -104,12 +104,12 @@ export function changePartitions(
   plan.addAll(units);
 }
 
-/** Re-evaluates the partitions selected by `concerns` after brokers have joined or left. */
+/** Re-evaluates the partitions selected by `affects` after brokers have joined or left. */
 export function reelect(
   plan: Plan,
   defaults: ConfiguredBroker,
-  concerns: (partition: PartitionImage, at: PartitionAt) => boolean,
+  affects: (partition: PartitionImage, at: PartitionAt) => boolean,
   full?: FullReplicas,
 ): void {
-  changePartitions(plan, defaults, (at) => (concerns(at.partition, at) ? {} : undefined), full);
+  changePartitions(plan, defaults, (at) => (affects(at.partition, at) ? {} : undefined), full);
 }

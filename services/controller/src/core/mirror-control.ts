@@ -31,7 +31,7 @@ import type {
 } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
-import { Plan, refusal } from './decision.js';
+import { Plan, rejection } from './decision.js';
 import type { Decision } from './decision.js';
 
 /** Throws UNSUPPORTED_VERSION. */
@@ -84,7 +84,7 @@ export function alterMirrors(
       plan.add(change(topic, link, image));
       return { topic: name, error: undefined };
     } catch (error) {
-      return { topic: name, error: refusal(error) };
+      return { topic: name, error: rejection(error) };
     }
   });
   return plan.decide(results);

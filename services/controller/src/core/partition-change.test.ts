@@ -20,7 +20,7 @@ function state(change: Partial<PartitionState>): PartitionState {
 function after(partition: PartitionState, event: PartitionEvent, world: World): PartitionChange {
   const { up, leaving = [], minIsr = 1, unclean = false } = world;
   return changePartition(partition, event, {
-    standings: { isUp: (id) => up.includes(id), serves: (id) => up.includes(id) && !leaving.includes(id) },
+    brokerStates: { isUp: (id) => up.includes(id), serves: (id) => up.includes(id) && !leaving.includes(id) },
     rules: { minIsr: (replicas) => Math.min(minIsr, replicas), isUncleanAllowed: () => unclean },
     remembersLeaders: true,
   });

@@ -38,7 +38,7 @@ import { assert } from '@barnabas/common';
 import { NO_LEADER, lostReplicaMessages } from '@barnabas/metadata';
 import type { LostReplicaImage, PartitionImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
-import type { Standings } from './broker-standing.js';
+import type { BrokerStates } from './broker-states.js';
 import type { PartitionRules } from './topic-rules.js';
 
 /** All replicas, and those that a reassignment is adding and removing, as in PartitionImage. */
@@ -65,8 +65,8 @@ export interface PartitionEvent {
   readonly election?: 'preferred' | 'unclean';
 }
 
-export interface PartitionSurroundings {
-  readonly standings: Standings;
+export interface PartitionContext {
+  readonly brokerStates: BrokerStates;
   readonly rules: PartitionRules;
   /** Whether metadata.version supports recording the last known leader. */
   readonly remembersLeaders: boolean;
@@ -92,7 +92,7 @@ export function isReassigning({ addingReplicas, removingReplicas }: Assignment):
 export function changePartition(
   partition: PartitionState,
   event: PartitionEvent,
-  surroundings: PartitionSurroundings,
+  surroundings: PartitionContext,
 ): PartitionChange {
   const transition = new Transition(partition, event, surroundings);
   const next = transition.next();
@@ -130,7 +130,7 @@ class Transition {
   constructor(
     private readonly partition: PartitionState,
     private readonly event: PartitionEvent,
-    private readonly surroundings: PartitionSurroundings,
+    private readonly context: PartitionContext,
   ) {
     const ids = [event.mayMissRecords, event.offline, event.lost?.brokerId];
     this.#suspect = new Set(ids.filter((id) => id !== undefined));
@@ -148,15 +148,15 @@ class Transition {
       return completed.leader === NO_LEADER ? settled : completed;
     }
     // A replica just elected from outside the ISR may be the entire target.
-    return isComplete(settled.isr) ? new Transition(settled, {}, this.surroundings).next() : settled;
+    return isComplete(settled.isr) ? new Transition(settled, {}, this.context).next() : settled;
   }
 
   #settle(assignment: Assignment): PartitionState {
     const { replicas, addingReplicas, removingReplicas } = assignment;
-    const minIsr = this.surroundings.rules.minIsr(replicas.length);
+    const minIsr = this.context.rules.minIsr(replicas.length);
     const { isr, leader, clean, accepted } = this.#elect(assignment, minIsr);
     const lostReplicas = this.#lost().filter(({ brokerId }) => isr.includes(brokerId));
-    const cannotBeUsed = (id: number) =>
+    const isUnusable = (id: number) =>
       this.#isOffline(id) && id !== accepted && (this.#isKnownOffline(id) || lostReplicas.some(isOf(id)));
     return {
       replicas,
@@ -164,7 +164,7 @@ class Transition {
       removingReplicas,
       isr,
       leader,
-      offlineReplicas: this.#inOrder(replicas).filter(cannotBeUsed),
+      offlineReplicas: this.#inOrder(replicas).filter(isUnusable),
       eligibleLeaderReplicas: clean ? this.#eligible(replicas, isr, minIsr) : [],
       lastKnownElr: leader === NO_LEADER ? this.#lastLeader().filter((id) => replicas.includes(id)) : [],
       ...(lostReplicas.length === 0 ? {} : { lostReplicas }),
@@ -173,25 +173,25 @@ class Transition {
 
   #elect(assignment: Assignment, minIsr: number): Elected {
     const { replicas } = assignment;
-    const { standings, rules } = this.surroundings;
+    const { brokerStates, rules } = this.context;
     const running = this.#inSync(assignment);
-    const serving = running.filter((id) => standings.serves(id));
+    const serving = running.filter((id) => brokerStates.serves(id));
     const isr = serving.length >= minIsr ? serving : running;
     const leader = this.#leaderWithin(replicas, isr, this.#withRoom(serving, minIsr));
     if (leader !== undefined) return { isr, leader, clean: true };
 
-    const canLead = (id: number) => standings.serves(id) && !this.#isOffline(id);
+    const canLead = (id: number) => brokerStates.serves(id) && !this.#isOffline(id);
     const eligible = this.#eligible(replicas, [], Infinity).filter((id) => !this.#wasInIsr(id));
     const heir = replicas.find((id) => eligible.includes(id) && canLead(id));
     if (heir !== undefined) return { isr: [heir], leader: heir, clean: true };
 
     if (this.event.election === 'unclean' || rules.isUncleanAllowed()) {
-      const usurper = [...this.#lastLeader(), ...replicas].find((id) => replicas.includes(id) && canLead(id));
-      if (usurper !== undefined) return { isr: [usurper], leader: usurper, clean: false };
+      const uncleanLeader = [...this.#lastLeader(), ...replicas].find((id) => replicas.includes(id) && canLead(id));
+      if (uncleanLeader !== undefined) return { isr: [uncleanLeader], leader: uncleanLeader, clean: false };
     }
-    const last = this.#lastOnes(assignment, isr, eligible);
+    const last = this.#lastKnownIsr(assignment, isr, eligible);
     // This leader rejects all clients with a description of its loss, until an unclean election accepts the loss.
-    const loser = last.find((id) => standings.serves(id) && this.#lost().some(isOf(id)));
+    const loser = last.find((id) => brokerStates.serves(id) && this.#lost().some(isOf(id)));
     if (loser === undefined) return { isr: last, leader: NO_LEADER, clean: true };
     if (this.event.election !== 'unclean') return { isr: last, leader: loser, clean: true };
     return { isr: [loser], leader: loser, clean: false, accepted: loser };
@@ -199,9 +199,9 @@ class Transition {
 
   /** Returns the replicas with free space if there are enough of them to commit records, otherwise all replicas. */
   #withRoom(serving: readonly number[], minIsr: number): readonly number[] {
-    const { isFull } = this.surroundings;
-    const roomy = isFull === undefined ? serving : serving.filter((id) => !isFull(id));
-    return roomy.length >= minIsr ? roomy : serving;
+    const { isFull } = this.context;
+    const withFreeSpace = isFull === undefined ? serving : serving.filter((id) => !isFull(id));
+    return withFreeSpace.length >= minIsr ? withFreeSpace : serving;
   }
 
   /** Chooses a leader from the ISR. Returns undefined if no member can lead. */
@@ -214,23 +214,25 @@ class Transition {
   }
 
   /** Returns the ISR to keep while no replica can lead: the replicas known to hold all committed records. */
-  #lastOnes(assignment: Assignment, running: readonly number[], eligible: readonly number[]): readonly number[] {
+  #lastKnownIsr(assignment: Assignment, running: readonly number[], eligible: readonly number[]): readonly number[] {
     if (running.length > 0) return running;
-    const asked = this.#asked(assignment);
-    const trusted = asked.filter((id) => !this.#suspect.has(id) && !this.#isOffline(id));
+    const requested = this.#requestedIsr(assignment);
+    const trusted = requested.filter((id) => !this.#suspect.has(id) && !this.#isOffline(id));
     if (trusted.length > 0) return trusted;
-    if (eligible.length === 0) return asked;
-    const up = eligible.filter((id) => this.surroundings.standings.isUp(id));
+    if (eligible.length === 0) return requested;
+    const up = eligible.filter((id) => this.context.brokerStates.isUp(id));
     return up.length > 0 ? up : eligible;
   }
 
   /** Returns the members of the proposed ISR that are running and whose replicas are usable and trusted. */
   #inSync(assignment: Assignment): readonly number[] {
-    const { standings } = this.surroundings;
-    return this.#asked(assignment).filter((id) => standings.isUp(id) && !this.#suspect.has(id) && !this.#isOffline(id));
+    const { brokerStates } = this.context;
+    return this.#requestedIsr(assignment).filter(
+      (id) => brokerStates.isUp(id) && !this.#suspect.has(id) && !this.#isOffline(id),
+    );
   }
 
-  #asked({ replicas }: Assignment): readonly number[] {
+  #requestedIsr({ replicas }: Assignment): readonly number[] {
     const isr = this.event.isr ?? this.partition.isr;
     return isr.filter((id) => replicas.includes(id));
   }
@@ -240,7 +242,7 @@ class Transition {
     if (isr.length >= minIsr) return [];
     const { isr: before, replicas: all, eligibleLeaderReplicas } = this.partition;
     // If min.insync.replicas was lowered, the leader may have committed records without the previous ELR.
-    const wasBelow = before.length < this.surroundings.rules.minIsr(all.length);
+    const wasBelow = before.length < this.context.rules.minIsr(all.length);
     const known = wasBelow ? [...eligibleLeaderReplicas, ...before] : before;
     return known.filter(
       (id) => replicas.includes(id) && !isr.includes(id) && !this.#suspect.has(id) && !this.#isOffline(id),
@@ -253,7 +255,7 @@ class Transition {
 
   #lastLeader(): readonly number[] {
     const { leader, lastKnownElr } = this.partition;
-    if (!this.surroundings.remembersLeaders) return [];
+    if (!this.context.remembersLeaders) return [];
     return leader === NO_LEADER ? lastKnownElr : [leader];
   }
 

@@ -15,8 +15,8 @@
 import type { ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
-import { serves } from './broker-standing.js';
-import { Plan, refusal } from './decision.js';
+import { serves } from './broker-states.js';
+import { Plan, rejection } from './decision.js';
 import type { Decision, Unit } from './decision.js';
 import { PartitionElections, checkReplicationServed } from './leader-election.js';
 import type { PartitionAt } from './leader-election.js';
@@ -51,7 +51,7 @@ export function alterReassignments(
       if (record !== undefined) units.push([record]);
       return { topic, partition, error: undefined };
     } catch (error) {
-      return { topic, partition, error: refusal(error) };
+      return { topic, partition, error: rejection(error) };
     }
   });
   // The units can be added together, because each partition appears once.
@@ -162,7 +162,7 @@ function electionFor(
 ): Pick<PartitionEvent, 'election'> {
   const { isr, eligibleLeaderReplicas, offlineReplicas } = partition;
   if ([...isr, ...eligibleLeaderReplicas].some((id) => replicas.includes(id))) return {};
-  const canLead = replicas.some((id) => elections.standings.serves(id) && !offlineReplicas.includes(id));
+  const canLead = replicas.some((id) => elections.brokerStates.serves(id) && !offlineReplicas.includes(id));
   if (canLead && elections.rulesOf(topic).isUncleanAllowed()) return { election: 'unclean' };
   throw new BarnabasError(
     'INVALID_REPLICA_ASSIGNMENT',

@@ -5,12 +5,12 @@
  * Errors: INVALID_REPLICATION_FACTOR, INVALID_REPLICA_ASSIGNMENT.
  */
 import type { Random } from '@barnabas/common';
-import { ALL_LOG_DIRS, cordonedLogDirs, distantBroker, REPLICATION_METADATA_VERSION } from '@barnabas/metadata';
+import { ALL_LOG_DIRS, cordonedLogDirs, remoteBroker, REPLICATION_METADATA_VERSION } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { internal } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { serves } from './broker-standing.js';
+import { serves } from './broker-states.js';
 import { isReplicationServed } from './leader-election.js';
 import { placeReplicas } from './replica-placement.js';
 import type { PlacementBroker } from './replica-placement.js';
@@ -20,7 +20,7 @@ export interface AssignmentRequest {
   readonly partitions: number;
   readonly replicationFactor: number;
   /** The manual assignment. If empty, replicas are placed automatically. */
-  readonly byHand: readonly v1.ReplicaAssignment[];
+  readonly manual: readonly v1.ReplicaAssignment[];
   /** Replica lists of the topic's existing partitions. */
   readonly existing: readonly (readonly number[])[];
   readonly random: Random;
@@ -28,7 +28,7 @@ export interface AssignmentRequest {
 
 /** One replica list for each new partition, the preferred leader first. */
 export function assignReplicas(request: AssignmentRequest): readonly (readonly number[])[] {
-  return request.byHand.length === 0 ? chooseReplicas(request) : checkByHand(request);
+  return request.manual.length === 0 ? chooseReplicas(request) : checkManualAssignment(request);
 }
 
 /** Returns records for new partitions numbered from `first`. The serving replicas form the ISR, and the first leads. */
@@ -48,8 +48,8 @@ export function partitionRecords(
         `None of brokers ${replicas.join(', ')} is available, so partition ${first + index} would have no leader`,
       );
     }
-    const place = { replicas, isr, leader, leaderEpoch: 0, partitionEpoch: 0 };
-    const partition = internal.PartitionRecord.create({ topicId, partition: first + index, ...place });
+    const placement = { replicas, isr, leader, leaderEpoch: 0, partitionEpoch: 0 };
+    const partition = internal.PartitionRecord.create({ topicId, partition: first + index, ...placement });
     return { record: { $case: 'partition', partition } };
   });
 }
@@ -71,7 +71,7 @@ export function checkReplicationFactor(image: MetadataImage, replicationFactor: 
 }
 
 /** Returns the highest replication factor at which all replicas of a new partition start in sync. */
-export function mostReplicas(image: MetadataImage): number {
+export function maxReplicas(image: MetadataImage): number {
   const serving = placeableBrokers(image).filter((broker) => broker.serving).length;
   return isReplicationServed(image) ? serving : Math.min(1, serving);
 }
@@ -100,8 +100,8 @@ function chooseReplicas({ image, partitions, replicationFactor, existing, random
   return placeReplicas({ brokers, partitions, replicationFactor, existing, random });
 }
 
-function checkByHand({ image, byHand, existing }: AssignmentRequest): readonly (readonly number[])[] {
-  const lists = byHand.map(({ replicas }) => replicas);
+function checkManualAssignment({ image, manual, existing }: AssignmentRequest): readonly (readonly number[])[] {
+  const lists = manual.map(({ replicas }) => replicas);
   const size = existing[0]?.length ?? lists[0]?.length ?? 0;
   if (lists.some(({ length }) => length === 0 || length !== size)) {
     throw new BarnabasError(
@@ -150,7 +150,7 @@ export function checkMayTakeReplicas(image: MetadataImage, id: number): BrokerIm
 
 /** Sees only dynamic configuration. The controller does not know a broker's static configuration. */
 function isCordoned(image: MetadataImage, id: number): boolean {
-  return cordonedLogDirs(image, distantBroker(String(id))).includes(ALL_LOG_DIRS);
+  return cordonedLogDirs(image, remoteBroker(String(id))).includes(ALL_LOG_DIRS);
 }
 
 /** Returns the brokers that may take new replicas, sorted by id. */

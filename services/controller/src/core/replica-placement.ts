@@ -36,14 +36,14 @@ export interface PlacementRequest {
 }
 
 /** A rack or a machine. */
-interface Home {
+interface FailureDomain {
   brokers: number;
   replicas: number;
 }
 
 interface Candidate extends PlacementBroker {
-  readonly rackHome: Home;
-  readonly machineHome: Home;
+  readonly rackDomain: FailureDomain;
+  readonly machineDomain: FailureDomain;
   replicas: number;
   leaders: number;
 }
@@ -87,29 +87,32 @@ export class ReplicaMover {
     }
     for (const candidate of this.#candidates) {
       if (moved.includes(candidate.id) && !replicas.includes(candidate.id)) take(candidate);
-      if (replicas.includes(candidate.id) && !moved.includes(candidate.id)) giveBack(candidate);
+      if (replicas.includes(candidate.id) && !moved.includes(candidate.id)) release(candidate);
     }
     return moved;
   }
 }
 
 function candidatesOf(brokers: readonly PlacementBroker[]): readonly Candidate[] {
-  const racks = homesOf(brokers, ({ rack }) => rack);
-  const machines = homesOf(brokers, machineOf);
+  const racks = domainsOf(brokers, ({ rack }) => rack);
+  const machines = domainsOf(brokers, machineOf);
   return brokers.map((broker, index) => {
-    const [rackHome, machineHome] = [present(racks[index], 'a rack'), present(machines[index], 'a machine')];
-    return { ...broker, rackHome, machineHome, replicas: 0, leaders: 0 };
+    const [rackDomain, machineDomain] = [present(racks[index], 'a rack'), present(machines[index], 'a machine')];
+    return { ...broker, rackDomain, machineDomain, replicas: 0, leaders: 0 };
   });
 }
 
 /** Returns the rack or machine of each broker. Brokers with the same key share one object. */
-function homesOf(brokers: readonly PlacementBroker[], keyOf: (broker: PlacementBroker) => string): readonly Home[] {
-  const homes = new Map<string, Home>();
+function domainsOf(
+  brokers: readonly PlacementBroker[],
+  keyOf: (broker: PlacementBroker) => string,
+): readonly FailureDomain[] {
+  const homes = new Map<string, FailureDomain>();
   return brokers.map((broker) => {
-    const home = homes.get(keyOf(broker)) ?? { brokers: 0, replicas: 0 };
-    homes.set(keyOf(broker), home);
-    home.brokers++;
-    return home;
+    const domain = homes.get(keyOf(broker)) ?? { brokers: 0, replicas: 0 };
+    homes.set(keyOf(broker), domain);
+    domain.brokers++;
+    return domain;
   });
 }
 
@@ -122,14 +125,14 @@ function countExisting(candidates: readonly Candidate[], replicas: readonly numb
 
 function take(candidate: Candidate): void {
   candidate.replicas++;
-  candidate.rackHome.replicas++;
-  candidate.machineHome.replicas++;
+  candidate.rackDomain.replicas++;
+  candidate.machineDomain.replicas++;
 }
 
-function giveBack(candidate: Candidate): void {
+function release(candidate: Candidate): void {
   candidate.replicas--;
-  candidate.rackHome.replicas--;
-  candidate.machineHome.replicas--;
+  candidate.rackDomain.replicas--;
+  candidate.machineDomain.replicas--;
 }
 
 function placePartition(candidates: readonly Candidate[], { replicationFactor, random }: PlacementRequest): number[] {
@@ -149,11 +152,11 @@ function placePartition(candidates: readonly Candidate[], { replicationFactor, r
 
 /** Ranks compare lexicographically, and lower is better. */
 function rankFor(candidate: Candidate, chosen: readonly Candidate[]): readonly number[] {
-  const { serving, rackHome, machineHome, replicas } = candidate;
-  const onMachine = chosen.filter((other) => other.machineHome === machineHome).length;
-  const inRack = chosen.filter((other) => other.rackHome === rackHome).length;
-  const share = ({ replicas: all, brokers }: Home): number => all / brokers;
-  return [serving ? 0 : 1, onMachine, inRack, share(rackHome), share(machineHome), replicas];
+  const { serving, rackDomain, machineDomain, replicas } = candidate;
+  const onMachine = chosen.filter((other) => other.machineDomain === machineDomain).length;
+  const inRack = chosen.filter((other) => other.rackDomain === rackDomain).length;
+  const share = ({ replicas: all, brokers }: FailureDomain): number => all / brokers;
+  return [serving ? 0 : 1, onMachine, inRack, share(rackDomain), share(machineDomain), replicas];
 }
 
 /** Returns the candidate with the lowest rank, breaking ties randomly. */

@@ -45,11 +45,11 @@ export function checkGrowth(
   const { 'max.topics': maxTopics, 'max.partitions': maxPartitions } = tenant.settings;
   if (maxTopics === null && maxPartitions === null) return;
   const { topics, partitions } = sizeOf(image, tenant);
-  refuseAbove(tenant, 'max.topics', { limit: maxTopics, has: topics, more: more.topics });
-  refuseAbove(tenant, 'max.partitions', { limit: maxPartitions, has: partitions, more: more.partitions });
+  rejectAbove(tenant, 'max.topics', { limit: maxTopics, has: topics, more: more.topics });
+  rejectAbove(tenant, 'max.partitions', { limit: maxPartitions, has: partitions, more: more.partitions });
 }
 
-function refuseAbove(
+function rejectAbove(
   { name }: Tenant,
   key: string,
   { limit, has, more }: { readonly limit: number | null; readonly has: number; readonly more: number },

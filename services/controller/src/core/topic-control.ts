@@ -11,17 +11,17 @@
  * TOPIC_DELETION_DISABLED.
  */
 import type { Random } from '@barnabas/common';
-import { collisionKey, isInternalTopic, isMadeByNodes, randomUuid, topicNameProblem } from '@barnabas/metadata';
+import { collisionKey, isInternalTopic, isSystemTopic, randomUuid, topicNameProblem } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { initialTopicConfig } from './config-control.js';
-import { Plan, answer, refusal } from './decision.js';
+import { Plan, reply, rejection } from './decision.js';
 import type { Decision } from './decision.js';
 import { MAX_NEW_PARTITIONS_PER_REQUEST, MAX_PARTITIONS_PER_TOPIC } from './limits.js';
 import { checkLinkOf, checkMirrorsVersion } from './mirror-control.js';
 import { targetOf } from './partition-change.js';
-import { assignReplicas, mostReplicas, partitionRecords } from './replica-assignment.js';
+import { assignReplicas, maxReplicas, partitionRecords } from './replica-assignment.js';
 import type { ControllerSettings } from './settings.js';
 import { checkGrowth } from './tenant-control.js';
 
@@ -34,19 +34,19 @@ export class TopicControl {
   createTopics(image: MetadataImage, request: v1.CreateTopicsRequest): Decision<v1.CreateTopicsResult[]> {
     const plan = new Plan(image);
     const budget = new PartitionBudget();
-    const repeated = repeatedNames(request.topics);
+    const repeated = duplicateNames(request.topics);
     const results = request.topics.map((topic): v1.CreateTopicsResult => {
       try {
-        refuseRepeated(topic.name, repeated);
-        refuseInternal(topic.name);
+        rejectDuplicates(topic.name, repeated);
+        rejectInternal(topic.name);
         return this.#create(plan, topic, budget, true);
       } catch (error) {
-        const failure = refusal(error);
+        const failure = rejection(error);
         return { name: topic.name, topicId: '', partitions: 0, replicationFactor: 0, error: failure };
       }
     });
     if (!request.validateOnly) return plan.decide(results);
-    return answer(results.map((result) => ({ ...result, topicId: '' })));
+    return reply(results.map((result) => ({ ...result, topicId: '' })));
   }
 
   /** Auto-creates topics that a client requested, with the cluster's defaults. An existing topic is not an error. */
@@ -57,11 +57,11 @@ export class TopicControl {
       try {
         const existing = plan.image.topics.named(name);
         if (existing !== undefined) return created(existing);
-        refuseInternal(name);
-        this.#refuseAutoCreation(name);
+        rejectInternal(name);
+        this.#rejectAutoCreation(name);
         return this.#create(plan, { name, assignments: [], configs: {} }, budget, true);
       } catch (error) {
-        return { name, topicId: '', partitions: 0, replicationFactor: 0, error: refusal(error) };
+        return { name, topicId: '', partitions: 0, replicationFactor: 0, error: rejection(error) };
       }
     });
     return plan.decide(results);
@@ -78,11 +78,11 @@ export class TopicControl {
   ): Decision<InternalTopicResult> {
     const plan = new Plan(image);
     try {
-      if (!isMadeByNodes(name)) throw notInternal(name);
+      if (!isSystemTopic(name)) throw notInternal(name);
       const existing = image.topics.named(name);
-      if (existing !== undefined) return answer({ result: created(existing), created: false });
-      const most = Math.max(this.settings.defaultReplicationFactor, mostReplicas(image));
-      const replicas = Math.min(replicationFactor, most);
+      if (existing !== undefined) return reply({ result: created(existing), created: false });
+      const max = Math.max(this.settings.defaultReplicationFactor, maxReplicas(image));
+      const replicas = Math.min(replicationFactor, max);
       const topic = { name, partitions, replicationFactor: replicas, assignments: [], configs: { ...configs } };
       const minInSync = Number(configs['min.insync.replicas'] ?? 0);
       // Tolerate the failure of one replica.
@@ -90,8 +90,8 @@ export class TopicControl {
       const result = this.#create(plan, topic, new PartitionBudget(), false);
       return plan.decide({ result, created: true });
     } catch (error) {
-      const result = { name, topicId: '', partitions: 0, replicationFactor: 0, error: refusal(error) };
-      return answer({ result, created: false });
+      const result = { name, topicId: '', partitions: 0, replicationFactor: 0, error: rejection(error) };
+      return reply({ result, created: false });
     }
   }
 
@@ -100,16 +100,16 @@ export class TopicControl {
       throw new BarnabasError('TOPIC_DELETION_DISABLED', 'Cannot delete topics because delete.topic.enable is false');
     }
     const plan = new Plan(image);
-    const repeated = repeatedNames(names.map((name) => ({ name })));
+    const repeated = duplicateNames(names.map((name) => ({ name })));
     const results = names.map((name): v1.DeleteTopicsResult => {
       try {
-        refuseRepeated(name, repeated);
-        refuseInternal(name);
+        rejectDuplicates(name, repeated);
+        rejectInternal(name);
         const { id: topicId } = existingTopic(plan.image, name);
         plan.add([{ record: { $case: 'removeTopic', removeTopic: { topicId } } }]);
         return { name, topicId, error: undefined };
       } catch (error) {
-        return { name, topicId: '', error: refusal(error) };
+        return { name, topicId: '', error: rejection(error) };
       }
     });
     return plan.decide(results);
@@ -118,21 +118,21 @@ export class TopicControl {
   createPartitions(image: MetadataImage, request: v1.CreatePartitionsRequest): Decision<v1.CreatePartitionsResult[]> {
     const plan = new Plan(image);
     const budget = new PartitionBudget();
-    const repeated = repeatedNames(request.topics);
+    const repeated = duplicateNames(request.topics);
     const results = request.topics.map((topic): v1.CreatePartitionsResult => {
       try {
-        refuseRepeated(topic.name, repeated);
-        refuseInternal(topic.name);
+        rejectDuplicates(topic.name, repeated);
+        rejectInternal(topic.name);
         this.#addPartitions(plan, topic, budget);
         return { name: topic.name, error: undefined };
       } catch (error) {
-        return { name: topic.name, error: refusal(error) };
+        return { name: topic.name, error: rejection(error) };
       }
     });
-    return request.validateOnly ? answer(results) : plan.decide(results);
+    return request.validateOnly ? reply(results) : plan.decide(results);
   }
 
-  #create(plan: Plan, topic: v1.NewTopic, budget: PartitionBudget, isAskedFor: boolean): v1.CreateTopicsResult {
+  #create(plan: Plan, topic: v1.NewTopic, budget: PartitionBudget, isRequested: boolean): v1.CreateTopicsResult {
     const { name } = topic;
     checkNewName(plan.image, name);
     const mirror = topic.mirror === undefined ? undefined : checkedMirror(plan.image, topic.mirror);
@@ -143,12 +143,12 @@ export class TopicControl {
       image: plan.image,
       partitions: count,
       replicationFactor: topic.replicationFactor ?? this.settings.defaultReplicationFactor,
-      byHand: topic.assignments,
+      manual: topic.assignments,
       existing: [],
       random: this.random,
     });
     const replicationFactor = assignments[0]?.length ?? 0;
-    if (isAskedFor) {
+    if (isRequested) {
       const { configs } = topic;
       this.settings.policies?.createTopic({ topic: name, numPartitions: count, replicationFactor, configs });
     }
@@ -176,15 +176,15 @@ export class TopicControl {
 
   #addPartitions(plan: Plan, { name, totalCount, assignments }: v1.NewPartitions, budget: PartitionBudget): void {
     const topic = existingTopic(plan.image, name);
-    const today = topic.partitions.length;
-    if (totalCount <= today) {
+    const currentCount = topic.partitions.length;
+    if (totalCount <= currentCount) {
       throw new BarnabasError(
         'INVALID_PARTITIONS',
-        `The new partition count of topic ${name} must be greater than the current count of ${today}, not ${totalCount}`,
+        `The new partition count of topic ${name} must be greater than the current count of ${currentCount}, not ${totalCount}`,
       );
     }
     checkedCount(totalCount);
-    const added = totalCount - today;
+    const added = totalCount - currentCount;
     budget.check(added);
     checkGrowth(plan.image, name, { topics: 0, partitions: added });
     if (assignments.length !== 0 && assignments.length !== added) {
@@ -201,15 +201,15 @@ export class TopicControl {
       image,
       partitions: added,
       replicationFactor,
-      byHand: assignments,
+      manual: assignments,
       existing,
       random: this.random,
     });
-    plan.add(partitionRecords(image, topic.id, lists, today));
+    plan.add(partitionRecords(image, topic.id, lists, currentCount));
     budget.take(added);
   }
 
-  #refuseAutoCreation(name: string): void {
+  #rejectAutoCreation(name: string): void {
     if (this.settings.autoCreateTopics) return;
     throw new BarnabasError(
       'UNKNOWN_TOPIC_OR_PARTITION',
@@ -276,7 +276,7 @@ function checkNewName(image: MetadataImage, name: string): void {
   }
 }
 
-function refuseInternal(name: string): void {
+function rejectInternal(name: string): void {
   if (!isInternalTopic(name)) return;
   throw new BarnabasError(
     'INVALID_TOPIC_EXCEPTION',
@@ -301,12 +301,12 @@ function created({ name, id: topicId, partitions }: TopicImage): v1.CreateTopics
   return { name, topicId, partitions: partitions.length, replicationFactor, error: undefined };
 }
 
-function repeatedNames(topics: readonly { readonly name: string }[]): ReadonlySet<string> {
+function duplicateNames(topics: readonly { readonly name: string }[]): ReadonlySet<string> {
   const seen = new Set<string>();
   return new Set(topics.filter(({ name }) => seen.has(name) || !seen.add(name)).map(({ name }) => name));
 }
 
-function refuseRepeated(name: string, repeated: ReadonlySet<string>): void {
+function rejectDuplicates(name: string, repeated: ReadonlySet<string>): void {
   if (!repeated.has(name)) return;
   throw new BarnabasError('INVALID_REQUEST', `The request names topic ${JSON.stringify(name)} more than once`);
 }

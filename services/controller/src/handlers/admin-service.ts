@@ -14,7 +14,7 @@ import {
   describeClientQuotas,
   describeOwnConfig,
   describeTopicConfig,
-  distantBroker,
+  remoteBroker,
 } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { ADMIN_METHODS } from '@barnabas/metadata/follower';
@@ -102,11 +102,13 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
     },
     alterMirrors: (request, context) => change(request, context, (image) => alterMirrors(image, request)),
   };
-  const refusals = Object.fromEntries(ADMIN_METHODS.map((method) => [method, () => Promise.reject(notHere(method))]));
-  return service(v1.AdminServiceDefinition, { ...refusals, ...handlers } as AdminHandlers);
+  const rejections = Object.fromEntries(
+    ADMIN_METHODS.map((method) => [method, () => Promise.reject(unsupportedOnController(method))]),
+  );
+  return service(v1.AdminServiceDefinition, { ...rejections, ...handlers } as AdminHandlers);
 }
 
-function notHere(method: string): BarnabasError {
+function unsupportedOnController(method: string): BarnabasError {
   return new BarnabasError(
     'UNSUPPORTED_VERSION',
     `Controllers do not serve ${method}. Send the request to a broker or a gateway.`,
@@ -124,19 +126,19 @@ function describeConfig(
       return { resource, entries: describeTopicConfig(image, name, keys), error: undefined };
     }
     const text = `Topic ${JSON.stringify(name)} does not exist`;
-    return refused(resource, new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', text));
+    return rejected(resource, new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', text));
   }
   if (type === v1.ConfigResourceType.BROKER) {
-    return { resource, entries: describeBrokerConfig(image, keys, distantBroker(name)), error: undefined };
+    return { resource, entries: describeBrokerConfig(image, keys, remoteBroker(name)), error: undefined };
   }
   if (type === v1.ConfigResourceType.CLIENT_METRICS || type === v1.ConfigResourceType.GROUP) {
     const own = { type: type === v1.ConfigResourceType.GROUP ? ('group' as const) : ('client-metrics' as const), name };
     return { resource, entries: describeOwnConfig(image, own, keys), error: undefined };
   }
   const text = 'The type of a configuration resource must be TOPIC, BROKER, GROUP or CLIENT_METRICS';
-  return refused(resource, new BarnabasError('INVALID_REQUEST', text));
+  return rejected(resource, new BarnabasError('INVALID_REQUEST', text));
 }
 
-function refused(resource: v1.ConfigResource, error: BarnabasError): v1.DescribeConfigsResult {
+function rejected(resource: v1.ConfigResource, error: BarnabasError): v1.DescribeConfigsResult {
   return { resource, entries: [], error: errorToProto(error) };
 }

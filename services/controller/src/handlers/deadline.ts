@@ -5,6 +5,6 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 
 /** `requestedMs` is 0 if the request has no timeout. */
 export function timeoutOf(context: CallContext, requestedMs = 0): number {
-  const asked = requestedMs > 0 ? requestedMs : DEFAULT_TIMEOUT_MS;
-  return Math.min(asked, context.timeoutMs ?? asked);
+  const requested = requestedMs > 0 ? requestedMs : DEFAULT_TIMEOUT_MS;
+  return Math.min(requested, context.timeoutMs ?? requested);
 }

@@ -12,8 +12,8 @@ import { readIdentity, readStoredLog } from '@barnabas/raft';
 import type { Identity, StoredPart } from '@barnabas/raft';
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
 import { decodeCommand } from '../runtime/command.js';
-import { shownRecord } from './shown-record.js';
-import type { ShownRecord } from './shown-record.js';
+import { displayRecord } from './display-record.js';
+import type { DisplayRecord } from './display-record.js';
 
 type StoredEntry = Extract<StoredPart, { kind: 'entry' }>;
 
@@ -30,7 +30,7 @@ export type DumpedMetadata =
       readonly voters?: readonly string[];
     }
   /** `offset` is undefined for snapshot records, which have no offsets. */
-  | { readonly kind: 'record'; readonly offset: number | undefined; readonly record: ShownRecord }
+  | { readonly kind: 'record'; readonly offset: number | undefined; readonly record: DisplayRecord }
   | { readonly kind: 'unreadable'; readonly offset: number | undefined; readonly why: string }
   /** A last entry that was partially written before a crash. It was never acknowledged. */
   | { readonly kind: 'unfinished'; readonly index: number }
@@ -56,7 +56,7 @@ function* dumped(part: StoredPart): Generator<DumpedMetadata> {
       yield { kind: 'snapshot', ...part.mark, voters: votersOf(part.configuration) };
       return;
     case 'pieces':
-      for (const piece of part.pieces) yield* dumpedPiece(piece);
+      for (const chunk of part.pieces) yield* dumpedChunk(chunk);
       return;
     case 'entry':
       yield* dumpedEntry(part);
@@ -69,8 +69,8 @@ function* dumped(part: StoredPart): Generator<DumpedMetadata> {
   }
 }
 
-function* dumpedPiece(piece: Buffer): Generator<DumpedMetadata> {
-  const chunk = attempt(() => internal.MetadataSnapshotChunk.decode(piece));
+function* dumpedChunk(encoded: Buffer): Generator<DumpedMetadata> {
+  const chunk = attempt(() => internal.MetadataSnapshotChunk.decode(encoded));
   if (chunk instanceof Error)
     yield { kind: 'corrupt', index: undefined, why: `a snapshot chunk cannot be decoded: ${chunk.message}` };
   else for (const record of chunk.records) yield dumpedRecord(record, undefined);
@@ -94,7 +94,7 @@ function* dumpedEntry({ entry, configuration }: StoredEntry): Generator<DumpedMe
 }
 
 function dumpedRecord(record: internal.MetadataRecord, offset: number | undefined): DumpedMetadata {
-  const shown = attempt(() => shownRecord(record));
+  const shown = attempt(() => displayRecord(record));
   return shown instanceof Error
     ? { kind: 'unreadable', offset, why: shown.message }
     : { kind: 'record', offset, record: shown };
@@ -154,7 +154,7 @@ async function readImage(store: KeyValueStore): Promise<Omit<StoredMetadata, key
         break;
       }
       case 'pieces':
-        for (const piece of part.pieces) image = loader.add(internal.MetadataSnapshotChunk.decode(piece));
+        for (const chunk of part.pieces) image = loader.add(internal.MetadataSnapshotChunk.decode(chunk));
         break;
       case 'entry': {
         const next = attempt(() => replayed(image ?? emptyImage, part));

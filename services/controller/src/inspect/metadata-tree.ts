@@ -7,9 +7,9 @@
  *   /local                          this controller's identity and log position
  */
 import type { ConfigResource, MetadataImage, TopicImage } from '@barnabas/metadata';
-import { AccessRules, delegationTokenOf } from '@barnabas/metadata/acls';
+import { AclAuthorizer, delegationTokenOf } from '@barnabas/metadata/acls';
 import type { StoredMetadata } from './metadata-log.js';
-import { shownConfigValue } from './shown-record.js';
+import { displayConfigValue } from './display-record.js';
 
 export interface MetadataFile {
   readonly kind: 'file';
@@ -104,7 +104,7 @@ function brokerTree({ brokers }: MetadataImage): MetadataDirectory {
 
 /** One file holds all ACLs of a resource, for example `TOPIC/clicks`. */
 function aclTree({ configs }: MetadataImage): MetadataDirectory {
-  const { all } = new AccessRules(configs.of({ type: 'acl', name: '' }));
+  const { all } = new AclAuthorizer(configs.of({ type: 'acl', name: '' }));
   const types = new Set(all.map(({ resourceType }) => resourceType));
   return directory(() =>
     [...types].map((type) => {
@@ -123,7 +123,7 @@ function configTree(
 ): MetadataDirectory {
   return directory(function* () {
     for (const [name, entries] of configs.all(type)) {
-      const shown = [...entries].map(([key, value]) => [key, shownConfigValue(type, key, value)] as const);
+      const shown = [...entries].map(([key, value]) => [key, displayConfigValue(type, key, value)] as const);
       yield [nameOf(name) || DEFAULT, files(shown)];
     }
   });

@@ -27,7 +27,7 @@ type Stream = ResponseStream<internal.WatchBrokerResponse>;
 const PROBE_INTERVAL_MS = 100;
 /** A process with a large heap closes its sockets some time apart. */
 const MAX_PROBES = 10;
-const REFUSALS = 2;
+const REFUSED_PROBES_TO_FENCE = 2;
 
 export class BrokerWatch {
   /** The latest stream of each broker, also while the broker is probed after its close. */
@@ -53,14 +53,18 @@ export class BrokerWatch {
 
   async #check(broker: BrokerImage, stream: Stream, wasReachable: Promise<boolean>): Promise<void> {
     const isLatest = (): boolean => this.#streams.get(broker.id) === stream;
-    let refusals = 0;
-    for (let left = (await wasReachable) ? MAX_PROBES : 0; left > 0 && refusals < REFUSALS && isLatest(); left--) {
+    let rejections = 0;
+    for (
+      let left = (await wasReachable) ? MAX_PROBES : 0;
+      left > 0 && rejections < REFUSED_PROBES_TO_FENCE && isLatest();
+      left--
+    ) {
       await new Promise<void>((resolve) => this.options.timers.after(PROBE_INTERVAL_MS, resolve));
-      if (isLatest()) refusals = (await this.#probe(broker)) === 'refused' ? refusals + 1 : 0;
+      if (isLatest()) rejections = (await this.#probe(broker)) === 'refused' ? rejections + 1 : 0;
     }
     if (!isLatest()) return;
     this.#streams.delete(broker.id);
-    if (refusals === REFUSALS) this.options.onGone(broker);
+    if (rejections === REFUSED_PROBES_TO_FENCE) this.options.onGone(broker);
   }
 
   #probe(broker: BrokerImage): ReturnType<PortProbe> {

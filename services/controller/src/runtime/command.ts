@@ -9,7 +9,7 @@ const MAX_RECORDS_PER_COMMAND = 5_000;
 /** Approximate maximum bytes per command, unless a single unit is larger. Half of Raft's maxCommandBytes. */
 const MAX_BYTES_PER_COMMAND = 1024 * 1024;
 /** Small enough that restoring one piece does not block the event loop for long. */
-const SNAPSHOT_PIECE_BYTES = 128 * 1024;
+const SNAPSHOT_CHUNK_BYTES = 128 * 1024;
 
 export function encodeCommand(batch: Batch): Uint8Array {
   return internal.MetadataRecordBatch.encode(batch).finish();
@@ -42,7 +42,7 @@ export function packUnits(units: readonly Unit[]): Unit[] {
 }
 
 export function* encodeSnapshot(image: MetadataImage): Generator<Uint8Array, void, undefined> {
-  for (const chunk of snapshotChunks(image, SNAPSHOT_PIECE_BYTES)) {
+  for (const chunk of snapshotChunks(image, SNAPSHOT_CHUNK_BYTES)) {
     yield internal.MetadataSnapshotChunk.encode(chunk).finish();
   }
 }

@@ -53,7 +53,7 @@ export interface ControllerRuntimeOptions {
 const NO_DEADLINE_MS = Number.MAX_SAFE_INTEGER;
 const ENDPOINT_TIMEOUT_MS = 30_000;
 /** Maximum partitions listed in one log message. */
-const NAMED_PARTITIONS = 10;
+const MAX_LOGGED_PARTITIONS = 10;
 
 export class ControllerRuntime implements StateMachine {
   readonly timeline = new Timeline();
@@ -196,12 +196,12 @@ export class ControllerRuntime implements StateMachine {
       if (command === null) continue;
       const own = this.#queue.takeInFlight(command, term);
       const committed = own ? this.timeline.commitStaged() : this.timeline.commit(decodeCommand(command));
-      if (own) this.#tellCommitted(committed);
+      if (own) this.#publishCommitted(committed);
       this.feeds.append(committed.batch, command.length);
     }
   }
 
-  #tellCommitted(committed: CommittedBatch): void {
+  #publishCommitted(committed: CommittedBatch): void {
     const counts = electionsIn(committed);
     const elapsedMs = this.now() - this.#queue.decidedAtMs;
     this.#commits.committed(elapsedMs);
@@ -212,7 +212,7 @@ export class ControllerRuntime implements StateMachine {
     this.#logger.warn('Partitions have no leader and cannot be read or written', {
       action: 'start the brokers that host their replicas; see "barnabas topics describe --unavailable"',
       count: leaderless.length,
-      partitions: leaderless.slice(0, NAMED_PARTITIONS),
+      partitions: leaderless.slice(0, MAX_LOGGED_PARTITIONS),
     });
   }
 
@@ -223,8 +223,8 @@ export class ControllerRuntime implements StateMachine {
   async restore(snapshot: StoredSnapshot): Promise<void> {
     const loader = new SnapshotLoader();
     let image: MetadataImage | undefined;
-    for await (const pieces of snapshot.records) {
-      for (const piece of pieces) image = loader.add(internal.MetadataSnapshotChunk.decode(piece));
+    for await (const chunks of snapshot.records) {
+      for (const chunk of chunks) image = loader.add(internal.MetadataSnapshotChunk.decode(chunk));
     }
     if (image === undefined) {
       throw new BarnabasError('KAFKA_STORAGE_ERROR', 'The metadata snapshot is truncated. Replace this node.');
@@ -271,13 +271,13 @@ export class ControllerRuntime implements StateMachine {
         this.#watch.arm();
         if (this.isActive && this.settings.autoLeaderRebalance) this.#balance.start();
         this.#active.resolve();
-        void this.#tellWhereItIs();
+        void this.#updateOwnEndpoint();
       })
       .catch((error: unknown) => this.#superseded(error));
   }
 
   /** If this controller's address has changed since it became a voter, records the new one in the log as leader. */
-  async #tellWhereItIs(): Promise<void> {
+  async #updateOwnEndpoint(): Promise<void> {
     const raft = this.#raft;
     const endpoint = this.#endpoint;
     if (raft === undefined || endpoint === undefined) return;

@@ -17,7 +17,7 @@ beforeEach(() => {
     intervalMs: 100,
     rebalance: async () => {
       asked++;
-      return steps.length === 0 ? { moved: 0, isMore: false } : steps.shift();
+      return steps.length === 0 ? { moved: 0, hasMore: false } : steps.shift();
     },
   });
 });
@@ -44,9 +44,9 @@ test('looks every interval while it is started', async () => {
 
 test('takes step after step until nothing is left to move', async () => {
   steps = [
-    { moved: 3, isMore: true },
-    { moved: 3, isMore: true },
-    { moved: 1, isMore: false },
+    { moved: 3, hasMore: true },
+    { moved: 3, hasMore: true },
+    { moved: 1, hasMore: false },
   ];
   balance.start();
   await advance(100);
@@ -61,7 +61,7 @@ test('ends with the leadership, also in the middle, and starts again with the ne
   await advance(100);
   await advance(500);
   expect(asked).toBe(1);
-  steps = [{ moved: 1, isMore: true }];
+  steps = [{ moved: 1, hasMore: true }];
   balance.start();
   time.advance(100);
   balance.stop();

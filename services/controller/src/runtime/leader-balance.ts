@@ -47,7 +47,7 @@ export class LeaderBalance {
       // This controller is not active any more. Its next activation calls start() again.
       if (step === undefined) return;
       moved += step.moved;
-      if (!step.isMore) break;
+      if (!step.hasMore) break;
     }
     if (moved > 0) this.options.logger.info('Moved leadership back to preferred leaders', { moved });
     this.#arm(generation);

@@ -23,7 +23,7 @@ beforeEach(() => {
     image: () => timeline.committed,
     quorum: () => ({ leaderId, voters }),
     tailBytes: 4 * BATCH_BYTES,
-    snapshotPieceBytes: 1,
+    snapshotChunkBytes: 1,
   });
   commit({ record: { $case: 'clusterId', clusterId: { clusterId: 'cluster' } } });
 });

@@ -22,7 +22,7 @@ export interface MetadataFeedsOptions {
   readonly quorum: () => QuorumView;
   /** Bytes of batches kept for followers. */
   readonly tailBytes?: number;
-  readonly snapshotPieceBytes?: number;
+  readonly snapshotChunkBytes?: number;
 }
 
 /** The quorum as this controller knows it. */
@@ -40,15 +40,15 @@ interface Feed {
   /** The next offset that the follower wants. */
   offset: number;
   /** The rest of the snapshot that is being sent, and the offset it ends at. */
-  snapshot: { readonly pieces: Iterator<internal.MetadataSnapshotChunk>; readonly endOffset: number } | undefined;
+  snapshot: { readonly chunks: Iterator<internal.MetadataSnapshotChunk>; readonly endOffset: number } | undefined;
   blocked: boolean;
   /** The leader and voters last sent to the follower. */
-  toldLeader: number;
-  toldVoters: string;
+  sentLeader: number;
+  sentVoters: string;
 }
 
 const TAIL_BYTES = 16 * 1024 * 1024;
-const SNAPSHOT_PIECE_BYTES = 256 * 1024;
+const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
 
 export class MetadataFeeds {
   readonly #feeds = new Set<Feed>();
@@ -71,8 +71,8 @@ export class MetadataFeeds {
       offset: request.fromOffset,
       snapshot: undefined,
       blocked: false,
-      toldLeader: -1,
-      toldVoters: '',
+      sentLeader: -1,
+      sentVoters: '',
     };
     stream.handle({
       onMessage() {},
@@ -106,9 +106,9 @@ export class MetadataFeeds {
     const { leaderId } = this.options.quorum();
     const names = this.#voterNames();
     for (const feed of this.#feeds) {
-      const isNews = feed.toldLeader !== leaderId || feed.toldVoters !== names;
+      const isNew = feed.sentLeader !== leaderId || feed.sentVoters !== names;
       // A blocked follower is updated by the next announcement.
-      if (isNews && !feed.blocked) this.#sendQuorum(feed);
+      if (isNew && !feed.blocked) this.#sendQuorum(feed);
     }
   }
 
@@ -134,7 +134,7 @@ export class MetadataFeeds {
 
   #pump(feed: Feed): void {
     while (!feed.blocked) {
-      if (feed.snapshot !== undefined) this.#sendPiece(feed, feed.snapshot);
+      if (feed.snapshot !== undefined) this.#sendChunk(feed, feed.snapshot);
       else if (feed.offset < this.#tail.startOffset) this.#beginSnapshot(feed);
       // A follower may be ahead of a lagging controller. It waits for the controller to catch up.
       else if (feed.offset >= this.#tail.endOffset) return;
@@ -144,12 +144,12 @@ export class MetadataFeeds {
 
   #beginSnapshot(feed: Feed): void {
     const image = this.options.image();
-    const pieces = snapshotChunks(image, this.options.snapshotPieceBytes ?? SNAPSHOT_PIECE_BYTES);
-    feed.snapshot = { pieces, endOffset: image.offset };
+    const chunks = snapshotChunks(image, this.options.snapshotChunkBytes ?? SNAPSHOT_CHUNK_BYTES);
+    feed.snapshot = { chunks, endOffset: image.offset };
   }
 
-  #sendPiece(feed: Feed, { pieces, endOffset }: NonNullable<Feed['snapshot']>): void {
-    const { value: snapshot } = pieces.next();
+  #sendChunk(feed: Feed, { chunks, endOffset }: NonNullable<Feed['snapshot']>): void {
+    const { value: snapshot } = chunks.next();
     if (snapshot?.last !== false) {
       feed.snapshot = undefined;
       feed.offset = endOffset;
@@ -163,14 +163,14 @@ export class MetadataFeeds {
   }
 
   #sendQuorum(feed: Feed): void {
-    feed.toldVoters = this.#voterNames();
+    feed.sentVoters = this.#voterNames();
     this.#send(feed, undefined, this.options.quorum().voters);
   }
 
   #send(feed: Feed, part: Part, voters: readonly internal.QuorumVoter[] = []): void {
     const { clusterId } = this.options.image();
     const { leaderId } = this.options.quorum();
-    feed.toldLeader = leaderId;
+    feed.sentLeader = leaderId;
     feed.blocked = !feed.stream.write({ clusterId, leaderId, voters: [...voters], part });
   }
 

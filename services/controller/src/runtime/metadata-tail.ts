@@ -7,13 +7,13 @@
 import { assert } from '@barnabas/common';
 import type { Batch } from '../core/index.js';
 
-interface Kept {
+interface TailEntry {
   readonly batch: Batch;
   readonly bytes: number;
 }
 
 export class MetadataTail {
-  #kept: Kept[] = [];
+  #kept: TailEntry[] = [];
   #bytes = 0;
   #startOffset = 0;
   #endOffset = 0;

@@ -22,7 +22,7 @@ export interface SessionWatchOptions {
 
 export class SessionWatch {
   #timer: Timer | undefined;
-  #hasForgiven = false;
+  #hasExtended = false;
 
   constructor(private readonly options: SessionWatchOptions) {}
 
@@ -48,8 +48,8 @@ export class SessionWatch {
     const { sessions, image, clock, timeoutMs, expire } = this.options;
     const now = clock.monotonic();
     const isLate = now - expectedMs > timeoutMs / 2;
-    if (isLate && !this.#hasForgiven) sessions.forgive(now);
-    this.#hasForgiven = isLate;
+    if (isLate && !this.#hasExtended) sessions.extendSessions(now);
+    this.#hasExtended = isLate;
     if (sessions.expired(image(), now).length > 0) expire();
     else this.arm();
   }

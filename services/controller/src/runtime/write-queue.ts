@@ -159,12 +159,12 @@ export class WriteQueue {
   async #decideAndCommit(group: readonly Job[], term: number): Promise<void> {
     this.#decidedAtMs = this.options.clock.monotonic();
     const draft: Draft = { image: this.options.timeline.latest, units: [] };
-    const answers = group.map((job) => ({ job, give: this.#decide(job, draft) }));
+    const responses = group.map((job) => ({ job, give: this.#decide(job, draft) }));
     this.#stage(draft, term);
-    const refusal = await this.#commit(term);
-    for (const { job, give } of answers) {
-      if (refusal === undefined) give();
-      else job.refuse(refusal);
+    const rejection = await this.#commit(term);
+    for (const { job, give } of responses) {
+      if (rejection === undefined) give();
+      else job.refuse(rejection);
     }
   }
 

@@ -9,12 +9,12 @@ export function checkPartition({ name, partitions }: TopicMetadata, partition: n
 }
 
 /** Throws INCONSISTENT_TOPIC_ID if the client refers to an earlier or later topic with the same name. */
-export function checkTopicId({ name, topicId }: TopicMetadata, asked = ''): void {
-  if (asked === '' || asked === topicId) return;
+export function checkTopicId({ name, topicId }: TopicMetadata, requested = ''): void {
+  if (requested === '' || requested === topicId) return;
   throw new BarnabasError(
     'INCONSISTENT_TOPIC_ID',
-    `Topic ${name} was deleted and recreated, so its id is ${topicId}, not ${asked}. Refresh metadata and retry.`,
-    { topic: name, topicId, asked },
+    `Topic ${name} was deleted and recreated, so its id is ${topicId}, not ${requested}. Refresh metadata and retry.`,
+    { topic: name, topicId, asked: requested },
   );
 }
 

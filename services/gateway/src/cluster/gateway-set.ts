@@ -26,14 +26,14 @@ export interface SetMember {
 const HEARTBEAT_MS = 500;
 const TIMEOUT_MS = 1_000;
 /** How long the list is kept without a response. Longer than a controller election. */
-const KEPT_MS = 10_000;
+const LIST_TTL_MS = 10_000;
 
 export class GatewaySet {
   readonly #incarnationId = randomUUID();
   readonly #ended = new AbortController();
   #alive: readonly Address[] = [];
-  #answeredAtMs = Number.NEGATIVE_INFINITY;
-  #isCutOff = false;
+  #lastResponseMs = Number.NEGATIVE_INFINITY;
+  #isDisconnected = false;
   #left: Promise<void> | undefined;
   #next: Timer | undefined;
 
@@ -52,13 +52,13 @@ export class GatewaySet {
 
   /** Resolves after the first heartbeat, whether or not it succeeds. */
   async join(): Promise<void> {
-    await this.#beat(this.#left !== undefined);
+    await this.#sendHeartbeat(this.#left !== undefined);
     if (!this.#ended.signal.aborted) this.#next = this.environment.timers.after(HEARTBEAT_MS, () => void this.join());
   }
 
   /** Stops all gateways from advertising this one. It still receives updates about the others. Never rejects. */
   leave(): Promise<void> {
-    this.#left ??= this.#beat(true);
+    this.#left ??= this.#sendHeartbeat(true);
     return this.#left;
   }
 
@@ -67,7 +67,7 @@ export class GatewaySet {
     this.#ended.abort();
   }
 
-  async #beat(leaving: boolean): Promise<void> {
+  async #sendHeartbeat(leaving: boolean): Promise<void> {
     const { signal } = this.#ended;
     const request = { ...this.member, incarnationId: this.#incarnationId, leaving };
     try {
@@ -78,8 +78,8 @@ export class GatewaySet {
   }
 
   #answered({ alive, leaving, partial }: internal.GatewayHeartbeatResponse): void {
-    this.#answeredAtMs = this.environment.clock.monotonic();
-    this.#isCutOff = false;
+    this.#lastResponseMs = this.environment.clock.monotonic();
+    this.#isDisconnected = false;
     const known = new Map([...(partial ? this.#alive : []), ...alive].map((one) => [formatAddress(one), one]));
     for (const one of leaving) known.delete(formatAddress(one));
     if (known.size === this.#alive.length && this.#alive.every((one) => known.has(formatAddress(one)))) return;
@@ -90,8 +90,8 @@ export class GatewaySet {
 
   #failed(error: BarnabasError): void {
     const { clock, logger } = this.environment;
-    if (this.#isCutOff || clock.monotonic() - this.#answeredAtMs < KEPT_MS) return;
-    this.#isCutOff = true;
+    if (this.#isDisconnected || clock.monotonic() - this.#lastResponseMs < LIST_TTL_MS) return;
+    this.#isDisconnected = true;
     this.#alive = [];
     const isOlder = error.errorName === 'UNSUPPORTED_VERSION';
     logger.warn('Failed to discover other gateways; advertising only this gateway to clients', {

@@ -10,7 +10,7 @@ import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 import { outageOf } from '@barnabas/subscribe/cluster';
 import { checkNotBehind, checkTopicId } from '../cluster/checks.js';
-import { askLeaders } from '../handlers/leader-requests.js';
+import { callPartitionLeaders } from '../handlers/leader-requests.js';
 import { DEFAULT_MAX_BYTES, RoutedReads } from './routed-reads.js';
 import type { RoutedReadParts } from './routed-reads.js';
 
@@ -59,30 +59,35 @@ export class RoutedLog implements LogReads {
     onResult: (index: number, result: v1.ListOffsetsResult) => void,
   ): Promise<void> {
     const places = new Map(entries.map((entry, index) => [entry, index]));
-    const tell = (entry: v1.ListOffsetsEntry, result: v1.ListOffsetsResult): void => {
+    const notify = (entry: v1.ListOffsetsEntry, result: v1.ListOffsetsResult): void => {
       const index = places.get(entry);
       if (index !== undefined && places.delete(entry)) onResult(index, result);
     };
-    const outcomes = await askLeaders<v1.ListOffsetsEntry, v1.ListOffsetsResult>(this.#parts, entries, timeoutMs, {
-      check: ({ topicId, partition, currentLeaderEpoch }, known) => {
-        checkTopicId(known, topicId);
-        checkNotBehind(known, partition, currentLeaderEpoch);
+    const outcomes = await callPartitionLeaders<v1.ListOffsetsEntry, v1.ListOffsetsResult>(
+      this.#parts,
+      entries,
+      timeoutMs,
+      {
+        check: ({ topicId, partition, currentLeaderEpoch }, known) => {
+          checkTopicId(known, topicId);
+          checkNotBehind(known, partition, currentLeaderEpoch);
+        },
+        send: async (channel, part, options, leaderEpochs) => {
+          const requested = part.map((entry, index) => ({ ...entry, currentLeaderEpoch: leaderEpochs[index] }));
+          const leader = channel.client(v1.LogServiceDefinition);
+          const { results } = await leader.listOffsets({ entries: requested, isolationLevel }, options);
+          // Report results immediately, so that an unavailable leader delays only its own partitions.
+          part.forEach((entry, index) => {
+            const result = results[index];
+            if (result !== undefined && result.error === undefined) notify(entry, result);
+          });
+          return results;
+        },
       },
-      send: async (channel, part, options, leaderEpochs) => {
-        const asked = part.map((entry, index) => ({ ...entry, currentLeaderEpoch: leaderEpochs[index] }));
-        const leader = channel.client(v1.LogServiceDefinition);
-        const { results } = await leader.listOffsets({ entries: asked, isolationLevel }, options);
-        // Report results immediately, so that an unavailable leader delays only its own partitions.
-        part.forEach((entry, index) => {
-          const result = results[index];
-          if (result !== undefined && result.error === undefined) tell(entry, result);
-        });
-        return results;
-      },
-    });
+    );
     entries.forEach((entry, index) => {
       const outcome = outcomes[index];
-      if (outcome instanceof BarnabasError) tell(entry, failed(entry, outcome));
+      if (outcome instanceof BarnabasError) notify(entry, failed(entry, outcome));
     });
   }
 

@@ -1,6 +1,6 @@
 /** Unary group calls through a gateway, over fake brokers. What a real coordinator does with them: test/integration/subscribe.test.ts. */
 import { CONSUMER_OFFSETS_TOPIC, errorNameOf, errorToProto, BarnabasError, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { Handlers } from '@barnabas/rpc';
 import { TestCluster } from '../test-kit/index.js';
 
@@ -18,7 +18,7 @@ const groups = () => cluster.connector.channel('gateway.invalid:7600').client(v1
 function serves(id: number, handlers: Partial<GroupHandlers>): void {
   const broker = cluster.broker(id);
   cluster.kill(broker);
-  const all = { ...refuseAll(v1.GroupServiceDefinition), ...handlers };
+  const all = { ...rejectAll(v1.GroupServiceDefinition), ...handlers };
   cluster.local.register(`broker-${id}.invalid:7700`, [...broker.services, service(v1.GroupServiceDefinition, all)]);
 }
 

@@ -101,16 +101,16 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
   };
 }
 
-interface Refusable {
+interface ResponseWithError {
   readonly error?: v1.Error | undefined;
 }
 
 /** Calls the coordinator of one group. Errors are returned in the response rather than thrown. */
-async function ask<T extends Refusable>(
+async function ask<T extends ResponseWithError>(
   router: ClusterRouter,
   groupId: string,
   context: Context,
-  refused: (error: v1.Error) => T,
+  rejected: (error: v1.Error) => T,
   send: (client: WholeGroupClient, options: CallOptions) => Promise<T>,
 ): Promise<T> {
   try {
@@ -119,7 +119,7 @@ async function ask<T extends Refusable>(
       optionsOf(context),
     );
   } catch (error) {
-    return refused(errorToProto(toBarnabasError(error)));
+    return rejected(errorToProto(toBarnabasError(error)));
   }
 }
 
@@ -138,11 +138,11 @@ async function describeGroups(
 
 async function describeGroup(router: ClusterRouter, groupId: string, context: Context): Promise<v1.DescribedGroup> {
   let group = v1.DescribedGroup.create({ groupId, coordinatorId: -1 });
-  const { error } = await ask<Refusable>(
+  const { error } = await ask<ResponseWithError>(
     router,
     groupId,
     context,
-    (refusal) => ({ error: refusal }),
+    (rejection) => ({ error: rejection }),
     async (client, options) => {
       const { groups } = await client.describeGroups({ groupIds: [groupId] }, options);
       group = groups[0] ?? group;
@@ -161,11 +161,11 @@ async function deleteGroups(
   checkCount(groupIds);
   const results = await Promise.all(
     groupIds.map(async (groupId) => {
-      const { error } = await ask<Refusable>(
+      const { error } = await ask<ResponseWithError>(
         router,
         groupId,
         context,
-        (refusal) => ({ error: refusal }),
+        (rejection) => ({ error: rejection }),
         async (client, options) => {
           const { results: deleted } = await client.deleteGroups({ groupIds: [groupId] }, options);
           return { error: deleted[0]?.error };
@@ -185,7 +185,7 @@ async function listGroups(
 ): Promise<v1.ListGroupsResponse> {
   const timeoutMs = timeToTry(context);
   const brokers = [...router.view.brokers.values()].filter(({ fenced }) => !fenced);
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     brokers.map(async ({ id, address }): Promise<v1.ListGroupsResponse> => {
       try {
         const client = router.channel(address).client(v1.GroupServiceDefinition);
@@ -198,15 +198,15 @@ async function listGroups(
       }
     }),
   );
-  const groups = new Map(answers.flatMap((answer) => answer.groups).map((group) => [group.groupId, group]));
+  const groups = new Map(responses.flatMap((response) => response.groups).map((group) => [group.groupId, group]));
   return {
     groups: [...groups.values()].sort((one, other) => (one.groupId < other.groupId ? -1 : 1)),
-    errors: answers.flatMap(({ errors }) => errors.filter(isNews)),
+    errors: responses.flatMap(({ errors }) => errors.filter(isNew)),
   };
 }
 
 /** Ignores NOT_COORDINATOR: a shard that has just moved is listed by its new broker. */
-function isNews(error: v1.Error): boolean {
+function isNew(error: v1.Error): boolean {
   return errorFromProto(error).errorName !== 'NOT_COORDINATOR';
 }
 

@@ -34,7 +34,7 @@ export async function deleteRecords(
       `A request may have at most ${MAX_ENTRIES} entries. Split it into several requests.`,
     );
   }
-  const outcomes = await askLeaders(parts, entries, timeToTry(context), {
+  const outcomes = await callPartitionLeaders(parts, entries, timeToTry(context), {
     send: async (channel, part, options) => {
       const leader = channel.client(v1.LogServiceDefinition);
       const forCaller = { ...options, onBehalfOf: context.caller };
@@ -65,20 +65,20 @@ interface PartitionEntry {
 }
 
 /** Returns the outcome of each entry, in order. Entries for unknown partitions fail without contacting a broker. */
-export async function askLeaders<Entry extends PartitionEntry, Result extends EntryResult>(
+export async function callPartitionLeaders<Entry extends PartitionEntry, Result extends EntryResult>(
   { router, view }: LeaderRequestParts,
   entries: readonly Entry[],
   timeoutMs: number,
   { check, send }: LeaderCallOf<Entry, Result>,
 ): Promise<(Result | BarnabasError)[]> {
-  const refusals = entries.map((entry) => refusal(view, entry, check));
-  const asked = entries.filter((_, index) => refusals[index] === undefined);
-  const call = { entries: asked, send, timeoutMs };
-  const answers = (await callLeaders<Entry, Result>(router, call)).values();
-  return refusals.map((refused) => refused ?? (answers.next().value as Result | BarnabasError));
+  const rejections = entries.map((entry) => rejection(view, entry, check));
+  const requested = entries.filter((_, index) => rejections[index] === undefined);
+  const call = { entries: requested, send, timeoutMs };
+  const responses = (await callLeaders<Entry, Result>(router, call)).values();
+  return rejections.map((rejected) => rejected ?? (responses.next().value as Result | BarnabasError));
 }
 
-function refusal<Entry extends PartitionEntry>(
+function rejection<Entry extends PartitionEntry>(
   view: FollowedView,
   entry: Entry,
   check: ((entry: Entry, topic: TopicMetadata) => void) | undefined,

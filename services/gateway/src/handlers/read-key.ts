@@ -6,7 +6,7 @@ import { partitionForKey } from '@barnabas/client';
 import { timeToTry } from '@barnabas/log-service';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext } from '@barnabas/rpc';
-import { askLeaders } from './leader-requests.js';
+import { callPartitionLeaders } from './leader-requests.js';
 import type { LeaderRequestParts } from './leader-requests.js';
 
 export async function readKey(
@@ -19,7 +19,7 @@ export async function readKey(
   try {
     const partition = request.partition ?? partitionForKey(key, parts.view.knownTopic(topic).partitions.length);
     const entry = { ...request, partition };
-    const [outcome] = await askLeaders<typeof entry, v1.ReadKeyResponse>(parts, [entry], timeToTry(context), {
+    const [outcome] = await callPartitionLeaders<typeof entry, v1.ReadKeyResponse>(parts, [entry], timeToTry(context), {
       send: async (channel, entries, options) => {
         const leader = channel.client(v1.LogServiceDefinition);
         const forCaller = { ...options, onBehalfOf: context.caller };

@@ -53,12 +53,12 @@ class RecordQueue extends ProducerPartition<RecordBatch> {
   /** Its batches that are not settled, including the open one. */
   unsettled = 0;
   /** The leader has refused this batch for want of replicas, while it held an earlier one. */
-  heldUp: { readonly batch: RecordBatch; readonly error: BarnabasError } | undefined;
+  blocked: { readonly batch: RecordBatch; readonly error: BarnabasError } | undefined;
 
   /** Nothing can be sent before the earlier batch comes back: until then new records get the same answer at once. */
   get refusal(): BarnabasError | undefined {
-    if (this.heldUp !== undefined && !isBehindOthers(this.lane, this.heldUp.batch)) this.heldUp = undefined;
-    return this.heldUp?.error;
+    if (this.blocked !== undefined && !isBehindOthers(this.lane, this.blocked.batch)) this.blocked = undefined;
+    return this.blocked?.error;
   }
 }
 
@@ -99,11 +99,11 @@ export class CallerQueues {
 
   /**
    * Takes the record. Throws MESSAGE_TOO_LARGE or INVALID_TIMESTAMP for one that fits into no batch, and
-   * NOT_ENOUGH_REPLICAS while its partition is held up. `asked` is the partition that its client names.
+   * NOT_ENOUGH_REPLICAS while its partition is held up. `requested` is the partition that its client names.
    */
   append(
     topic: TopicMetadata,
-    asked: number | undefined,
+    requested: number | undefined,
     record: BatchRecord,
     rules: RecordRules,
     outcomes: RecordOutcomes,
@@ -111,11 +111,11 @@ export class CallerQueues {
   ): void {
     const queues = this.#queuesOf(topic.name);
     const sticky = this.#parts.sticky.of(topic);
-    const isSticky = asked === undefined && record.key === null;
+    const isSticky = requested === undefined && record.key === null;
     for (;;) {
       const partition = isSticky
         ? sticky.choose(queues.hasOpenBatch)
-        : (asked ?? partitionForKey(record.key as Uint8Array, topic.partitions.length));
+        : (requested ?? partitionForKey(record.key as Uint8Array, topic.partitions.length));
       const queue = queues.byPartition.get(partition) ?? this.#newQueue(queues, topic.name, partition);
       outcomes.lastRefusal ??= () => lastRefusalOf(queue.lane);
       const { open, refusal } = queue;
@@ -177,7 +177,7 @@ export class CallerQueues {
   #failed(queue: RecordQueue, batch: RecordBatch, error: BarnabasError): void {
     this.#isStuck ||= error.errorName === 'REQUEST_TIMED_OUT';
     if (error.errorName !== 'NOT_ENOUGH_REPLICAS' || batch.attempts === 0 || !isBehindOthers(queue.lane, batch)) return;
-    queue.heldUp = { batch, error };
+    queue.blocked = { batch, error };
     queue.abort(error);
   }
 

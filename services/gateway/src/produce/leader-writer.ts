@@ -125,7 +125,7 @@ class LeaderWriter implements Writer {
   /** Such records share no batch with others. */
   #appendOnCondition(
     { name: topic, partitions }: TopicMetadata,
-    asked: number | undefined,
+    requested: number | undefined,
     records: readonly v1.Record[],
     condition: WriteCondition,
     { acks, deadlineMs }: WriteTerms,
@@ -133,11 +133,11 @@ class LeaderWriter implements Writer {
   ): void {
     const { clock, conditional } = this.#parts;
     if (acks !== v1.Acks.ALL) throw new BarnabasError('INVALID_REQUEST', 'A conditional append requires acks ALL');
-    const place = placeOf(condition, records);
-    if (asked === undefined && place === undefined && partitions.length > 1) {
+    const location = placeOf(condition, records);
+    if (requested === undefined && location === undefined && partitions.length > 1) {
       throw new BarnabasError('INVALID_REQUEST', 'The records of a conditional append must have a partition or a key');
     }
-    const partition = asked ?? (place === undefined ? 0 : partitionForKey(place, partitions.length));
+    const partition = requested ?? (location === undefined ? 0 : partitionForKey(location, partitions.length));
     conditional
       .append({
         at: { topic, partition },

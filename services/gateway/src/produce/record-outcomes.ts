@@ -14,20 +14,20 @@ interface Part extends WrittenPart {
 
 export class RecordOutcomes {
   readonly #count: number;
-  readonly #asked: number;
+  readonly #recordCount: number;
   readonly #receipt: Receipt;
   readonly #timer: Timer;
   /** By partition, and failures by their error. */
   readonly #parts = new Map<number | string, Part>();
   #settled = 0;
-  #isAnswered = false;
+  #hasResponded = false;
   /** Of the leader of the first record: what a time-out is really about. */
   lastRefusal: (() => BarnabasError | undefined) | undefined;
 
-  /** `asked`: the partition that the entry names, or -1. */
+  /** `requested`: the partition that the entry names, or -1. */
   constructor(
     count: number,
-    asked: number,
+    requested: number,
     receipt: Receipt,
     timers: Timers,
     timeoutMs: number,
@@ -35,7 +35,7 @@ export class RecordOutcomes {
     readonly traceparent: string | undefined,
   ) {
     this.#count = count;
-    this.#asked = asked;
+    this.#recordCount = requested;
     this.#receipt = receipt;
     this.#timer = timers.after(Math.max(0, timeoutMs), () => this.#timeOut(timeoutMs));
     // A batch keeps trying for delivery.timeout.ms, whatever its client has been told.
@@ -71,7 +71,7 @@ export class RecordOutcomes {
     if (known !== undefined) known.recordIndexes.push(index);
     else {
       const outcome = { kind: 'refused', error } as const;
-      this.#parts.set(error.errorName, { partition: this.#asked, outcome, recordIndexes: [index] });
+      this.#parts.set(error.errorName, { partition: this.#recordCount, outcome, recordIndexes: [index] });
     }
   }
 
@@ -96,8 +96,8 @@ export class RecordOutcomes {
   }
 
   #answer(): void {
-    if (this.#isAnswered) return;
-    this.#isAnswered = true;
+    if (this.#hasResponded) return;
+    this.#hasResponded = true;
     const parts = [...this.#parts.values()];
     if (parts.length === 1) {
       this.#receipt.answerParts(parts.map(whole));

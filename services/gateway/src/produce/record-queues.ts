@@ -69,9 +69,9 @@ export class RecordQueues {
       records.forEach((source, index) => {
         const record = toBatchRecord(source, now);
         try {
-          const refusal = rules.refusal(record, now);
-          if (refusal === undefined) queues.append(topic, partition, record, rules, outcomes, index);
-          else outcomes.failed(index, refusal);
+          const rejection = rules.refusal(record, now);
+          if (rejection === undefined) queues.append(topic, partition, record, rules, outcomes, index);
+          else outcomes.failed(index, rejection);
         } catch (error) {
           if (error instanceof InvariantError) throw error;
           outcomes.failed(index, toBarnabasError(error));

@@ -23,7 +23,7 @@ export function recordRules(topic: string, own: ReadonlyMap<string, string>, mes
   const needsKey = own.get('cleanup.policy')?.split(',').includes('compact') === true;
   // Elsewhere the limits may not hold: the topic may have LogAppendTime by its broker's default.
   const isTimed = own.get('message.timestamp.type') === 'CreateTime';
-  const refuseTime = isTimed ? timeLimits(topic, own) : undefined;
+  const timestampError = isTimed ? timeLimits(topic, own) : undefined;
   const { maxBatchBytes, limitName } = sizeLimit(topic, own.get('max.message.bytes'), messageMaxBytes);
   return {
     maxBatchBytes,
@@ -34,7 +34,7 @@ export function recordRules(topic: string, own: ReadonlyMap<string, string>, mes
           topic,
         });
       }
-      return refuseTime?.(record.timestamp, now);
+      return timestampError?.(record.timestamp, now);
     },
   };
 }

@@ -11,7 +11,7 @@ import {
   toBarnabasError,
   v1,
 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { MessageStream, ServiceRegistration } from '@barnabas/rpc';
 import { CLUSTER_ID } from './fake-controller.js';
 
@@ -124,7 +124,7 @@ export class FakeBroker {
       },
     }),
     service(v1.AdminServiceDefinition, {
-      ...refuseAll(v1.AdminServiceDefinition),
+      ...rejectAll(v1.AdminServiceDefinition),
       describeConfigs: async ({ resources }) => ({
         results: resources.map((resource) => ({
           resource,

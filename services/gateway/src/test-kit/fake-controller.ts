@@ -3,7 +3,7 @@
  * streams can follow.
  */
 import { errorToProto, BarnabasError, internal, v1 } from '@barnabas/protocol';
-import { refuseAll, service } from '@barnabas/rpc';
+import { rejectAll, service } from '@barnabas/rpc';
 import type { MessageStream, ServiceRegistration } from '@barnabas/rpc';
 
 export const CLUSTER_ID = 'test-cluster-000000000';
@@ -29,7 +29,7 @@ export class FakeController {
 
   readonly services: readonly ServiceRegistration[] = [
     service(internal.ControllerServiceDefinition, {
-      ...refuseAll(internal.ControllerServiceDefinition),
+      ...rejectAll(internal.ControllerServiceDefinition),
       describeQuorum: async () =>
         internal.DescribeQuorumResponse.create({ clusterId: CLUSTER_ID, leaderId: 1, term: 1 }),
       followMetadata: ({ fromOffset }, stream) => {
@@ -51,7 +51,7 @@ export class FakeController {
       },
     }),
     service(v1.AdminServiceDefinition, {
-      ...refuseAll(v1.AdminServiceDefinition),
+      ...rejectAll(v1.AdminServiceDefinition),
       createTopics: async ({ topics }) => {
         this.adminRequests.push(...topics.map(({ name }) => `create ${name}`));
         return { results: [], metadataOffset: this.#records.length };

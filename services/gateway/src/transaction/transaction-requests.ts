@@ -23,7 +23,7 @@ export function transactionRequests(
   const ask = async <T extends { error: v1.Error | undefined }>(
     transactionalId: string,
     context: Context,
-    refused: (error: v1.Error) => T,
+    rejected: (error: v1.Error) => T,
     send: (stub: Stub, options: CallOptions) => Promise<T>,
   ): Promise<T> => {
     try {
@@ -31,7 +31,7 @@ export function transactionRequests(
         send(stubOf(channel), options),
       );
     } catch (thrown) {
-      return refused(errorToProto(toBarnabasError(thrown)));
+      return rejected(errorToProto(toBarnabasError(thrown)));
     }
   };
   const describe = async (transactionalId: string, context: Context): Promise<v1.DescribedTransaction> => {
@@ -39,7 +39,7 @@ export function transactionRequests(
     const { found, error } = await ask<{ found?: v1.DescribedTransaction; error: v1.Error | undefined }>(
       transactionalId,
       context,
-      (refusal) => ({ error: refusal }),
+      (rejection) => ({ error: rejection }),
       async (stub, options) => {
         const [one] = (await stub.describeTransactions({ transactionalIds: [transactionalId] }, options)).transactions;
         return { error: one?.error, ...(one === undefined ? {} : { found: one }) };
@@ -72,8 +72,8 @@ export function transactionRequests(
       transactions: await Promise.all(transactionalIds.map((id) => describe(id, context))),
     }),
     describeProducers: async ({ partitions }, context) => ({
-      partitions: await atLeaders(router, partitions, context, async (stub, asked, options) => {
-        return (await stub.describeProducers({ partitions: asked }, options)).partitions;
+      partitions: await atLeaders(router, partitions, context, async (stub, requested, options) => {
+        return (await stub.describeProducers({ partitions: requested }, options)).partitions;
       }),
     }),
     abortTransaction: async (request, context) => {
@@ -86,10 +86,10 @@ export function transactionRequests(
           (stub, options) => stub.abortTransaction(request, options),
         );
       }
-      const [answer] = await atLeaders(router, [partition], context, async (stub, _asked, options) => [
+      const [response] = await atLeaders(router, [partition], context, async (stub, _request, options) => [
         { ...partition, producers: [], error: (await stub.abortTransaction(request, options)).error },
       ]);
-      return { error: answer?.error };
+      return { error: response?.error };
     },
   };
 }
@@ -106,12 +106,12 @@ async function atLeaders(
   router: ClusterRouter,
   entries: readonly v1.TransactionPartition[],
   context: Context,
-  send: (stub: Stub, asked: v1.TransactionPartition[], options: CallOptions) => Promise<v1.PartitionProducers[]>,
+  send: (stub: Stub, requested: v1.TransactionPartition[], options: CallOptions) => Promise<v1.PartitionProducers[]>,
 ): Promise<v1.PartitionProducers[]> {
   const outcomes = await callLeaders<v1.TransactionPartition, v1.PartitionProducers>(router, {
     entries,
     timeoutMs: timeToTry(context),
-    send: (channel, asked, options) => send(stubOf(channel), asked, options),
+    send: (channel, requested, options) => send(stubOf(channel), requested, options),
   });
   return outcomes.map((outcome, index) => {
     if (!(outcome instanceof BarnabasError)) return outcome;
@@ -128,7 +128,7 @@ async function list(
 ): Promise<v1.ListTransactionsResponse> {
   const timeoutMs = timeToTry(context);
   const brokers = [...router.view.brokers.values()].filter(({ fenced }) => !fenced);
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     brokers.map(async ({ address }): Promise<v1.ListTransactionsResponse> => {
       try {
         return await stubOf(router.channel(address)).listTransactions(request, { timeoutMs });
@@ -137,9 +137,11 @@ async function list(
       }
     }),
   );
-  const found = new Map(answers.flatMap((answer) => answer.transactions).map((one) => [one.transactionalId, one]));
+  const found = new Map(
+    responses.flatMap((response) => response.transactions).map((one) => [one.transactionalId, one]),
+  );
   return {
     transactions: [...found.values()].sort((one, other) => (one.transactionalId < other.transactionalId ? -1 : 1)),
-    errors: answers.flatMap(({ errors }) => errors),
+    errors: responses.flatMap(({ errors }) => errors),
   };
 }

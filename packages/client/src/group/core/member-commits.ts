@@ -16,8 +16,8 @@ export interface Committable {
   readonly progress: PartitionProgress;
 }
 
-/** Receives the outcome for a position. `isOfAll` is true if the whole commit failed. */
-export type CommitAsker = (error: BarnabasError | undefined, isOfAll: boolean) => void;
+/** Receives the outcome for a position. `isWholeCommit` is true if the whole commit failed. */
+export type CommitAsker = (error: BarnabasError | undefined, isWholeCommit: boolean) => void;
 
 /** Positions to commit together. */
 export interface PlannedCommit<P> {
@@ -44,14 +44,14 @@ export interface SettledPosition<P> {
 /** One entry per item of a commit, in order; undefined means success. */
 export type CommitErrors = readonly (BarnabasError | undefined)[];
 
-interface Wanted<P> {
+interface PendingCommit<P> {
   readonly partition: P;
   position: Position;
   life: number;
   deadlineMs: number;
   /** The position is committed even if no caller waits for it. */
   isAutomatic: boolean;
-  readonly askers: Set<CommitAsker>;
+  readonly callbacks: Set<CommitAsker>;
 }
 
 /** The backoff after an automatic commit fails with a transient error. */
@@ -59,8 +59,8 @@ const RETRY_AFTER_MS = 1_000;
 
 export class MemberCommits<P extends Committable> {
   readonly #onSettled: (settled: SettledPosition<P>, nowMs: number) => void;
-  readonly #wanted = new Map<P, Wanted<P>>();
-  #onItsWay: { readonly commitId: number; readonly wanted: readonly Wanted<P>[] } | undefined;
+  readonly #wanted = new Map<P, PendingCommit<P>>();
+  #inFlight: { readonly commitId: number; readonly wanted: readonly PendingCommit<P>[] } | undefined;
   #commits = 0;
   #notBeforeMs = -Infinity;
 
@@ -71,21 +71,21 @@ export class MemberCommits<P extends Committable> {
 
   /** No commit is pending or in flight. */
   get isIdle(): boolean {
-    return this.#onItsWay === undefined && this.#wanted.size === 0;
+    return this.#inFlight === undefined && this.#wanted.size === 0;
   }
 
   get isOnItsWay(): boolean {
-    return this.#onItsWay !== undefined;
+    return this.#inFlight !== undefined;
   }
 
   /** When `next` will return a commit; Infinity while none is pending or one is in flight. */
   get dueMs(): number {
-    if (this.#onItsWay !== undefined || this.#wanted.size === 0) return Infinity;
-    return this.#isAsked() ? -Infinity : this.#notBeforeMs;
+    if (this.#inFlight !== undefined || this.#wanted.size === 0) return Infinity;
+    return this.#isRequested() ? -Infinity : this.#notBeforeMs;
   }
 
   isCommitting(partition: P): boolean {
-    return this.#wanted.has(partition) || this.#onItsWay?.wanted.some((each) => each.partition === partition) === true;
+    return this.#wanted.has(partition) || this.#inFlight?.wanted.some((each) => each.partition === partition) === true;
   }
 
   /** Requests an automatic commit of the position, with no deadline. */
@@ -94,18 +94,18 @@ export class MemberCommits<P extends Committable> {
   }
 
   /** Requests a commit for a caller that waits until the deadline. */
-  ask(partition: P, position: Position, asker: CommitAsker, deadlineMs = Infinity): void {
-    this.#want(partition, position, deadlineMs).askers.add(asker);
+  ask(partition: P, position: Position, requester: CommitAsker, deadlineMs = Infinity): void {
+    this.#want(partition, position, deadlineMs).callbacks.add(requester);
   }
 
   /**
    * Removes a waiting requester. Returns true if its position had not been sent, and so is not committed on its behalf.
    */
-  withdraw(partition: P, asker: CommitAsker): boolean {
+  withdraw(partition: P, requester: CommitAsker): boolean {
     const wanted = this.#wanted.get(partition);
-    const isUnsent = wanted?.askers.delete(asker) === true;
-    if (isUnsent && wanted.askers.size === 0 && !wanted.isAutomatic) this.#wanted.delete(partition);
-    for (const { askers } of this.#onItsWay?.wanted ?? []) askers.delete(asker);
+    const isUnsent = wanted?.callbacks.delete(requester) === true;
+    if (isUnsent && wanted.callbacks.size === 0 && !wanted.isAutomatic) this.#wanted.delete(partition);
+    for (const { callbacks } of this.#inFlight?.wanted ?? []) callbacks.delete(requester);
     return isUnsent;
   }
 
@@ -115,7 +115,7 @@ export class MemberCommits<P extends Committable> {
     const wanted = [...this.#wanted.values()];
     this.#wanted.clear();
     const commitId = ++this.#commits;
-    this.#onItsWay = { commitId, wanted };
+    this.#inFlight = { commitId, wanted };
     return {
       commitId,
       items: wanted.map(({ partition, position, life }) => {
@@ -127,17 +127,17 @@ export class MemberCommits<P extends Committable> {
 
   /** Reports a commit's outcome, per position or as one error for the whole commit. */
   settled(commitId: number, outcomes: CommitErrors | BarnabasError, nowMs: number): void {
-    if (this.#onItsWay?.commitId !== commitId) return;
-    const { wanted } = this.#onItsWay;
-    this.#onItsWay = undefined;
-    const isOfAll = !isEach(outcomes);
-    const mayPass = isOfAll || outcomes.some((error) => error?.retriable === true);
-    if (mayPass) this.#notBeforeMs = nowMs + RETRY_AFTER_MS;
-    wanted.forEach(({ partition, position, life, askers }, index) => {
-      const error = isOfAll ? outcomes : outcomes[index];
+    if (this.#inFlight?.commitId !== commitId) return;
+    const { wanted } = this.#inFlight;
+    this.#inFlight = undefined;
+    const isWholeCommit = !isEach(outcomes);
+    const isRetriable = isWholeCommit || outcomes.some((error) => error?.retriable === true);
+    if (isRetriable) this.#notBeforeMs = nowMs + RETRY_AFTER_MS;
+    wanted.forEach(({ partition, position, life, callbacks }, index) => {
+      const error = isWholeCommit ? outcomes : outcomes[index];
       if (error === undefined) partition.progress.hasCommitted(position, life);
       this.#onSettled({ partition, position, isCurrent: life === partition.progress.life, error }, nowMs);
-      for (const tell of askers) tell(error, isOfAll);
+      for (const notify of callbacks) notify(error, isWholeCommit);
     });
   }
 
@@ -145,14 +145,14 @@ export class MemberCommits<P extends Committable> {
   forget(partition: P, error: BarnabasError): void {
     const wanted = this.#wanted.get(partition);
     this.#wanted.delete(partition);
-    for (const tell of wanted?.askers ?? []) tell(error, false);
+    for (const notify of wanted?.callbacks ?? []) notify(error, false);
   }
 
   /** Fails the in-flight commit after the membership is lost. A late response belongs to the old membership. */
   forgetOnItsWay(error: BarnabasError): void {
-    const onItsWay = this.#onItsWay;
-    this.#onItsWay = undefined;
-    for (const { askers } of onItsWay?.wanted ?? []) for (const tell of askers) tell(error, false);
+    const inFlight = this.#inFlight;
+    this.#inFlight = undefined;
+    for (const { callbacks } of inFlight?.wanted ?? []) for (const notify of callbacks) notify(error, false);
   }
 
   /** Stops waiting because the member is leaving. Requesters are told that the outcome is unknown. */
@@ -161,7 +161,7 @@ export class MemberCommits<P extends Committable> {
     for (const partition of [...this.#wanted.keys()]) this.forget(partition, error);
   }
 
-  #want(partition: P, position: Position, deadlineMs: number): Wanted<P> {
+  #want(partition: P, position: Position, deadlineMs: number): PendingCommit<P> {
     const { progress } = partition;
     progress.willCommit(position.offset);
     const known = this.#wanted.get(partition);
@@ -172,7 +172,7 @@ export class MemberCommits<P extends Committable> {
         life: progress.life,
         deadlineMs,
         isAutomatic: false,
-        askers: new Set<CommitAsker>(),
+        callbacks: new Set<CommitAsker>(),
       };
       this.#wanted.set(partition, wanted);
       return wanted;
@@ -184,8 +184,8 @@ export class MemberCommits<P extends Committable> {
     return known;
   }
 
-  #isAsked(): boolean {
-    for (const { askers } of this.#wanted.values()) if (askers.size > 0) return true;
+  #isRequested(): boolean {
+    for (const { callbacks } of this.#wanted.values()) if (callbacks.size > 0) return true;
     return false;
   }
 }

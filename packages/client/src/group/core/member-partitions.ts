@@ -13,9 +13,9 @@ import type { TopicPartition } from '../../records.js';
 import { partitionName } from '../../records.js';
 import { groupPartitionKey } from '../group-types.js';
 import type { GroupTopicPartition } from '../group-types.js';
-import type { Answer, Heartbeat } from './member-rules.js';
+import type { CallResult, Heartbeat } from './member-rules.js';
 
-interface GivingUp {
+interface Revocation {
   readonly partition: GroupTopicPartition;
   readonly deadlineMs: number;
 }
@@ -26,10 +26,10 @@ const UNKNOWN_VERSION = -1;
 export class MemberPartitions {
   #version = 0;
   /** The most recently received assignment. */
-  #told = new Map<string, GroupTopicPartition>();
+  #received = new Map<string, GroupTopicPartition>();
   /** Partitions given to the application and not revoked. */
   readonly #given = new Map<string, GroupTopicPartition>();
-  readonly #givingUp = new Map<string, GivingUp>();
+  readonly #revoking = new Map<string, Revocation>();
   /** The membership was resumed, and no assignment has confirmed it yet. */
   #isResuming: boolean;
 
@@ -39,7 +39,7 @@ export class MemberPartitions {
     if (resumed === undefined) return;
     this.#version = UNKNOWN_VERSION;
     for (const partition of resumed) {
-      this.#told.set(groupPartitionKey(partition), partition);
+      this.#received.set(groupPartitionKey(partition), partition);
       this.#given.set(groupPartitionKey(partition), partition);
     }
   }
@@ -50,25 +50,25 @@ export class MemberPartitions {
 
   /** When the next grace period ends. */
   get nextGraceMs(): number {
-    return Math.min(...[...this.#givingUp.values()].map(({ deadlineMs }) => deadlineMs));
+    return Math.min(...[...this.#revoking.values()].map(({ deadlineMs }) => deadlineMs));
   }
 
   /** Returns the owned partitions to report in a heartbeat. */
   report(): NonNullable<Heartbeat['owned']> {
-    const owned = new Map(this.#told);
-    for (const [key, { partition }] of this.#givingUp) owned.set(key, partition);
+    const owned = new Map(this.#received);
+    for (const [key, { partition }] of this.#revoking) owned.set(key, partition);
     return { appliedVersion: this.#version, partitions: [...owned.values()] };
   }
 
   /** Applies an assignment, and returns the partitions to release by the deadline. `give` returns the new ones. */
-  apply({ version, partitions }: NonNullable<Answer['assignment']>, deadlineMs: number): GroupTopicPartition[] {
+  apply({ version, partitions }: NonNullable<CallResult['assignment']>, deadlineMs: number): GroupTopicPartition[] {
     this.#version = version;
-    this.#told = new Map(partitions.map((partition) => [groupPartitionKey(partition), partition]));
+    this.#received = new Map(partitions.map((partition) => [groupPartitionKey(partition), partition]));
     this.#adopt(partitions);
-    const revoked = [...this.#given].filter(([key]) => !this.#told.has(key));
+    const revoked = [...this.#given].filter(([key]) => !this.#received.has(key));
     for (const [key, partition] of revoked) {
       this.#given.delete(key);
-      this.#givingUp.set(key, { partition, deadlineMs });
+      this.#revoking.set(key, { partition, deadlineMs });
     }
     if (this.#isResuming) this.#confirm();
     return revoked.map(([, partition]) => partition);
@@ -77,9 +77,9 @@ export class MemberPartitions {
   /** Returns the newly assigned partitions, except those whose namesake the application is still releasing. */
   give(): GroupTopicPartition[] {
     const busy = new Set(
-      [...this.#givingUp.values()].map(({ partition: { topic, partition } }) => partitionName(topic, partition)),
+      [...this.#revoking.values()].map(({ partition: { topic, partition } }) => partitionName(topic, partition)),
     );
-    const given = [...this.#told].filter(
+    const given = [...this.#received].filter(
       ([key, { topic, partition }]) => !this.#given.has(key) && !busy.has(partitionName(topic, partition)),
     );
     for (const [key, partition] of given) this.#given.set(key, partition);
@@ -99,20 +99,20 @@ export class MemberPartitions {
 
   /** Drops all partitions and returns them. */
   forget(): GroupTopicPartition[] {
-    const lost = [...this.#given.values(), ...[...this.#givingUp.values()].map(({ partition }) => partition)];
+    const lost = [...this.#given.values(), ...[...this.#revoking.values()].map(({ partition }) => partition)];
     this.#version = 0;
     this.#isResuming = false;
-    this.#told = new Map();
+    this.#received = new Map();
     this.#given.clear();
-    this.#givingUp.clear();
+    this.#revoking.clear();
     return lost;
   }
 
-  #release(isReleased: (one: GivingUp) => boolean): boolean {
+  #release(isReleased: (one: Revocation) => boolean): boolean {
     let isAny = false;
-    for (const [key, one] of this.#givingUp) {
+    for (const [key, one] of this.#revoking) {
       if (!isReleased(one)) continue;
-      this.#givingUp.delete(key);
+      this.#revoking.delete(key);
       isAny = true;
     }
     return isAny;

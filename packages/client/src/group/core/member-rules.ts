@@ -40,18 +40,18 @@ export interface Heartbeat {
   readonly memberEpoch: number;
   readonly incarnation: number;
   /** Whether the request includes the member's full description. */
-  readonly describes: boolean;
+  readonly hasFullDescription: boolean;
   /** Undefined if unchanged. */
   readonly subscription: GroupSubscription | undefined;
   readonly owned: { readonly appliedVersion: number; readonly partitions: readonly GroupTopicPartition[] } | undefined;
   readonly enforceRebalance: boolean;
   readonly maxWaitMs: number;
   /** The timeout for the response. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
 }
 
 /** The coordinator's response to a heartbeat. */
-export interface Answer {
+export interface CallResult {
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
   readonly sessionTimeoutMs: number;
@@ -102,7 +102,7 @@ export type Recovery = 'rejoin' | 'wait-for-instance' | 'retry' | 'end';
 const REJOIN: ReadonlySet<ErrorName> = new Set(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'STALE_MEMBER_EPOCH']);
 
 /** Whether the error may be caused by the member's subscription rather than by the member itself. */
-export function isOfSubscription({ action, errorName }: BarnabasError): boolean {
+export function isSubscriptionError({ action, errorName }: BarnabasError): boolean {
   return action === 'fix-request' || errorName === 'TOPIC_AUTHORIZATION_FAILED';
 }
 

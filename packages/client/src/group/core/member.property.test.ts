@@ -13,7 +13,7 @@ import fc from 'fast-check';
 import { runs } from '../../../../../test/support/runs.js';
 import { FakeGroup } from '../../testing/fake-group.js';
 import type { FakeTopicPartition } from '../../testing/fake-group.js';
-import { heartbeatRequest, toAnswer } from '../group-wire.js';
+import { heartbeatRequest, toHeartbeatResult } from '../group-wire.js';
 import { Member } from './member.js';
 import type { Heartbeat, MemberEffect, ResumedMember } from './member-rules.js';
 
@@ -210,7 +210,7 @@ class Life {
     try {
       const description = { groupId: 'g', instanceId: '', rackId: '', clientId: '', assignor: '' };
       const request = heartbeatRequest({ ...description, rebalanceTimeoutMs: REBALANCE_MS }, heartbeat);
-      const answer = toAnswer(this.#group.heartbeat(overTheWire(request)));
+      const answer = toHeartbeatResult(this.#group.heartbeat(overTheWire(request)));
       if (heartbeat.kind === 'leave') this.#outOfTheGroup(heartbeat.memberId);
       if (isAnswerLost) to.member.failed(id, new BarnabasError('REQUEST_TIMED_OUT', 'lost'), this.#now);
       else to.member.answered(id, answer, this.#now);

@@ -3,7 +3,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { GroupTopicPartition } from '../group-types.js';
 import { Member } from './member.js';
-import type { Answer, MemberEffect, MemberSettings } from './member-rules.js';
+import type { CallResult, MemberEffect, MemberSettings } from './member-rules.js';
 
 const INTERVAL = 5_000;
 const REBALANCE = 60_000;
@@ -51,7 +51,7 @@ class Script {
     return sent[0] as Extract<MemberEffect, { kind: 'send' }>;
   }
 
-  answer(id: number, change: Partial<Answer> = {}): void {
+  answer(id: number, change: Partial<CallResult> = {}): void {
     const answer = { memberEpoch: 1, heartbeatIntervalMs: INTERVAL, sessionTimeoutMs: 45_000, assignment: undefined };
     this.member.answered(id, { ...answer, ...change }, this.now);
   }
@@ -79,7 +79,13 @@ function named(effects: readonly MemberEffect[], kind: MemberEffect['kind']): Me
 test('joins with epoch 0 and all that it is, and owns what it is given', () => {
   const script = new Script().start();
   const { id, heartbeat } = script.sent();
-  expect(heartbeat).toMatchObject({ kind: 'join', memberId: 'm1', memberEpoch: 0, incarnation: 1, describes: true });
+  expect(heartbeat).toMatchObject({
+    kind: 'join',
+    memberId: 'm1',
+    memberEpoch: 0,
+    incarnation: 1,
+    hasFullDescription: true,
+  });
   expect(heartbeat).toMatchObject({ subscription: { topics: ['t'], pattern: '' }, owned: undefined, maxWaitMs: 0 });
   script.assign(id, 3, [partition(0), partition(1)], 7);
   const effects = script.take();
@@ -89,7 +95,7 @@ test('joins with epoch 0 and all that it is, and owns what it is given', () => {
     heartbeat: {
       kind: 'wait',
       memberEpoch: 7,
-      describes: false,
+      hasFullDescription: false,
       subscription: undefined,
       maxWaitMs: INTERVAL,
       owned: { appliedVersion: 3, partitions: [partition(0), partition(1)] },
@@ -137,10 +143,10 @@ test.each(['answered', 'failed'] as const)(
     script.answer(waiting);
     script.take();
     expect(script.member.isInDoubt(script.now)).toBe(true);
-    script.member.makeSure(script.now);
+    script.member.confirmMembership(script.now);
     const asking = script.sent();
     expect(asking.heartbeat.kind).toBe('say');
-    script.member.makeSure(script.now);
+    script.member.confirmMembership(script.now);
     expect(script.kinds()).toEqual([]);
     if (outcome === 'answered') script.answer(asking.id);
     else script.member.failed(asking.id, new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'away'), script.now);
@@ -386,7 +392,7 @@ describe('a membership that is resumed', () => {
       memberId: 'known',
       memberEpoch: 4,
       incarnation: 3,
-      describes: true,
+      hasFullDescription: true,
       owned: { appliedVersion: -1, partitions: [partition(0), partition(1)] },
     });
     script.assign(id, 6, [partition(1), partition(2)], 4);

@@ -22,8 +22,8 @@ import type { BarnabasError } from '@barnabas/protocol';
 import type { TopicPartition } from '../../records.js';
 import type { GroupSubscription, GroupTopicPartition, MemberIdentity } from '../group-types.js';
 import { MemberPartitions } from './member-partitions.js';
-import { graceOf, isOfSubscription, leavingEpoch, RECOVERY, recoveryFrom } from './member-rules.js';
-import type { Answer, Heartbeat, MemberEffect, MemberSettings } from './member-rules.js';
+import { graceOf, isSubscriptionError, leavingEpoch, RECOVERY, recoveryFrom } from './member-rules.js';
+import type { CallResult, Heartbeat, MemberEffect, MemberSettings } from './member-rules.js';
 
 type Phase = 'idle' | 'joining' | 'member' | 'leaving' | 'over';
 
@@ -32,7 +32,7 @@ interface Outstanding {
   readonly kind: Heartbeat['kind'];
   readonly sentAtMs: number;
   /** The update counter when the heartbeat was sent. */
-  readonly says: number;
+  readonly updateCount: number;
   /** The subscription, if the heartbeat includes it. */
   readonly subscription: GroupSubscription | undefined;
 }
@@ -60,14 +60,14 @@ export class Member {
   /**
    * Counters of updates made and acknowledged, followed by the counter value at which each kind of update last arose.
    */
-  #news = 0;
-  #heard = 0;
-  #newsOfSubscription = 0;
-  #newsOfRebalance = 0;
-  #newsOfAll = 0;
-  #nextBeatMs = 0;
+  #updateCount = 0;
+  #acknowledgedCount = 0;
+  #subscriptionChangedAt = 0;
+  #rebalanceRequestedAt = 0;
+  #fullResendAt = 0;
+  #nextHeartbeatMs = 0;
   #notBeforeMs = 0;
-  #fencedInARow = 0;
+  #consecutiveFencings = 0;
   /** The send time of the last heartbeat that completed, with or without a response. */
   #endedSentAtMs = Number.NEGATIVE_INFINITY;
   #unreleasedSinceMs: number | undefined;
@@ -134,8 +134,11 @@ export class Member {
   /** When `tick` must next be called. */
   get nextDeadlineMs(): number {
     if (this.#phase !== 'joining' && this.#phase !== 'member') return Number.POSITIVE_INFINITY;
-    const beatMs = Math.max(this.#notBeforeMs, this.#hasNews ? 0 : this.#nextBeatMs);
-    return Math.min(this.#partitions.nextGraceMs, this.#outstanding === undefined ? beatMs : Number.POSITIVE_INFINITY);
+    const heartbeatMs = Math.max(this.#notBeforeMs, this.#hasUpdates ? 0 : this.#nextHeartbeatMs);
+    return Math.min(
+      this.#partitions.nextGraceMs,
+      this.#outstanding === undefined ? heartbeatMs : Number.POSITIVE_INFINITY,
+    );
   }
 
   // --- application input ---
@@ -145,13 +148,13 @@ export class Member {
     const isResumed = this.#settings.resume !== undefined;
     this.#phase = isResumed ? 'member' : 'joining';
     this.#mayBeKnown = isResumed;
-    this.#newsOfAll = ++this.#news;
+    this.#fullResendAt = ++this.#updateCount;
     this.#pump(nowMs);
   }
 
   subscribe(subscription: GroupSubscription, nowMs: number): void {
     this.#subscription = subscription;
-    this.#newsOfSubscription = ++this.#news;
+    this.#subscriptionChangedAt = ++this.#updateCount;
     this.#pump(nowMs);
   }
 
@@ -163,18 +166,18 @@ export class Member {
 
   /** Makes the coordinator recompute the assignment, even if nothing has changed. */
   enforceRebalance(nowMs: number): void {
-    this.#newsOfRebalance = ++this.#news;
+    this.#rebalanceRequestedAt = ++this.#updateCount;
     this.#pump(nowMs);
   }
 
   /** Sends a heartbeat now, after an error that its response will explain. */
   ask(nowMs: number): void {
-    this.#news++;
+    this.#updateCount++;
     this.#pump(nowMs);
   }
 
   /** Sends a heartbeat if the member is in doubt and is not already awaiting an immediate response. */
-  makeSure(nowMs: number): void {
+  confirmMembership(nowMs: number): void {
     const isAsking = this.#outstanding !== undefined && this.#outstanding.kind !== 'wait';
     if (this.isInDoubt(nowMs) && !isAsking) this.ask(nowMs);
   }
@@ -182,7 +185,7 @@ export class Member {
   /** Gives up all partitions. `left` follows, immediately if no coordinator knows this member. */
   leave(nowMs: number): void {
     if (this.#phase === 'leaving' || this.#phase === 'over') return;
-    this.#breakOff();
+    this.#cancelHeartbeat();
     this.#partitions.forget();
     if (!this.#mayBeKnown) {
       this.#phase = 'over';
@@ -195,38 +198,38 @@ export class Member {
 
   /** Stops without leaving. Either the session times out, or another node resumes the member. */
   abandon(): void {
-    this.#breakOff();
+    this.#cancelHeartbeat();
     this.#partitions.forget();
     this.#phase = 'over';
   }
 
   // --- responses and timers ---
 
-  answered(id: number, answer: Answer, nowMs: number): void {
+  answered(id: number, response: CallResult, nowMs: number): void {
     const request = this.#take(id);
     if (request === undefined) return;
     if (request.kind === 'leave') {
       this.#left(undefined);
       return;
     }
-    this.#heard = Math.max(this.#heard, request.says);
+    this.#acknowledgedCount = Math.max(this.#acknowledgedCount, request.updateCount);
     this.#accepted = request.subscription ?? this.#accepted;
-    this.#fencedInARow = 0;
+    this.#consecutiveFencings = 0;
     this.#unreleasedSinceMs = undefined;
-    this.#intervalMs = answer.heartbeatIntervalMs > 0 ? answer.heartbeatIntervalMs : this.#intervalMs;
-    this.#sessionTimeoutMs = answer.sessionTimeoutMs > 0 ? answer.sessionTimeoutMs : this.#sessionTimeoutMs;
-    const isNews = answer.memberEpoch !== this.#epoch || answer.assignment !== undefined;
-    const hasMoved = answer.memberEpoch !== this.#epoch;
-    this.#epoch = answer.memberEpoch;
+    this.#intervalMs = response.heartbeatIntervalMs > 0 ? response.heartbeatIntervalMs : this.#intervalMs;
+    this.#sessionTimeoutMs = response.sessionTimeoutMs > 0 ? response.sessionTimeoutMs : this.#sessionTimeoutMs;
+    const isNew = response.memberEpoch !== this.#epoch || response.assignment !== undefined;
+    const hasMoved = response.memberEpoch !== this.#epoch;
+    this.#epoch = response.memberEpoch;
     this.#phase = 'member';
     if (!this.#isAnnounced) this.#effects.push({ kind: 'joined' });
     else if (hasMoved) this.#effects.push({ kind: 'moved' });
     this.#isAnnounced = true;
-    if (answer.assignment !== undefined) this.#apply(answer.assignment, nowMs);
+    if (response.assignment !== undefined) this.#apply(response.assignment, nowMs);
     // A coordinator that supports long polls responds after the interval. One that responds early must not receive more
     // frequent heartbeats as a result.
-    const isHeldInVain = request.kind === 'wait' && !isNews;
-    this.#nextBeatMs = isHeldInVain ? Math.max(nowMs, request.sentAtMs + this.#intervalMs) : nowMs;
+    const isEmptyLongPoll = request.kind === 'wait' && !isNew;
+    this.#nextHeartbeatMs = isEmptyLongPoll ? Math.max(nowMs, request.sentAtMs + this.#intervalMs) : nowMs;
     this.#pump(nowMs);
   }
 
@@ -248,7 +251,7 @@ export class Member {
         this.#notBeforeMs = nowMs + RECOVERY.retryMs;
         break;
       case 'end':
-        if (!this.#goesBackFrom(request.subscription, error)) this.#end(error);
+        if (!this.#revertSubscription(request.subscription, error)) this.#end(error);
         break;
     }
     this.#pump(nowMs);
@@ -261,7 +264,7 @@ export class Member {
 
   // --- partitions ---
 
-  #apply(assignment: NonNullable<Answer['assignment']>, nowMs: number): void {
+  #apply(assignment: NonNullable<CallResult['assignment']>, nowMs: number): void {
     const graceMs = graceOf(this.#settings.rebalanceTimeoutMs);
     const revoked = this.#partitions.apply(assignment, nowMs + graceMs);
     if (revoked.length > 0) this.#effects.push({ kind: 'revoked', partitions: revoked, graceMs });
@@ -275,7 +278,7 @@ export class Member {
   }
 
   #onReleased(): void {
-    this.#news++;
+    this.#updateCount++;
     this.#assign();
   }
 
@@ -290,16 +293,16 @@ export class Member {
    */
   #fence(error: BarnabasError, nowMs: number): void {
     const { isResumable, instanceId, newMemberId } = this.#settings;
-    const isStillThere = error.errorName === 'FENCED_MEMBER_EPOCH';
+    const isStillMember = error.errorName === 'FENCED_MEMBER_EPOCH';
     const lost = this.#partitions.forget();
     this.#effects.push({ kind: 'lost', partitions: lost, error });
-    if (isResumable && isStillThere && instanceId !== '') {
+    if (isResumable && isStillMember && instanceId !== '') {
       this.#end(error);
       return;
     }
     if (isResumable) {
       // This frees the id's place immediately, or is rejected if another node has taken over the id.
-      if (isStillThere) this.#effects.push({ kind: 'farewell', heartbeat: this.#heartbeat('leave') });
+      if (isStillMember) this.#effects.push({ kind: 'farewell', heartbeat: this.#heartbeat('leave') });
       this.#memberId = newMemberId();
       this.#incarnation = 1;
     } else {
@@ -308,8 +311,8 @@ export class Member {
     this.#epoch = 0;
     this.#isAnnounced = false;
     this.#phase = 'joining';
-    this.#newsOfAll = ++this.#news;
-    if (this.#fencedInARow++ > 0) this.#notBeforeMs = nowMs + RECOVERY.retryMs;
+    this.#fullResendAt = ++this.#updateCount;
+    if (this.#consecutiveFencings++ > 0) this.#notBeforeMs = nowMs + RECOVERY.retryMs;
   }
 
   /** The previous holder of the instance id may be dead. Its place becomes free when its session expires. */
@@ -327,11 +330,11 @@ export class Member {
   }
 
   /** If a new subscription is rejected, reverts to the last accepted one so that the member keeps its partitions. */
-  #goesBackFrom(refused: GroupSubscription | undefined, error: BarnabasError): boolean {
+  #revertSubscription(rejected: GroupSubscription | undefined, error: BarnabasError): boolean {
     const accepted = this.#accepted;
-    if (refused === undefined || accepted === undefined || refused === accepted) return false;
-    if (!isOfSubscription(error)) return false;
-    if (this.#subscription === refused) this.#subscription = accepted;
+    if (rejected === undefined || accepted === undefined || rejected === accepted) return false;
+    if (!isSubscriptionError(error)) return false;
+    if (this.#subscription === rejected) this.#subscription = accepted;
     this.#effects.push({ kind: 'refused', error, subscription: this.#subscription });
     return true;
   }
@@ -354,27 +357,33 @@ export class Member {
 
   // --- heartbeats ---
 
-  get #hasNews(): boolean {
-    return this.#news > this.#heard;
+  get #hasUpdates(): boolean {
+    return this.#updateCount > this.#acknowledgedCount;
   }
 
   /** Sends the heartbeat that is due, cancelling a long poll if necessary. */
   #pump(nowMs: number): void {
     if (this.#phase !== 'joining' && this.#phase !== 'member') return;
     if (this.#outstanding !== undefined) {
-      if (!this.#hasNews || this.#outstanding.kind !== 'wait') return;
-      this.#breakOff();
+      if (!this.#hasUpdates || this.#outstanding.kind !== 'wait') return;
+      this.#cancelHeartbeat();
     }
     if (nowMs < this.#notBeforeMs) return;
     if (this.#phase === 'joining') this.#send('join', nowMs);
-    else if (this.#hasNews) this.#send('say', nowMs);
-    else if (nowMs >= this.#nextBeatMs) this.#send('wait', nowMs);
+    else if (this.#hasUpdates) this.#send('say', nowMs);
+    else if (nowMs >= this.#nextHeartbeatMs) this.#send('wait', nowMs);
   }
 
   #send(kind: Heartbeat['kind'], nowMs: number): void {
     const id = ++this.#ids;
     const heartbeat = this.#heartbeat(kind);
-    this.#outstanding = { id, kind, sentAtMs: nowMs, says: this.#news, subscription: heartbeat.subscription };
+    this.#outstanding = {
+      id,
+      kind,
+      sentAtMs: nowMs,
+      updateCount: this.#updateCount,
+      subscription: heartbeat.subscription,
+    };
     this.#mayBeKnown = true;
     this.#effects.push({ kind: 'send', id, heartbeat });
   }
@@ -382,28 +391,28 @@ export class Member {
   #heartbeat(kind: Heartbeat['kind']): Heartbeat {
     const { instanceId } = this.#settings;
     const isLeaving = kind === 'leave';
-    const describes = kind === 'join' || (kind === 'say' && this.#newsOfAll > this.#heard);
-    const subscribes = describes || (kind === 'say' && this.#newsOfSubscription > this.#heard);
+    const hasFullDescription = kind === 'join' || (kind === 'say' && this.#fullResendAt > this.#acknowledgedCount);
+    const subscribes = hasFullDescription || (kind === 'say' && this.#subscriptionChangedAt > this.#acknowledgedCount);
     return {
       kind,
       memberId: this.#memberId,
       memberEpoch: isLeaving ? leavingEpoch(instanceId) : this.#epoch,
       incarnation: this.#incarnation,
-      describes,
+      hasFullDescription,
       subscription: subscribes ? this.#subscription : undefined,
       owned: isLeaving || kind === 'join' ? undefined : this.#partitions.report(),
-      enforceRebalance: !isLeaving && this.#newsOfRebalance > this.#heard,
+      enforceRebalance: !isLeaving && this.#rebalanceRequestedAt > this.#acknowledgedCount,
       maxWaitMs: kind === 'wait' ? this.#intervalMs : 0,
-      patienceMs: this.#patienceMs(kind),
+      timeoutMs: this.#timeoutMs(kind),
     };
   }
 
   /** Allows three attempts per session, so that one lost heartbeat does not expire it. */
-  #patienceMs(kind: Heartbeat['kind']): number {
+  #timeoutMs(kind: Heartbeat['kind']): number {
     return (kind === 'wait' ? this.#intervalMs : 0) + Math.max(1_000, Math.floor(this.#sessionTimeoutMs / 4));
   }
 
-  #breakOff(): void {
+  #cancelHeartbeat(): void {
     if (this.#outstanding !== undefined) this.#effects.push({ kind: 'cancel', id: this.#outstanding.id });
     this.#outstanding = undefined;
   }

@@ -24,8 +24,8 @@ export class PartitionProgress {
   #life = 0;
   #committedUntil = -1;
   #committed: Position | undefined;
-  #committedLife = 0;
-  #refused: Position | undefined;
+  #committedGeneration = 0;
+  #rejected: Position | undefined;
 
   /** The number of rewinds since the partition was assigned. */
   get life(): number {
@@ -55,8 +55,8 @@ export class PartitionProgress {
   }
 
   /** Returns the rewind count to send with a commit from that life, or undefined if unknown. */
-  rewinds(life: number): number | undefined {
-    return this.rewindsBefore === undefined ? undefined : this.rewindsBefore + life;
+  rewinds(generation: number): number | undefined {
+    return this.rewindsBefore === undefined ? undefined : this.rewindsBefore + generation;
   }
 
   /** Records that the offset is about to be committed. */
@@ -65,26 +65,26 @@ export class PartitionProgress {
   }
 
   /** Records that the group accepted the position. */
-  hasCommitted(position: Position, life: number): void {
-    const isFirstOfItsLife = this.#committed === undefined || life > this.#committedLife;
-    if (!isFirstOfItsLife && position.offset < (this.#committed?.offset ?? 0)) return;
+  hasCommitted(position: Position, generation: number): void {
+    const isFirstOfGeneration = this.#committed === undefined || generation > this.#committedGeneration;
+    if (!isFirstOfGeneration && position.offset < (this.#committed?.offset ?? 0)) return;
     this.#committed = position;
-    this.#committedLife = life;
+    this.#committedGeneration = generation;
   }
 
   /** Records that the group rejected the position. `isNews` returns false for it until `forgive`. */
   refuse(position: Position): void {
-    this.#refused = position;
+    this.#rejected = position;
   }
 
   forgive(): void {
-    this.#refused = undefined;
+    this.#rejected = undefined;
   }
 
   /** Whether committing the position would change anything. */
   isNews(position: Position): boolean {
-    if (position === this.#refused) return false;
-    if (this.#committed === undefined || this.#committedLife < this.#life) return true;
+    if (position === this.#rejected) return false;
+    if (this.#committed === undefined || this.#committedGeneration < this.#life) return true;
     if (position.offset !== this.#committed.offset) return position.offset > this.#committed.offset;
     return position.metadata !== this.#committed.metadata;
   }

@@ -10,7 +10,7 @@
 import { BarnabasError, forEachBatch, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../../cluster/cluster-router.js';
 import { MAX_IN_FLIGHT_WITH_IDEMPOTENCE } from '../../options/producer-options.js';
-import { LastingRefusals, isFailure, mayHaveBeenAppended, perhapsAppended } from './outbound.js';
+import { PersistentErrors, isFailure, mayHaveBeenAppended, possiblyAppended } from './outbound.js';
 import type { AppendResult, BatchSize, OutboundBatch, WireCondition } from './outbound.js';
 import { PartitionSender } from './partition-sender.js';
 import type { BatchFeed, Verdict } from './partition-sender.js';
@@ -137,7 +137,7 @@ class ForwardedBatch implements OutboundBatch {
 class ForwardFeed implements BatchFeed<ForwardedBatch> {
   readonly isBlocked = false;
   readonly #queue: ForwardedBatch[] = [];
-  readonly #lastingRefusals = new LastingRefusals();
+  readonly #persistentErrors = new PersistentErrors();
 
   push(batch: ForwardedBatch): void {
     this.#queue.push(batch);
@@ -155,13 +155,13 @@ class ForwardFeed implements BatchFeed<ForwardedBatch> {
     // A sequence gap after a batch that awaits a retry was caused here, not by the client.
     const isGap = error.errorName === 'OUT_OF_ORDER_SEQUENCE_NUMBER' || error.errorName === 'UNKNOWN_PRODUCER_ID';
     const isOwnGap = isGap && !isOldest;
-    const maySendAgain = batch.isIdempotent || !batch.isUncertain;
-    const isForClient = this.#lastingRefusals.isForClient(error, isOldest, isBehind);
-    if (isOwnGap || (error.retriable && maySendAgain && !isForClient)) return { kind: 'retry' };
+    const canResend = batch.isIdempotent || !batch.isUncertain;
+    const isForClient = this.#persistentErrors.isForClient(error, isOldest, isBehind);
+    if (isOwnGap || (error.retriable && canResend && !isForClient)) return { kind: 'retry' };
     // A conflict is definite, because a leader detects a duplicate before it checks the condition.
     if (error.errorName === 'APPEND_CONFLICT') return { kind: 'fail', error };
     const isClear = !mayHaveBeenAppended(error);
-    return { kind: 'fail', error: batch.isUncertain && isClear ? perhapsAppended(error) : error };
+    return { kind: 'fail', error: batch.isUncertain && isClear ? possiblyAppended(error) : error };
   }
 
   expire(nowMs: number): number {
@@ -177,7 +177,7 @@ class ForwardFeed implements BatchFeed<ForwardedBatch> {
 
   failed(): void {}
   accepted(): void {
-    this.#lastingRefusals.over();
+    this.#persistentErrors.over();
   }
   drained(): void {}
 }

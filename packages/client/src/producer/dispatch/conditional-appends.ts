@@ -39,7 +39,7 @@ interface Session {
 }
 
 /** Keeps ids below 2^53, so that they fit in a number. */
-const IDS = 2 ** 26;
+const ID_RANGE = 2 ** 26;
 
 export class ConditionalAppends {
   /** Idle sessions by partition, most recently used last. */
@@ -74,7 +74,7 @@ export class ConditionalAppends {
     const { clock, random } = this.router.environment;
     const session = this.#idle.get(partitionName(at.topic, at.partition))?.pop();
     if (session !== undefined && clock.monotonic() - session.usedAtMs < REQUEST_MEMORY_MS / 2) return session;
-    const producerId = FIRST_REQUEST_PRODUCER_ID + random.below(IDS) * IDS + random.below(IDS);
+    const producerId = FIRST_REQUEST_PRODUCER_ID + random.below(ID_RANGE) * ID_RANGE + random.below(ID_RANGE);
     return {
       forward: new PartitionForwarder(this.router, this.dispatcher, at.topic, at.partition),
       state: { producerId, producerEpoch: random.below(2 ** 15), baseSequence: 0 },
@@ -92,6 +92,6 @@ export class ConditionalAppends {
 }
 
 function tooLarge(maxBytes: number): BarnabasError {
-  const why = `The records of a conditional append must fit in one batch of at most ${maxBytes} bytes (max.request.size). Send fewer records.`;
-  return new BarnabasError('MESSAGE_TOO_LARGE', why, { maxBytes });
+  const reason = `The records of a conditional append must fit in one batch of at most ${maxBytes} bytes (max.request.size). Send fewer records.`;
+  return new BarnabasError('MESSAGE_TOO_LARGE', reason, { maxBytes });
 }

@@ -29,15 +29,15 @@ export interface LeaderProduceStreamParts {
 }
 
 /** `isLast` is true for the request's final response. */
-export type ProduceAnswer = (answer: v1.ProduceResponse | BarnabasError, isLast: boolean) => void;
+export type ProduceAnswer = (response: v1.ProduceResponse | BarnabasError, isLast: boolean) => void;
 
 interface Waiting {
   readonly sentMs: number;
-  readonly onAnswer: ProduceAnswer;
+  readonly onResponse: ProduceAnswer;
 }
 
 /** A request that every server rejects with INVALID_REQUEST after it has received the earlier ones. */
-const RECEIPT: v1.ProduceRequest = { acks: v1.Acks.LEADER, timeoutMs: 0, entries: [] };
+const RECEIPT_PROBE: v1.ProduceRequest = { acks: v1.Acks.LEADER, timeoutMs: 0, entries: [] };
 
 /** An upper bound for an entry without its batch, and for a request without its entries. */
 const ENVELOPE_BYTES = 512;
@@ -131,12 +131,12 @@ export class LeaderProduceStream {
       return;
     }
     this.#write({ correlationId: this.#nextCorrelationId++, request, answerEarly: false });
-    this.#ask(RECEIPT, (answer) => onAnswer(receiptOf(answer, request), true));
+    this.#ask(RECEIPT_PROBE, (response) => onAnswer(receiptOf(response, request), true));
   }
 
-  #ask(request: v1.ProduceRequest, onAnswer: ProduceAnswer): void {
+  #ask(request: v1.ProduceRequest, onResponse: ProduceAnswer): void {
     const correlationId = this.#nextCorrelationId++;
-    this.#waiting.set(correlationId, { sentMs: this.#now(), onAnswer });
+    this.#waiting.set(correlationId, { sentMs: this.#now(), onResponse });
     this.#write({ correlationId, request, answerEarly: true });
     if (this.#timer === undefined) this.#armTimer(this.#parts.answerTimeoutMs);
   }
@@ -153,7 +153,7 @@ export class LeaderProduceStream {
   }
 
   #write(message: v1.ProduceStreamRequest): void {
-    if (this.#deferred.length > 0 || !this.#hasRoomFor(message)) {
+    if (this.#deferred.length > 0 || !this.#hasCapacityFor(message)) {
       this.#deferred.push(message);
       this.#stream.end();
       return;
@@ -162,7 +162,7 @@ export class LeaderProduceStream {
     if (!this.#stream.write(message)) this.#isWritable = false;
   }
 
-  #hasRoomFor({ request }: v1.ProduceStreamRequest): boolean {
+  #hasCapacityFor({ request }: v1.ProduceStreamRequest): boolean {
     const { remainingBytes = Infinity } = this.#stream;
     if (remainingBytes === Infinity || this.#isFresh) return true;
     const bytes = (request?.entries ?? []).reduce((sum, entry) => sum + ENVELOPE_BYTES + batchBytes(entry), 0);
@@ -174,8 +174,8 @@ export class LeaderProduceStream {
     if (waiting === undefined) return;
     const isLast = !more || response === undefined;
     if (isLast) this.#waiting.delete(correlationId);
-    if (response !== undefined) waiting.onAnswer(response, isLast);
-    else waiting.onAnswer(error === undefined ? emptyAnswer() : errorFromProto(error), isLast);
+    if (response !== undefined) waiting.onResponse(response, isLast);
+    else waiting.onResponse(error === undefined ? emptyResponse() : errorFromProto(error), isLast);
     this.#parts.onReady();
   }
 
@@ -185,7 +185,7 @@ export class LeaderProduceStream {
     this.#timer?.cancel();
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
-    for (const { onAnswer } of waiting) onAnswer(error, true);
+    for (const { onResponse } of waiting) onResponse(error, true);
     this.#parts.onClosed(error);
   }
 
@@ -216,10 +216,10 @@ function batchBytes({ payload }: v1.ProduceEntry): number {
 }
 
 function receiptOf(
-  answer: v1.ProduceResponse | BarnabasError,
+  response: v1.ProduceResponse | BarnabasError,
   { entries }: v1.ProduceRequest,
 ): v1.ProduceResponse | BarnabasError {
-  if (answer instanceof BarnabasError && answer.errorName !== 'INVALID_REQUEST') return answer;
+  if (response instanceof BarnabasError && response.errorName !== 'INVALID_REQUEST') return response;
   const nothing = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1, error: undefined, recordIndexes: [] };
   return {
     results: entries.map(({ topic, partition = 0 }, entry) => ({ entry, topic, partition, ...nothing })),
@@ -242,6 +242,6 @@ function unanswered(address: string, timeoutMs: number): BarnabasError {
   );
 }
 
-function emptyAnswer(): BarnabasError {
+function emptyResponse(): BarnabasError {
   return new BarnabasError('UNKNOWN_SERVER_ERROR', 'A produce response has neither a result nor an error');
 }

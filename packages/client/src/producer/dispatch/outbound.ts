@@ -56,7 +56,7 @@ export function mayHaveBeenAppended(error: BarnabasError): boolean {
 }
 
 /** Wraps an error for a client that would treat a definite rejection as proof that its batch is in no log. */
-export function perhapsAppended(error: BarnabasError): BarnabasError {
+export function possiblyAppended(error: BarnabasError): BarnabasError {
   return new BarnabasError(
     'NETWORK_EXCEPTION',
     `The previous leader did not respond, so the batch may have been written. The new leader returned: ${error.message}`,
@@ -73,14 +73,14 @@ export function isFailure(outcome: AppendResult | BarnabasError): outcome is Bar
  * Errors that persist until someone intervenes, and the number of consecutive ones after which a waiting client is
  * told.
  */
-const PATIENCE: ReadonlyMap<ErrorName, number> = new Map([
+const MAX_CONSECUTIVE_ERRORS: ReadonlyMap<ErrorName, number> = new Map([
   // This leaves time to elect another leader, if one is available.
   ['KAFKA_STORAGE_ERROR', 5],
   ['NOT_ENOUGH_REPLICAS', 3],
 ]);
 
 /** Counts the consecutive times that a partition's leader could not accept records. */
-export class LastingRefusals {
+export class PersistentErrors {
   #count = 0;
 
   /**
@@ -89,10 +89,10 @@ export class LastingRefusals {
    * replicas.
    */
   isForClient({ errorName }: BarnabasError, isOldest: boolean, isBehind: boolean): boolean {
-    const patience = PATIENCE.get(errorName);
-    if (patience === undefined) return false;
+    const maxErrors = MAX_CONSECUTIVE_ERRORS.get(errorName);
+    if (maxErrors === undefined) return false;
     if (isOldest) this.#count += 1;
-    return this.#count >= patience || (isBehind && errorName === 'NOT_ENOUGH_REPLICAS');
+    return this.#count >= maxErrors || (isBehind && errorName === 'NOT_ENOUGH_REPLICAS');
   }
 
   over(): void {

@@ -17,7 +17,7 @@ import { partitionName } from '../../records.js';
 import { isFailure, mayHaveBeenAppended } from './outbound.js';
 import type { AppendResult, BatchSize, OutboundBatch } from './outbound.js';
 
-const OF_A_GAP: ReadonlySet<ErrorName> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']);
+const SEQUENCE_GAP_ERRORS: ReadonlySet<ErrorName> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']);
 
 /** How to handle a batch that a leader rejected. */
 export type Verdict<B> =
@@ -75,7 +75,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
    */
   readonly #window: B[] = [];
   /** How often each batch was rejected as corrupt. */
-  readonly #damages = new WeakMap<B, number>();
+  readonly #corruptionCounts = new WeakMap<B, number>();
   #plainInFlight = 0;
   #isMuted = false;
   #notBeforeMs = 0;
@@ -84,7 +84,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   /**
    * Batches up to this ordinal are sent individually, because an entry containing one of them was rejected permanently.
    */
-  #aloneUpTo = -1;
+  #sendSinglyUpTo = -1;
   /** The leader that returned the last error. The backoff does not apply to a different leader. */
   #failedLeader = '';
   /** The error behind the last retry, which is the real cause of a later timeout. */
@@ -135,7 +135,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   get hasWork(): boolean {
     if (this.#isMuted || this.#feed.isBlocked) return false;
     const next = this.#peek();
-    return next !== undefined && this.#maySendBeside(next);
+    return next !== undefined && this.#canPipeline(next);
   }
 
   isPausing(nowMs: number, leader: string): boolean {
@@ -148,7 +148,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     for (let next = this.#peek(); next !== undefined && room.fits(next.sizeInBytes); next = this.#peek()) {
       const batch = this.#take();
       room.add(this, batch);
-      if (!batch.isIdempotent && batch.ordinal <= this.#aloneUpTo) return;
+      if (!batch.isIdempotent && batch.ordinal <= this.#sendSinglyUpTo) return;
     }
   }
 
@@ -158,13 +158,13 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
    */
   unpack(batches: readonly OutboundBatch[]): void {
     for (const batch of batches) {
-      this.#aloneUpTo = batch.ordinal;
-      this.#leaveFlight(batch as B, this.#inFlight.indexOf(batch as B));
-      this.#putBack(batch as B);
+      this.#sendSinglyUpTo = batch.ordinal;
+      this.#removeInFlight(batch as B, this.#inFlight.indexOf(batch as B));
+      this.#requeue(batch as B);
     }
     // Later batches will be rejected because of the sequence gap.
     this.#isMuted = this.#inFlight.length > 0;
-    this.#cameBack();
+    this.#onBatchReturned();
   }
 
   /** Reports the outcome of one of this sender's batches. `leader` identifies the responder. */
@@ -172,9 +172,9 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     const index = this.#inFlight.indexOf(batch as B);
     assert(index !== -1, 'only an in-flight batch can be returned', { topic: this.topic, partition: this.partition });
     const own = this.#inFlight[index] as B;
-    if (isFailure(outcome)) this.#refused(own, index, outcome, leader, pauseUntilMs);
+    if (isFailure(outcome)) this.#rejected(own, index, outcome, leader, pauseUntilMs);
     else this.#accepted(own, index, outcome);
-    this.#cameBack();
+    this.#onBatchReturned();
   }
 
   /** Fails the batches that are past their deadline. Returns the next deadline. */
@@ -211,14 +211,14 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     return this.#window.length < this.#maxBatches ? this.#feed.peek() : undefined;
   }
 
-  #cameBack(): void {
+  #onBatchReturned(): void {
     this.#trimWindow();
     if (this.#inFlight.length > 0) return;
     this.#isMuted = false;
     this.#feed.drained(this.#resend);
   }
 
-  #maySendBeside(next: BatchSize): boolean {
+  #canPipeline(next: BatchSize): boolean {
     return this.#inFlight.length === 0 || (next.isIdempotent && this.#plainInFlight === 0);
   }
 
@@ -235,24 +235,24 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     return batch;
   }
 
-  #leaveFlight(batch: B, index: number): void {
+  #removeInFlight(batch: B, index: number): void {
     if (index === 0) this.#inFlight.shift();
     else this.#inFlight.splice(index, 1);
     if (!batch.isIdempotent) this.#plainInFlight--;
   }
 
   #accepted(batch: B, index: number, result: AppendResult): void {
-    this.#leaveFlight(batch, index);
+    this.#removeInFlight(batch, index);
     this.#failures = 0;
     this.lastRefusal = undefined;
     this.#feed.accepted(batch);
     batch.settle(result);
   }
 
-  #refused(batch: B, index: number, error: BarnabasError, leader: string, pauseUntilMs: number): void {
+  #rejected(batch: B, index: number, error: BarnabasError, leader: string, pauseUntilMs: number): void {
     const isOldest = this.#isOldest(batch);
     if (mayHaveBeenAppended(error)) batch.isUncertain = true;
-    const isGivenUp = batch.isSettled;
+    const isAbandoned = batch.isSettled;
     const verdict: Verdict<B> = this.#isDamagedForGood(batch, error)
       ? { kind: 'fail', error }
       : this.#feed.judge(batch, error, isOldest, this.isBehind(batch));
@@ -260,8 +260,8 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
       this.#accepted(batch, index, verdict.result);
       return;
     }
-    this.#leaveFlight(batch, index);
-    if (verdict.kind === 'fail' || isGivenUp) {
+    this.#removeInFlight(batch, index);
+    if (verdict.kind === 'fail' || isAbandoned) {
       batch.settle(verdict.kind === 'fail' ? verdict.error : error);
       this.#feed.failed(batch);
       // Later in-flight batches will be rejected because of the gap. Send nothing new until they complete.
@@ -270,21 +270,21 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     }
     this.#isMuted = true;
     // A batch rejected because of a gap is retried with its predecessor, whose backoff applies.
-    if (isOldest || !OF_A_GAP.has(error.errorName)) {
+    if (isOldest || !SEQUENCE_GAP_ERRORS.has(error.errorName)) {
       this.#failures++;
       this.lastRefusal = error;
       this.#notBeforeMs = verdict.kind === 'retry' ? pauseUntilMs : 0;
       this.#failedLeader = leader;
     }
-    if (verdict.kind === 'retry') this.#putBack(batch);
+    if (verdict.kind === 'retry') this.#requeue(batch);
     else this.#replace(batch, verdict.batches);
   }
 
   /** Counts rejections for corruption, and returns true at the limit. */
   #isDamagedForGood(batch: B, error: BarnabasError): boolean {
     if (error.action !== 'retry-briefly') return false;
-    const damages = (this.#damages.get(batch) ?? 0) + 1;
-    this.#damages.set(batch, damages);
+    const damages = (this.#corruptionCounts.get(batch) ?? 0) + 1;
+    this.#corruptionCounts.set(batch, damages);
     return damages >= MAX_DAMAGES;
   }
 
@@ -293,7 +293,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     return !this.#inFlight.some(isBefore) && !this.#resend.some(isBefore);
   }
 
-  #putBack(batch: B): void {
+  #requeue(batch: B): void {
     const at = this.#resend.findIndex((other) => other.ordinal > batch.ordinal);
     this.#resend.splice(at === -1 ? this.#resend.length : at, 0, batch);
   }
@@ -307,7 +307,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     const end = Math.min(this.#nextOrdinal, ...behind.filter((ordinal) => ordinal > batch.ordinal));
     parts.forEach((part, index) => {
       part.ordinal = batch.ordinal + ((end - batch.ordinal) * index) / parts.length;
-      this.#putBack(part);
+      this.#requeue(part);
     });
     const at = this.#window.indexOf(batch);
     if (at !== -1) this.#window.splice(at, 1, ...parts);

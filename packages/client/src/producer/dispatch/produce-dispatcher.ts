@@ -54,16 +54,16 @@ const MAX_PARTS = 128;
  * A replaced leader normally rejects its pending requests within a round trip. Otherwise they are abandoned after this
  * long.
  */
-const SUCCEEDED_LEADER_GRACE_MS = 100;
+const REPLACED_LEADER_GRACE_MS = 100;
 
 /** Extra time beyond the request's timeout, so that the leader's own REQUEST_TIMED_OUT can arrive. */
-const ANSWER_GRACE_MS = 1_000;
+const RESPONSE_GRACE_MS = 1_000;
 
 /** Interval between warnings about a full disk. */
 const TELL_AGAIN_MS = 30_000;
 
 export class ProduceDispatcher {
-  #toldOfDiskMs = Number.NEGATIVE_INFINITY;
+  #diskWarnedAtMs = Number.NEGATIVE_INFINITY;
   readonly #router: ClusterRouter;
   readonly #options: ProduceDispatcherOptions;
   /** Senders with queued or in-flight batches, least recently served first. */
@@ -72,10 +72,10 @@ export class ProduceDispatcher {
   /** Request size limits of nodes that accept less than max.request.size. */
   readonly #requestBytes = new Map<string, number>();
   /** Requests in flight. */
-  readonly #unanswered = new Set<Draft>();
+  readonly #awaitingResponse = new Set<Draft>();
   readonly #stopListening: () => void;
   #isPassDue = false;
-  #succeededTimer: Timer | undefined;
+  #replacedLeaderTimer: Timer | undefined;
   #isClosed = false;
   #wakeTimer: Timer | undefined;
   #wakeAtMs = Number.POSITIVE_INFINITY;
@@ -86,7 +86,7 @@ export class ProduceDispatcher {
     this.#router = router;
     this.#options = options;
     this.#stopListening = router.onChange(() => {
-      this.#lookForSuccessors();
+      this.#checkReplacedLeaders();
       this.#requestPass();
     });
   }
@@ -105,7 +105,7 @@ export class ProduceDispatcher {
     this.#stopListening();
     this.#wakeTimer?.cancel();
     this.#expiryTimer?.cancel();
-    this.#succeededTimer?.cancel();
+    this.#replacedLeaderTimer?.cancel();
     for (const sender of this.#senders) sender.abort(error);
     this.#senders.clear();
     for (const stream of this.#streams.values()) {
@@ -151,9 +151,9 @@ export class ProduceDispatcher {
     const nowMs = this.#now();
     if (endpoint === undefined) {
       const { retryBackoffMaxMs } = this.#router.options;
-      const refusal = this.#router.view.refusal?.(sender.topic);
+      const rejection = this.#router.view.refusal?.(sender.topic);
       // Metadata is refreshed continually while there is no leader, so an older error may be stale.
-      if (refusal !== undefined && refusal.atMs >= nowMs - retryBackoffMaxMs) giveUp(sender, refusal.error);
+      if (rejection !== undefined && rejection.atMs >= nowMs - retryBackoffMaxMs) giveUp(sender, rejection.error);
       else {
         this.#tellOfWaiting(sender, undefined);
         this.#wakeAt(nowMs + retryBackoffMaxMs);
@@ -200,20 +200,20 @@ export class ProduceDispatcher {
       registersPartitions: registersPartitions?.(),
       requestId: undefined,
     };
-    this.#unanswered.add(draft);
-    draft.stream.send(request, (answer, isLast) => this.#onAnswer(draft, answer, isLast));
+    this.#awaitingResponse.add(draft);
+    draft.stream.send(request, (response, isLast) => this.#onResponse(draft, response, isLast));
   }
 
-  #onAnswer(draft: Draft, answer: v1.ProduceResponse | BarnabasError, isLast: boolean): void {
-    if (isLast) this.#unanswered.delete(draft);
+  #onResponse(draft: Draft, response: v1.ProduceResponse | BarnabasError, isLast: boolean): void {
+    if (isLast) this.#awaitingResponse.delete(draft);
     if (this.#isClosed) return;
-    if (answer instanceof BarnabasError && answer.errorName === 'RECORD_LIST_TOO_LARGE' && draft.batches > 1) {
-      this.#sendLess(draft);
-    } else if (answer instanceof BarnabasError) {
-      for (const part of draft.parts) this.#settle(part, answer);
+    if (response instanceof BarnabasError && response.errorName === 'RECORD_LIST_TOO_LARGE' && draft.batches > 1) {
+      this.#shrinkRequests(draft);
+    } else if (response instanceof BarnabasError) {
+      for (const part of draft.parts) this.#settle(part, response);
     } else {
       this.#router.reportAnswer(draft.endpoint);
-      for (const result of answer.results) {
+      for (const result of response.results) {
         const part = draft.parts[result.entry];
         if (part !== undefined) this.#settle(part, outcomeOf(result));
       }
@@ -226,7 +226,7 @@ export class ProduceDispatcher {
   /**
    * The request exceeded the node's socket.request.max.bytes, but each batch may fit. Retries with smaller requests.
    */
-  #sendLess({ endpoint, parts, bytes }: Draft): void {
+  #shrinkRequests({ endpoint, parts, bytes }: Draft): void {
     this.#requestBytes.set(endpoint.address, Math.ceil(bytes / 2));
     for (const part of parts) {
       if (part.isSettled) continue;
@@ -242,7 +242,7 @@ export class ProduceDispatcher {
     const { sender, batches, leader } = part;
     if (outcome instanceof BarnabasError) {
       this.#router.reportRefusal(leader, sender, outcome);
-      this.#refuse(sender, batches, leader, outcome);
+      this.#reject(sender, batches, leader, outcome);
       return;
     }
     const waits = waitsOf(this.#router);
@@ -256,7 +256,7 @@ export class ProduceDispatcher {
     }
   }
 
-  #refuse(
+  #reject(
     sender: PartitionSender,
     batches: readonly OutboundBatch[],
     leader: LeaderEndpoint,
@@ -268,7 +268,7 @@ export class ProduceDispatcher {
       return;
     }
     const { options, environment } = this.#router;
-    if (error.errorName === 'KAFKA_STORAGE_ERROR') this.#tellOfDisk(error);
+    if (error.errorName === 'KAFKA_STORAGE_ERROR') this.#warnOfDisk(error);
     else if (error.retriable) this.#tellOfWaiting(sender, error);
     const policy = { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs };
     const pauseUntilMs = this.#now() + backoffMs(policy, sender.failures + 1, environment.random);
@@ -285,21 +285,21 @@ export class ProduceDispatcher {
   }
 
   /** Batches are retried until they expire, so a warning gives an operator time to act. */
-  #tellOfDisk(error: BarnabasError): void {
-    if (this.#now() < this.#toldOfDiskMs + TELL_AGAIN_MS) return;
-    this.#toldOfDiskMs = this.#now();
+  #warnOfDisk(error: BarnabasError): void {
+    if (this.#now() < this.#diskWarnedAtMs + TELL_AGAIN_MS) return;
+    this.#diskWarnedAtMs = this.#now();
     const action =
       "free space on the broker's disk, or repair it; the records are retried until delivery.timeout.ms expires";
     this.#router.environment.logger.warn('Broker failed to store records', { error, action });
   }
 
-  #lookForSuccessors(): void {
-    if (this.#succeededTimer !== undefined) return;
-    if (![...this.#unanswered].some(({ parts }) => parts.some((part) => this.#isSucceeded(part)))) return;
-    this.#succeededTimer = this.#router.environment.timers.after(SUCCEEDED_LEADER_GRACE_MS, () => {
-      this.#succeededTimer = undefined;
-      for (const { parts } of this.#unanswered) {
-        for (const part of parts) if (this.#isSucceeded(part)) this.#settle(part, succeeded(part));
+  #checkReplacedLeaders(): void {
+    if (this.#replacedLeaderTimer !== undefined) return;
+    if (![...this.#awaitingResponse].some(({ parts }) => parts.some((part) => this.#isLeaderReplaced(part)))) return;
+    this.#replacedLeaderTimer = this.#router.environment.timers.after(REPLACED_LEADER_GRACE_MS, () => {
+      this.#replacedLeaderTimer = undefined;
+      for (const { parts } of this.#awaitingResponse) {
+        for (const part of parts) if (this.#isLeaderReplaced(part)) this.#settle(part, succeeded(part));
       }
       this.#requestPass();
     });
@@ -310,7 +310,7 @@ export class ProduceDispatcher {
    * response: the old leader may have appended them, so they may be in the new leader's log. A forwarding node follows
    * leader changes itself.
    */
-  #isSucceeded({ sender, leader, batches, isSettled }: Part): boolean {
+  #isLeaderReplaced({ sender, leader, batches, isSettled }: Part): boolean {
     if (isSettled || !leader.isDirect || !batches.every(({ isIdempotent }) => isIdempotent)) return false;
     const now = this.#router.view.topic(sender.topic)?.partitions[sender.partition];
     return (
@@ -325,7 +325,7 @@ export class ProduceDispatcher {
     const stream: LeaderProduceStream = new LeaderProduceStream({
       channel: this.#router.channel(address),
       environment: this.#router.environment,
-      answerTimeoutMs: this.#options.requestTimeoutMs + ANSWER_GRACE_MS,
+      answerTimeoutMs: this.#options.requestTimeoutMs + RESPONSE_GRACE_MS,
       onReady: () => this.#requestPass(),
       onClosed: (error) => {
         if (this.#streams.get(address) === stream) this.#streams.delete(address);

@@ -1,5 +1,5 @@
 /** One call over a connection, from its first packet until both ends have finished. */
-import { callContext, deadlinePassed, cancelledHere, notServed } from '@barnabas/rpc/transport';
+import { callContext, deadlineExceeded, cancelledByCaller, unimplementedMethod } from '@barnabas/rpc/transport';
 import type { OutgoingCall, Route } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
 import { ClientEnd, ServerEnd } from './ends.js';
@@ -81,11 +81,11 @@ export class Call {
     const { call, parts } = this;
     const { scope } = parts.client;
     const { method, timeoutMs, signal } = call;
-    const onAbort = (): void => end.breakOff(cancelledHere());
+    const onAbort = (): void => end.breakOff(cancelledByCaller());
     const deadline =
       timeoutMs === undefined
         ? undefined
-        : scope.after(timeoutMs, () => end.breakOff(deadlinePassed()), `${method.name} deadline`);
+        : scope.after(timeoutMs, () => end.breakOff(deadlineExceeded()), `${method.name} deadline`);
     signal?.addEventListener('abort', onAbort, { once: true });
     const end: ClientEnd = new ClientEnd({
       classify: call.classify,
@@ -139,7 +139,7 @@ export class Call {
     const { call } = this;
     const route = routes.get(call.name);
     if (route === undefined) {
-      this.toClient.push({ kind: 'status', error: notServed(call.name) });
+      this.toClient.push({ kind: 'status', error: unimplementedMethod(call.name) });
       return;
     }
     const { requestType, responseType } = route.method;

@@ -4,7 +4,13 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { MessageType } from '@barnabas/rpc';
-import { Cancellation, StreamEnd, brokenOffHere, callerGone, cancelledHere } from '@barnabas/rpc/transport';
+import {
+  Cancellation,
+  StreamEnd,
+  abortedByServer,
+  callerDisconnected,
+  cancelledByCaller,
+} from '@barnabas/rpc/transport';
 import type { Classify } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
 import type { Pipe, Parcel } from './pipe.js';
@@ -101,7 +107,7 @@ export class ClientEnd extends SimulatedEnd {
   }
 
   cancel(): void {
-    this.breakOff(cancelledHere());
+    this.breakOff(cancelledByCaller());
   }
 
   breakOff(error: BarnabasError): void {
@@ -137,7 +143,7 @@ export class ServerEnd extends SimulatedEnd {
     if (this.over || this.muted) return;
     this.markEnded();
     this.parts.out.breakOff('gone');
-    this.leave(brokenOffHere());
+    this.leave(abortedByServer());
   }
 
   breakOff(error: BarnabasError): void {
@@ -147,7 +153,7 @@ export class ServerEnd extends SimulatedEnd {
   arrive(parcel: Parcel): void {
     if (parcel.kind === 'message') this.takeMessage(parcel.bytes);
     else if (parcel.kind === 'half') this.receiveEnd();
-    else if (parcel.kind === 'gone') this.conclude(callerGone());
+    else if (parcel.kind === 'gone') this.conclude(callerDisconnected());
   }
 
   protected override conclude(error: BarnabasError | undefined): void {

@@ -7,7 +7,7 @@
 import { present } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import type { ServiceRegistration } from '@barnabas/rpc';
-import { cancelledHere, routesOf } from '@barnabas/rpc/transport';
+import { cancelledByCaller, routesOf } from '@barnabas/rpc/transport';
 import type { OutgoingCall, StreamEnd, Transport, TransportFinder } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
 import type { Stage } from '../../kernel/stage.js';
@@ -98,7 +98,7 @@ export class Network {
 
   #transport(host: Host, scope: Scope, address: string): Transport {
     const stream = (call: OutgoingCall, request: unknown): StreamEnd<unknown, unknown> => {
-      if (call.signal?.aborted === true) throw cancelledHere();
+      if (call.signal?.aborted === true) throw cancelledByCaller();
       return this.#connection(host, scope, this.host(hostOf(address))).open(call, request);
     };
     return {

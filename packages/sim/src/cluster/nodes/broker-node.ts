@@ -65,7 +65,7 @@ export class BrokerNode extends RoleNode {
     const { idleCloseMs } = plan;
     // In some clusters logs turn between the journal and syncs of their own.
     const minJournaledWrites = 1 + (idleCloseMs % 3);
-    const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minFiledBytes: 300 };
+    const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minValueFileBytes: 300 };
     const stores = hasValueFiles(idleCloseMs) ? factory : withoutValueFiles(factory);
     const logs = truth.watching(this.id, await openLogManager({ ...options, factory: stores, limits }));
     this.#logs = checkingReadErrors(plant.logs?.(logs, this.around) ?? logs, this.around);

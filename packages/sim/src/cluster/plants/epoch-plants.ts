@@ -67,9 +67,9 @@ export const forgetUnknownOutcomes: ClusterPlant = {
   caughtBy: LOSS,
   needs: ['unsteadyFollower', 'minIsr1'],
   replica: eachEpoch(({ isr }) => {
-    const { answered } = isr;
-    isr.answered = (answer, memberOf) =>
-      answered.call(isr, answer.kind === 'unknown' ? { kind: 'refused' } : answer, memberOf);
+    const { onResponse } = isr;
+    isr.onResponse = (answer, memberOf) =>
+      onResponse.call(isr, answer.kind === 'unknown' ? { kind: 'refused' } : answer, memberOf);
   }),
 };
 

@@ -115,7 +115,7 @@ export const lookAtNoMetadata: GroupPlant = {
   caughtBy: ['progress'],
   needs: ['morePartitions'],
   shard: (shard) => {
-    shard.metadataChanged = () => ({ records: [], response: undefined, nudges: [] });
+    shard.metadataChanged = () => ({ records: [], response: undefined, wakeups: [] });
   },
 };
 

@@ -42,7 +42,7 @@ export const countAMinority: QuorumPlant = {
 };
 
 class MinorityCounts extends Rules {
-  override heldByQuorum(_log: RaftLog, voters: Voters, matchIndexOf: (id: number) => number): number {
+  override quorumMatchIndex(_log: RaftLog, voters: Voters, matchIndexOf: (id: number) => number): number {
     return descending(voters, matchIndexOf)[Math.max(0, voters.majority - 2)] ?? 0;
   }
 }
@@ -59,7 +59,7 @@ export const commitByAnOldTerm: QuorumPlant = {
 };
 
 class AnyTermCommits extends Rules {
-  override commitsBy(entryTerm: number | undefined): boolean {
+  override canCommit(entryTerm: number | undefined): boolean {
     return entryTerm !== undefined;
   }
 }
@@ -74,9 +74,9 @@ export const changeWithoutQuorum: QuorumPlant = {
 };
 
 class LonelyChange extends Rules {
-  override heldByQuorum(log: RaftLog, voters: Voters, matchIndexOf: (id: number) => number): number {
+  override quorumMatchIndex(log: RaftLog, voters: Voters, matchIndexOf: (id: number) => number): number {
     const isChanging = log.configurationIndex > log.commitIndex;
-    return isChanging ? (descending(voters, matchIndexOf)[0] ?? 0) : super.heldByQuorum(log, voters, matchIndexOf);
+    return isChanging ? (descending(voters, matchIndexOf)[0] ?? 0) : super.quorumMatchIndex(log, voters, matchIndexOf);
   }
 }
 

@@ -12,7 +12,7 @@
 import type { Random } from '@barnabas/common';
 import { positionOf } from '../follow.js';
 import type { Follow, FollowPosition, FollowSink } from '../follow.js';
-import type { IsrAnswer, IsrProposal } from '../isr.js';
+import type { IsrResponse, IsrProposal } from '../isr.js';
 import type { ReplicaEffect, ReplicaEvent } from '../events.js';
 import type { Partition } from '../partition.js';
 import { ModelController } from './model-controller.js';
@@ -201,7 +201,7 @@ export class ModelCluster {
     const value = ++this.#values;
     const acks: 'leader' | 'all' = this.options.random.below(3) === 0 ? 'leader' : 'all';
     const token = { value, acks };
-    const input = { batches: new Uint8Array(1), acks, deadline: this.now + 1000, token, handedOver: false };
+    const input = { batches: new Uint8Array(1), acks, deadline: this.now + 1000, token, ownsBuffer: false };
     this.#send(node, { type: 'produce', partition, input });
   }
 
@@ -578,7 +578,7 @@ export class ModelCluster {
 
   #propose(node: Node, partition: Partition<Token>, proposal: IsrProposal): void {
     const before = this.controller.assignment.isr.length;
-    const answerWith = (answer: IsrAnswer) => (): void =>
+    const answerWith = (answer: IsrResponse) => (): void =>
       this.#send(node, { type: 'isrAnswered', partition, proposal, answer, now: this.now });
     let isAnswered = false;
     if (this.options.plant?.forgetsProposals === true) {

@@ -3,7 +3,7 @@
  * (docs/protocols/replication.md, section 6). It keeps every past state, so that brokers can receive updates late.
  */
 import type { Assignment } from '../assignment.js';
-import type { IsrAnswer, IsrProposal } from '../isr.js';
+import type { IsrResponse, IsrProposal } from '../isr.js';
 import type { BrokerView } from '../leader-state.js';
 
 export interface ModelState {
@@ -78,7 +78,7 @@ export class ModelController {
     return this.#epochs;
   }
 
-  alterPartition(sender: number, brokerEpoch: number, proposal: IsrProposal): IsrAnswer {
+  alterPartition(sender: number, brokerEpoch: number, proposal: IsrProposal): IsrResponse {
     const { leader, leaderEpoch, partitionEpoch } = this.#assignment;
     if (this.broker(sender).epoch !== brokerEpoch) return { kind: 'unknown' };
     if (proposal.leaderEpoch !== leaderEpoch || leader !== sender) return { kind: 'superseded' };

@@ -126,7 +126,7 @@ export class Harness {
     };
     this.requests.push(request);
     const input = {
-      handedOver: false,
+      ownsBuffer: false,
       batches: new Uint8Array(10),
       acks,
       deadline: request.deadline,

@@ -19,8 +19,8 @@ export function describeClassicGroup(group: ClassicGroup, image: MetadataImage |
     .map(({ id, instanceId, clientId, clientHost, assignment }): DescribedMember => {
       const owned = protocolType === CONSUMERS ? partitionsOf(assignment, image) : [];
       const topicNames = protocolType === CONSUMERS ? topicsOf(group.metadataOf(id)) : [];
-      const who = { memberId: id, instanceId, clientId, clientHost, rackId: '' };
-      return { ...who, topicNames, topicPattern: '', epoch, assignment: owned, target: owned };
+      const identity = { memberId: id, instanceId, clientId, clientHost, rackId: '' };
+      return { ...identity, topicNames, topicPattern: '', epoch, assignment: owned, target: owned };
     });
   return { groupId, state, epoch, targetEpoch: epoch, assignor, protocolType, members };
 }

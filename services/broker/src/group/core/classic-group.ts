@@ -37,7 +37,7 @@ export type ClassicPhase = 'gathering' | 'joining' | 'assigning' | 'stable';
 export class ClassicGroup {
   phase: ClassicPhase = 'gathering';
   /** The latest time at which gathering ends, even if members keep joining. In monotonic milliseconds. */
-  gatheredByMs = 0;
+  initialDelayEndMs = 0;
   protocolType = '';
   protocol = '';
   leaderId = '';
@@ -46,7 +46,7 @@ export class ClassicGroup {
   /** The members that have joined, or requested their assignment, in the current phase. */
   readonly #present = new Set<string>();
   /** The leader's assignments, held until they are in the log. */
-  #given: ReadonlyMap<string, Buffer> | undefined;
+  #stagedAssignments: ReadonlyMap<string, Buffer> | undefined;
 
   /** `generation` is the group's most recent generation. */
   constructor(
@@ -84,7 +84,7 @@ export class ClassicGroup {
   }
 
   /** How long the group waits for a member to rejoin: the largest rebalance timeout among its members. */
-  get patienceMs(): number {
+  get rebalanceTimeoutMs(): number {
     return Math.max(0, ...[...this.#members.values()].map(({ rebalanceTimeoutMs }) => rebalanceTimeoutMs));
   }
 
@@ -125,7 +125,7 @@ export class ClassicGroup {
 
   gather(phase: 'gathering' | 'joining'): void {
     this.phase = phase;
-    this.#given = undefined;
+    this.#stagedAssignments = undefined;
     this.#present.clear();
   }
 
@@ -140,19 +140,19 @@ export class ClassicGroup {
   }
 
   /** Stages the leader's assignments. They take effect once they are in the log. */
-  give(assignments: readonly v1.ClassicAssignment[]): internal.ClassicGeneration {
+  stageAssignments(assignments: readonly v1.ClassicAssignment[]): internal.ClassicGeneration {
     const given = new Map(assignments.map(({ memberId, assignment }) => [memberId, assignment]));
-    this.#given = given;
+    this.#stagedAssignments = given;
     return this.recorded((member) => given.get(member.id) ?? NOTHING);
   }
 
   /** Called once this generation's record is in the log. */
   settle(): void {
-    if (this.#given === undefined) return;
+    if (this.#stagedAssignments === undefined) return;
     for (const member of this.#members.values()) {
-      this.#members.set(member.id, { ...member, assignment: this.#given.get(member.id) ?? NOTHING });
+      this.#members.set(member.id, { ...member, assignment: this.#stagedAssignments.get(member.id) ?? NOTHING });
     }
-    this.#given = undefined;
+    this.#stagedAssignments = undefined;
     this.phase = 'stable';
     this.#present.clear();
   }

@@ -117,7 +117,7 @@ test('members wait for each other, the leader assigns, and all are told', () => 
   expect(c.join()).toBe(false);
   expect(refused(() => a.beat())).toBe('REBALANCE_IN_PROGRESS');
   expect([b.join(), a.join(), b.join(), c.join()]).toEqual([false, true, true, true]);
-  expect(at.nudges.at(-1)?.memberIds).toEqual(expect.arrayContaining(['b', 'c']));
+  expect(at.wakeups.at(-1)?.memberIds).toEqual(expect.arrayContaining(['b', 'c']));
   expect(refused(() => c.commit(1))).toBe('REBALANCE_IN_PROGRESS');
 });
 

@@ -24,7 +24,7 @@ import { emptyGroup } from './group-image.js';
 import type { GroupImage } from './group-image.js';
 import { checkGroupId, checkId } from './limits.js';
 import { groupRecord } from './member-records.js';
-import type { Decision, Groups, Nudge } from './plan.js';
+import type { Decision, Groups, Wakeup } from './plan.js';
 import type { GroupRecord } from './record.js';
 import type { GroupSettings } from './settings.js';
 import { streamsTombstones } from './streams/streams-records.js';
@@ -94,7 +94,7 @@ export class ClassicGroups {
       if (classic === undefined) continue;
       const group = ClassicGroup.restored(id, epoch, classic);
       this.#groups.set(id, group);
-      for (const member of group.members.values()) this.#heard(group, member, now);
+      for (const member of group.members.values()) this.#renewSession(group, member, now);
     }
   }
 
@@ -133,14 +133,14 @@ export class ClassicGroups {
     const isFirst = group.members.size === 0;
     this.#groups.set(groupId, group);
     group.protocolType = protocolType;
-    this.#heard(group, member, now);
+    this.#renewSession(group, member, now);
     if (isTaken) return this.#takeOver(group, holder, member, now);
     group.put(member);
     if (isFirst) this.#gather(group, 'gathering', now);
-    const nudges: Nudge[] = [];
-    const isNews = known === undefined || !sameProtocols(known.protocols, protocols);
+    const nudges: Wakeup[] = [];
+    const isNew = known === undefined || !sameProtocols(known.protocols, protocols);
     // The leader rejoins to trigger a rebalance. Other members may just have missed a response, so it is repeated.
-    if (group.phase === 'assigning' ? isNews : group.phase === 'stable' && (isNews || group.leaderId === memberId)) {
+    if (group.phase === 'assigning' ? isNew : group.phase === 'stable' && (isNew || group.leaderId === memberId)) {
       nudges.push(...this.#gather(group, 'joining', now));
     }
     return this.#arrive(group, memberId, now, nudges, known === undefined);
@@ -149,20 +149,20 @@ export class ClassicGroups {
   sync(request: ClassicSync, now: Now): Decision<Buffer | undefined> {
     const { groupId, memberId, generation, assignments } = request;
     const { group, member } = this.#member(request, generation);
-    this.#heard(group, member, now);
+    this.#renewSession(group, member, now);
     if (group.phase === 'stable') return decided([], member.assignment);
     if (group.phase !== 'assigning') throw rebalancing(groupId);
     group.arrive(memberId);
     if (group.leaderId !== memberId) return decided([], undefined);
     const others = [...group.present].filter((id) => id !== memberId);
-    const records = [...this.#formerStreams(groupId), this.#record(group, group.give(assignments))];
+    const records = [...this.#formerStreams(groupId), this.#record(group, group.stageAssignments(assignments))];
     const own = assignments.find((one) => one.memberId === memberId)?.assignment ?? Buffer.alloc(0);
     return decided(records, own, [{ groupId, memberIds: others }]);
   }
 
   heartbeat(request: ClassicClaim & { readonly generation: number }, now: Now): Decision<void> {
     const { group, member } = this.#member(request, request.generation);
-    this.#heard(group, member, now);
+    this.#renewSession(group, member, now);
     if (group.phase === 'joining' || group.phase === 'gathering') throw rebalancing(group.id);
     return decided([], undefined);
   }
@@ -205,11 +205,11 @@ export class ClassicGroups {
   // --- phases ---
 
   /** Starts a rebalance. Returns nudges for the members that are waiting for an assignment that is now obsolete. */
-  #gather(group: ClassicGroup, phase: 'gathering' | 'joining', now: Now): Nudge[] {
+  #gather(group: ClassicGroup, phase: 'gathering' | 'joining', now: Now): Wakeup[] {
     const waiting = [...group.present];
     group.gather(phase);
-    group.gatheredByMs = now.monotonicMs + group.patienceMs;
-    const waitMs = phase === 'gathering' ? this.settings.initialRebalanceDelayMs : group.patienceMs;
+    group.initialDelayEndMs = now.monotonicMs + group.rebalanceTimeoutMs;
+    const waitMs = phase === 'gathering' ? this.settings.initialRebalanceDelayMs : group.rebalanceTimeoutMs;
     this.#deadlines.set({ groupId: group.id, memberId: '' }, now.monotonicMs + waitMs);
     return [{ groupId: group.id, memberIds: waiting }];
   }
@@ -218,7 +218,7 @@ export class ClassicGroups {
     group: ClassicGroup,
     memberId: string,
     now: Now,
-    nudges: readonly Nudge[],
+    nudges: readonly Wakeup[],
     isNew: boolean,
   ): Decision<JoinedGroup | undefined> {
     if (group.phase === 'assigning' || group.phase === 'stable') return decided([], joined(group, memberId));
@@ -226,13 +226,13 @@ export class ClassicGroups {
     const { initialRebalanceDelayMs } = this.settings;
     // Instances are usually started together, so each new member extends the initial delay.
     if (group.phase === 'gathering' && isNew) {
-      const end = Math.min(group.gatheredByMs, now.monotonicMs + initialRebalanceDelayMs);
+      const end = Math.min(group.initialDelayEndMs, now.monotonicMs + initialRebalanceDelayMs);
       this.#deadlines.set({ groupId: group.id, memberId: '' }, end);
     }
     const isOver = group.phase === 'gathering' ? initialRebalanceDelayMs === 0 : group.isComplete;
     if (!isOver) return decided([], undefined, nudges);
-    const begun = this.#begin(group, now);
-    return decided([], joined(group, memberId), [...nudges, ...begun.nudges]);
+    const started = this.#begin(group, now);
+    return decided([], joined(group, memberId), [...nudges, ...started.wakeups]);
   }
 
   /** Starts the next generation with the members that have joined. */
@@ -245,7 +245,7 @@ export class ClassicGroups {
       this.#deadlines.drop({ groupId, memberId });
     }
     if (group.members.size === 0) return this.#emptied(group, now);
-    this.#deadlines.set({ groupId, memberId: '' }, now.monotonicMs + group.patienceMs);
+    this.#deadlines.set({ groupId, memberId: '' }, now.monotonicMs + group.rebalanceTimeoutMs);
     // Only absent static members remain. They are removed when their sessions expire.
     if (group.present.size === 0) return decided([], undefined);
     const memberIds = [...group.present];
@@ -264,32 +264,32 @@ export class ClassicGroups {
     const before = group.metadataOf(old.id);
     group.replace(old.id, member);
     this.#deadlines.drop({ groupId, memberId: old.id });
-    const told = { groupId, memberIds: [old.id] };
+    const wakeup = { groupId, memberIds: [old.id] };
     if (group.phase === 'stable' && before.equals(group.metadataOf(member.id))) {
       // Do not tell a leader's successor that it leads. It would compute an assignment that no member is waiting for.
       return decided([this.#record(group, group.recorded())], { ...joined(group, member.id), leaderId, members: [] }, [
-        told,
+        wakeup,
       ]);
     }
-    const isUnderWay = group.phase === 'joining' || group.phase === 'gathering';
-    const nudges = isUnderWay ? [] : this.#gather(group, 'joining', now);
-    return this.#arrive(group, member.id, now, [told, ...nudges], false);
+    const isInProgress = group.phase === 'joining' || group.phase === 'gathering';
+    const nudges = isInProgress ? [] : this.#gather(group, 'joining', now);
+    return this.#arrive(group, member.id, now, [wakeup, ...nudges], false);
   }
 
   #remove(group: ClassicGroup, memberId: string, now: Now): Decision<void> {
     const { id: groupId } = group;
     group.remove(memberId);
     this.#deadlines.drop({ groupId, memberId });
-    const told = { groupId, memberIds: [memberId] };
+    const wakeup = { groupId, memberIds: [memberId] };
     if (group.members.size === 0) {
       const { records } = this.#emptied(group, now);
-      return decided(records, undefined, [told]);
+      return decided(records, undefined, [wakeup]);
     }
     if (group.phase === 'joining' && group.isComplete) {
-      return decided([], undefined, [told, ...this.#begin(group, now).nudges]);
+      return decided([], undefined, [wakeup, ...this.#begin(group, now).wakeups]);
     }
-    const isUnderWay = group.phase === 'joining' || group.phase === 'gathering';
-    return decided([], undefined, [told, ...(isUnderWay ? [] : this.#gather(group, 'joining', now))]);
+    const isInProgress = group.phase === 'joining' || group.phase === 'gathering';
+    return decided([], undefined, [wakeup, ...(isInProgress ? [] : this.#gather(group, 'joining', now))]);
   }
 
   /** An empty classic group becomes an ordinary group, with only offsets and an epoch. */
@@ -313,7 +313,7 @@ export class ClassicGroups {
 
   // --- members ---
 
-  #heard({ id: groupId }: ClassicGroup, { id: memberId, sessionTimeoutMs }: ClassicMember, now: Now): void {
+  #renewSession({ id: groupId }: ClassicGroup, { id: memberId, sessionTimeoutMs }: ClassicMember, now: Now): void {
     this.#deadlines.set({ groupId, memberId }, now.monotonicMs + sessionTimeoutMs);
   }
 
@@ -356,12 +356,12 @@ export class ClassicGroups {
     checkId('client id', clientId, { mayBeEmpty: true });
     checkId('client host', clientHost, { mayBeEmpty: true });
     // As in Kafka, the session timeout is checked before the protocols.
-    const { minSessionTimeoutMs: least, maxSessionTimeoutMs: most, maxRebalanceTimeoutMs } = this.settings;
+    const { minSessionTimeoutMs: min, maxSessionTimeoutMs: max, maxRebalanceTimeoutMs } = this.settings;
     const { sessionTimeoutMs, rebalanceTimeoutMs } = request;
-    if (!(sessionTimeoutMs >= least && sessionTimeoutMs <= most)) {
+    if (!(sessionTimeoutMs >= min && sessionTimeoutMs <= max)) {
       throw new BarnabasError(
         'INVALID_SESSION_TIMEOUT',
-        `The session timeout must be from ${least} to ${most} ms, not ${sessionTimeoutMs}. See group.min.session.timeout.ms and group.max.session.timeout.ms.`,
+        `The session timeout must be from ${min} to ${max} ms, not ${sessionTimeoutMs}. See group.min.session.timeout.ms and group.max.session.timeout.ms.`,
       );
     }
     checkId('protocol type', protocolType, { mayBeEmpty: false });
@@ -385,8 +385,8 @@ export class ClassicGroups {
   }
 }
 
-function decided<R>(records: readonly GroupRecord[], response: R, nudges: readonly Nudge[] = []): Decision<R> {
-  return { records, response, nudges: nudges.filter(({ memberIds }) => memberIds.length > 0) };
+function decided<R>(records: readonly GroupRecord[], response: R, nudges: readonly Wakeup[] = []): Decision<R> {
+  return { records, response, wakeups: nudges.filter(({ memberIds }) => memberIds.length > 0) };
 }
 
 function joined(group: ClassicGroup, memberId: string): JoinedGroup {

@@ -1,7 +1,7 @@
 /** Orders two offset commits for the same partition. */
 import type { CommittedOffset } from './group-image.js';
 
-export type Place = Pick<CommittedOffset, 'rewinds' | 'offset'>;
+export type CommitPosition = Pick<CommittedOffset, 'rewinds' | 'offset'>;
 
 /**
  * Whether a commit is stale. A commit, or one attempt at it, can be delayed and arrive after a later one:
@@ -12,6 +12,6 @@ export type Place = Pick<CommittedOffset, 'rewinds' | 'offset'>;
  *   2. M continues and commits 7. The first attempt arrives.
  * Members therefore count their rewinds, and the committed position only grows: by rewind count, then by offset.
  */
-export function isLate(commit: Place, before: Place): boolean {
+export function isLate(commit: CommitPosition, before: CommitPosition): boolean {
   return commit.rewinds < before.rewinds || (commit.rewinds === before.rewinds && commit.offset < before.offset);
 }

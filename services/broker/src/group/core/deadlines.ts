@@ -16,7 +16,7 @@ interface Entry extends Due {
 }
 
 /** A check that runs later than this indicates that the coordinator itself was paused. */
-const LATE_MS = 1_000;
+const LATE_THRESHOLD_MS = 1_000;
 const GRACE_MS = 5_000;
 
 export class Deadlines {
@@ -44,7 +44,7 @@ export class Deadlines {
 
   /** Removes and returns the expired deadlines. */
   expire(now: number): readonly Due[] {
-    const isLate = now - this.next > LATE_MS;
+    const isLate = now - this.next > LATE_THRESHOLD_MS;
     const due = this.#purgatory.expire(now);
     for (const entry of due) this.#entries.delete(idOf(entry));
     if (!isLate) return due;

@@ -110,8 +110,8 @@ export function describeGroup(group: GroupImage | undefined, groupId: string, se
 export function deleteGroup(plan: Plan, groupId: string, assigning: number): void {
   checkGroupId(groupId);
   if (assigning > 0) {
-    const why = `Cannot delete group ${groupId} because it has active members (${assigning}). Stop them first.`;
-    throw new BarnabasError('NON_EMPTY_GROUP', why);
+    const reason = `Cannot delete group ${groupId} because it has active members (${assigning}). Stop them first.`;
+    throw new BarnabasError('NON_EMPTY_GROUP', reason);
   }
   const group = plan.find(groupId);
   if (group === undefined) throw notFound(groupId);
@@ -121,11 +121,11 @@ export function deleteGroup(plan: Plan, groupId: string, assigning: number): voi
 
 function nonEmpty(group: GroupImage): BarnabasError {
   const [{ id }, members] = [group, membersOf(group)];
-  const away = [...members.values()].filter(({ epoch }) => epoch === STATIC_LEAVING_EPOCH).length;
-  const waiting = ` Stopped static members (${away}) count until their sessions expire.`;
+  const temporarilyLeft = [...members.values()].filter(({ epoch }) => epoch === STATIC_LEAVING_EPOCH).length;
+  const waiting = ` Stopped static members (${temporarilyLeft}) count until their sessions expire.`;
   return new BarnabasError(
     'NON_EMPTY_GROUP',
-    `Cannot delete group ${id} because it has active members (${members.size}). Stop them first.${away > 0 ? waiting : ''}`,
+    `Cannot delete group ${id} because it has active members (${members.size}). Stop them first.${temporarilyLeft > 0 ? waiting : ''}`,
   );
 }
 

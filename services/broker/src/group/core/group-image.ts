@@ -113,7 +113,7 @@ export function emptyGroup(id: string): GroupImage {
 }
 
 /** Whether the group has no state left, except possibly for the deleted topics that it had consumed. */
-export function isGone(group: GroupImage): boolean {
+export function isDead(group: GroupImage): boolean {
   const { isRecorded, members, offsets, transactions, streams } = group;
   return !isRecorded && members.size + offsets.size + transactions.size === 0 && streams === undefined;
 }
@@ -122,7 +122,7 @@ export function isGone(group: GroupImage): boolean {
 export type GroupState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable' | 'Dead';
 
 export function stateOf(group: GroupImage): GroupState {
-  if (isGone(group)) return 'Dead';
+  if (isDead(group)) return 'Dead';
   const members = membersOf(group);
   if (members.size === 0) return 'Empty';
   if (group.epoch > group.targetEpoch) return 'Assigning';

@@ -26,7 +26,7 @@ describe('joining and leaving', () => {
     two.beat();
     expect(two.partitions).toEqual([]);
     expect(state(at)).toBe('Reconciling');
-    expect(at.nudges.at(-1)).toEqual({ groupId: 'g', memberIds: ['one'] });
+    expect(at.wakeups.at(-1)).toEqual({ groupId: 'g', memberIds: ['one'] });
 
     // Told to give two up, it says that it still has all four: nothing moves, and its epoch stays.
     const before = one.owned;
@@ -36,7 +36,7 @@ describe('joining and leaving', () => {
     expect([one.epoch, two.partitions]).toEqual([1, []]);
 
     one.beat();
-    expect(at.nudges.at(-1)).toEqual({ groupId: 'g', memberIds: ['two'] });
+    expect(at.wakeups.at(-1)).toEqual({ groupId: 'g', memberIds: ['two'] });
     two.beat();
     expect([one.epoch, two.epoch]).toEqual([2, 2]);
     expect([...one.partitions, ...two.partitions].sort()).toEqual(orders(at, 0, 1, 2, 3));
@@ -151,7 +151,7 @@ describe('epochs', () => {
 });
 
 describe('a member of Kafka’s own protocol, which counts nothing', () => {
-  const ofKafka = { isUncounted: true } as const;
+  const ofKafka = { isUnversioned: true } as const;
 
   test('has an answer that was lost in the next one, and confirms by what it owns alone', () => {
     const at = coordinator();
@@ -447,7 +447,7 @@ describe('topics', () => {
     const one = new TestMember(at, 'one', { topicNames: ['orders', 'later'] });
     one.beat();
     at.follow(at.metadata.grow('orders', 5));
-    expect(at.nudges.at(-1)).toEqual({ groupId: 'g', memberIds: ['one'] });
+    expect(at.wakeups.at(-1)).toEqual({ groupId: 'g', memberIds: ['one'] });
     one.beat();
     expect(one.partitions).toHaveLength(5);
     at.follow(at.metadata.addTopic('later', 1));

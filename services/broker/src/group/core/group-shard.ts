@@ -25,14 +25,14 @@ import type { GroupImage, GroupState } from './group-image.js';
 import { JOINING_EPOCH, STATIC_LEAVING_EPOCH } from './group-image.js';
 import { deleteGroup, describeGroup, listGroups } from './group-admin.js';
 import type { DescribedGroup, ListedGroup } from './group-admin.js';
-import { heartbeat, nudgeOthers, removeMember } from './heartbeat.js';
+import { heartbeat, wakeOthers, removeMember } from './heartbeat.js';
 import type { HeartbeatRequest, HeartbeatResponse } from './heartbeat-request.js';
 import { MemberTimers } from './member-timers.js';
 import { commitOffsets, deleteOffsets, expireOffsets, fetchOffsets, forgetTopics } from './offsets.js';
 import type { CommitRequest, FetchOffsetsRequest, FetchedOffset, MemberClaim, PartitionOutcome } from './offsets.js';
 import { Plan, replayInto } from './plan.js';
 import type { Decision } from './plan.js';
-import { MetadataConcern } from './metadata-concern.js';
+import { AffectedGroups } from './affected-groups.js';
 import { possiblePredecessors } from './reconnection.js';
 import type { GroupRecord } from './record.js';
 import type { GroupSettings } from './settings.js';
@@ -40,7 +40,7 @@ import { checkStreams } from './streams/check-streams.js';
 import { describeAsGroup } from './streams/streams-description.js';
 import { StreamsGroups } from './streams/streams-groups.js';
 import { streamsTombstones } from './streams/streams-records.js';
-import type { StreamsAnswer, StreamsHeartbeat } from './streams/streams-request.js';
+import type { StreamsResponse, StreamsHeartbeat } from './streams/streams-request.js';
 import { PatternTable } from './subscription.js';
 import { isConcerned, refreshTarget } from './target-assignment.js';
 import { endTransaction, isKept } from './transactions.js';
@@ -151,16 +151,16 @@ export class GroupShard {
     this.#timers.promise(request);
     // The member is alive whether or not the records are written. A leaving member's timers go once it has left.
     if (request.memberEpoch >= 0 && this.#groups.get(request.groupId)?.members.has(request.memberId) === true) {
-      this.#timers.heard(request.groupId, request.memberId, now.monotonicMs);
+      this.#timers.renewSession(request.groupId, request.memberId, now.monotonicMs);
     }
     return plan.decide(response);
   }
 
   /** Handles a heartbeat from a streams group member (streams/streams-heartbeat.ts). */
-  streamsHeartbeat(request: StreamsHeartbeat, now: Now, image: MetadataImage): Decision<StreamsAnswer> {
+  streamsHeartbeat(request: StreamsHeartbeat, now: Now, image: MetadataImage): Decision<StreamsResponse> {
     if ((image.features.get(STREAMS_VERSION) ?? 0) < 1) {
-      const why = `Streams groups are not enabled. Upgrade all nodes to this release, then run "barnabas features upgrade --feature ${STREAMS_VERSION}=1".`;
-      throw new BarnabasError('UNSUPPORTED_VERSION', why);
+      const reason = `Streams groups are not enabled. Upgrade all nodes to this release, then run "barnabas features upgrade --feature ${STREAMS_VERSION}=1".`;
+      throw new BarnabasError('UNSUPPORTED_VERSION', reason);
     }
     if (request.memberEpoch === JOINING_EPOCH) this.#checkKind(request.groupId, 'tasks');
     return this.#streams.heartbeat(request, now, image);
@@ -272,7 +272,7 @@ export class GroupShard {
         // Its partitions are kept for the successor, as if it had left.
         const leave = { groupId, memberId, memberEpoch: STATIC_LEAVING_EPOCH, incarnation: member.incarnation };
         heartbeat(plan, leave, now, this.#context(image));
-        this.#timers.heard(groupId, memberId, now.monotonicMs);
+        this.#timers.renewSession(groupId, memberId, now.monotonicMs);
       } else removeMember(plan, groupId, memberId, now, this.#context(image));
     }
     decisions.push(plan.decide(undefined), ...this.#classic.tick(now), this.#streams.tick(now, image));
@@ -280,7 +280,7 @@ export class GroupShard {
       this.#nextOffsetCheck = now.monotonicMs + this.settings.offsetsRetentionCheckIntervalMs;
       decisions.push(this.#expireOffsets(now, image));
     }
-    return decisions.filter(({ records, nudges }) => records.length + nudges.length > 0);
+    return decisions.filter(({ records, wakeups }) => records.length + wakeups.length > 0);
   }
 
   /**
@@ -291,14 +291,14 @@ export class GroupShard {
   metadataChanged(image: MetadataImage, changes?: ImageChanges): Decision<void> {
     const plan = new Plan(this.#groups);
     const context = this.#context(image);
-    const concern = new MetadataConcern(image, changes);
-    for (const group of concern.isNone ? [] : this.#groups.values()) {
+    const affected = new AffectedGroups(image, changes);
+    for (const group of affected.isNone ? [] : this.#groups.values()) {
       if (changes !== undefined) forgetTopics(plan, group.id, (topicId) => changes.removedTopics.has(topicId));
-      if (!concern.touches(group, this.#patterns) || !isConcerned(group, context)) continue;
+      if (!affected.touches(group, this.#patterns) || !isConcerned(group, context)) continue;
       refreshTarget(plan, group.id, 'look', context);
-      nudgeOthers(plan, group.id, undefined);
+      wakeOthers(plan, group.id, undefined);
     }
-    if (!concern.isNone) {
+    if (!affected.isNone) {
       this.#streams.metadataChanged(plan, image);
       this.#patterns.retain(this.#patternsInUse());
     }
@@ -308,8 +308,8 @@ export class GroupShard {
   #expireOffsets(now: Now, image: MetadataImage): Decision<void> {
     const plan = new Plan(this.#groups);
     for (const groupId of this.#groups.keys()) {
-      const isAtWork = (this.#classic.find(groupId) ?? this.#streams.find(groupId)) !== undefined;
-      if (!isAtWork) expireOffsets(plan, groupId, now, this.#context(image));
+      const isActive = (this.#classic.find(groupId) ?? this.#streams.find(groupId)) !== undefined;
+      if (!isActive) expireOffsets(plan, groupId, now, this.#context(image));
     }
     return plan.decide(undefined);
   }
@@ -319,7 +319,7 @@ export class GroupShard {
     const classic = joining === 'own' ? undefined : this.#classic.find(groupId);
     const streams = joining === 'tasks' ? undefined : this.#streams.find(groupId);
     const consumers = joining === 'tasks' && (this.#groups.get(groupId)?.members.size ?? 0) > 0;
-    const are =
+    const kinds =
       classic !== undefined
         ? 'use client-side assignment'
         : streams !== undefined
@@ -327,9 +327,9 @@ export class GroupShard {
           : consumers
             ? 'are consumers'
             : undefined;
-    if (are === undefined) return;
-    const why = `The members of group ${groupId} ${are}. Stop them, or use a different group.id.`;
-    throw new BarnabasError('INCONSISTENT_GROUP_PROTOCOL', why);
+    if (kinds === undefined) return;
+    const reason = `The members of group ${groupId} ${kinds}. Stop them, or use a different group.id.`;
+    throw new BarnabasError('INCONSISTENT_GROUP_PROTOCOL', reason);
   }
 
   /**

@@ -18,7 +18,7 @@ export interface HeartbeatRequest {
   /** Identifies the member's stream. Each new stream has a higher number. */
   readonly incarnation: number;
   /** The member tracks neither incarnations nor assignment versions, like clients of the Kafka protocol. */
-  readonly isUncounted?: boolean;
+  readonly isUnversioned?: boolean;
   /** A node sends it for a client's Subscribe stream, so heartbeats stop when that stream breaks. */
   readonly isRelayed?: boolean;
   /** Forces a new epoch and target assignment even if nothing has changed (Kafka's enforceRebalance). */

@@ -44,7 +44,7 @@ export function heartbeat(
     case LEAVING_EPOCH:
       return leave(plan, request, now, context);
     case STATIC_LEAVING_EPOCH:
-      return leaveForAMoment(plan, request);
+      return leaveTemporarily(plan, request);
     case JOINING_EPOCH:
       return join(plan, request, context);
     default:
@@ -65,18 +65,18 @@ export function removeMember(
   if (left.members.size === 0)
     plan.add(groupRecord(left, { epoch: left.epoch + 1, metadataHash: 0, emptySinceMs: now.wallMs }));
   refreshTarget(plan, groupId, left.members.size > 0 ? 'changed' : 'none', context);
-  nudgeOthers(plan, groupId, undefined);
+  wakeOthers(plan, groupId, undefined);
 }
 
 /** Nudges the members whose assignment would change if they sent a heartbeat now. */
-export function nudgeOthers(plan: Plan, groupId: string, except: string | undefined): void {
+export function wakeOthers(plan: Plan, groupId: string, except: string | undefined): void {
   const group = plan.group(groupId);
-  const concerned = sortedMembers(group).filter(
+  const affected = sortedMembers(group).filter(
     (member) => member.id !== except && member.epoch > 0 && reconciled(group, member, UNKNOWN_OWNERSHIP) !== member,
   );
   plan.nudge(
     groupId,
-    concerned.map(({ id }) => id),
+    affected.map(({ id }) => id),
   );
 }
 
@@ -99,18 +99,18 @@ function join(plan: Plan, request: HeartbeatRequest, context: AssignmentContext)
   //   2. p is reassigned. M is told to revoke it, but is still processing it.
   //   3. The first request arrives. If it meant "I own nothing", p would go to another member while M processes it.
   // An uncounted member has only one request in flight, as in Kafka.
-  const isNewLife =
+  const isNewIncarnation =
     known === undefined ||
     known.epoch === STATIC_LEAVING_EPOCH ||
     request.incarnation > known.incarnation ||
-    request.isUncounted === true;
+    request.isUnversioned === true;
   const description = descriptionOf(undefined, {
     ...describedIn(request),
     instanceId: request.instanceId ?? known?.instanceId ?? '',
   });
   if (holder !== undefined) takeOver(plan, groupId, holder, memberId, description);
   const isChanged = describeTo(plan, request, description, known ?? holder);
-  const report = isNewLife ? OWNS_NOTHING : UNKNOWN_OWNERSHIP;
+  const report = isNewIncarnation ? OWNS_NOTHING : UNKNOWN_OWNERSHIP;
   return settle(plan, request, isChanged, report, context);
 }
 
@@ -223,15 +223,15 @@ function settle(
   refreshTarget(plan, groupId, isDue ? 'changed' : 'none', context, ready);
   const group = plan.group(groupId);
   const member = group.members.get(memberId);
-  if (member === undefined) throw fencedEpochOfNobody(memberId);
+  if (member === undefined) throw fencedUnknownMember(memberId);
   const current = reconciled(group, member, report);
   if (current !== member) plan.add(currentAssignmentRecord(groupId, memberId, current));
   const freed = [...member.assigned.keys(), ...member.pendingRevocation.keys()].some(
     (key) => !current.assigned.has(key) && !current.pendingRevocation.has(key),
   );
-  if (freed || group.targetEpoch !== epochBefore) nudgeOthers(plan, groupId, memberId);
+  if (freed || group.targetEpoch !== epochBefore) wakeOthers(plan, groupId, memberId);
   const after = plan.group(groupId).members.get(memberId) ?? member;
-  return answer(request, after, current !== member, context);
+  return response(request, after, current !== member, context);
 }
 
 function reconciled(group: GroupImage, member: MemberImage, report: OwnershipReport): ReturnType<typeof reconcile> {
@@ -243,7 +243,7 @@ function reconciled(group: GroupImage, member: MemberImage, report: OwnershipRep
   });
 }
 
-function answer(
+function response(
   request: HeartbeatRequest,
   member: MemberImage,
   hasChanged: boolean,
@@ -251,13 +251,13 @@ function answer(
 ): HeartbeatResponse {
   const hasIt =
     request.appliedVersion === undefined ? !hasChanged : request.appliedVersion === member.assignmentVersion;
-  const isAlwaysTold = request.memberEpoch === JOINING_EPOCH || request.isUncounted === true;
+  const alwaysSendsAssignment = request.memberEpoch === JOINING_EPOCH || request.isUnversioned === true;
   return {
     memberId: member.id,
     memberEpoch: member.epoch,
     heartbeatIntervalMs: paceOf(settings, request.groupId).heartbeatIntervalMs,
     assignment:
-      hasIt && !isAlwaysTold
+      hasIt && !alwaysSendsAssignment
         ? undefined
         : { version: member.assignmentVersion, partitions: [...member.assigned.keys()].map(parsePartitionKey) },
   };
@@ -269,11 +269,11 @@ function leave(plan: Plan, request: HeartbeatRequest, now: Now, context: Assignm
   const { groupId, memberId } = request;
   validMember(plan.find(groupId), request);
   removeMember(plan, groupId, memberId, now, context);
-  return gone(memberId, LEAVING_EPOCH);
+  return leftGroupResponse(memberId, LEAVING_EPOCH);
 }
 
 /** A static member keeps its assignment until its session expires. Partitions pending revocation are released. */
-function leaveForAMoment(plan: Plan, request: HeartbeatRequest): HeartbeatResponse {
+function leaveTemporarily(plan: Plan, request: HeartbeatRequest): HeartbeatResponse {
   const { groupId, memberId } = request;
   const member = validMember(plan.find(groupId), request);
   if (member.instanceId === '') {
@@ -293,15 +293,15 @@ function leaveForAMoment(plan: Plan, request: HeartbeatRequest): HeartbeatRespon
         assignmentVersion: member.assignmentVersion + 1,
       }),
     );
-    if (member.pendingRevocation.size > 0) nudgeOthers(plan, groupId, memberId);
+    if (member.pendingRevocation.size > 0) wakeOthers(plan, groupId, memberId);
   }
-  return gone(memberId, STATIC_LEAVING_EPOCH);
+  return leftGroupResponse(memberId, STATIC_LEAVING_EPOCH);
 }
 
-function gone(memberId: string, memberEpoch: number): HeartbeatResponse {
+function leftGroupResponse(memberId: string, memberEpoch: number): HeartbeatResponse {
   return { memberId, memberEpoch, heartbeatIntervalMs: 0, assignment: undefined };
 }
 
-function fencedEpochOfNobody(memberId: string): BarnabasError {
+function fencedUnknownMember(memberId: string): BarnabasError {
   return new BarnabasError('UNKNOWN_MEMBER_ID', `Member ${memberId} is not in the group. Rejoin the group.`);
 }

@@ -49,8 +49,8 @@ export function checkIncarnation(member: MemberImage, { incarnation }: Pick<Hear
 export function checkMemberEpoch(member: MemberImage, request: HeartbeatRequest): void {
   const { memberEpoch, incarnation } = request;
   if (memberEpoch === member.epoch) return;
-  const hasMissedLittle = incarnation > member.incarnation ? hasMissedWordAlone : hasMissedAnAnswer;
-  if (memberEpoch < member.epoch && hasMissedLittle(member, request)) return;
+  const isTolerable = incarnation > member.incarnation ? hasMissedOnlyEpochBump : hasMissedResponse;
+  if (memberEpoch < member.epoch && isTolerable(member, request)) return;
   throw fencedEpoch(member, memberEpoch);
 }
 
@@ -58,7 +58,7 @@ export function checkMemberEpoch(member: MemberImage, request: HeartbeatRequest)
  * The response with the new epoch may have been lost. A member that owns partitions outside its new assignment,
  * however, has missed more than one response.
  */
-function hasMissedAnAnswer(member: MemberImage, { memberEpoch, owned }: HeartbeatRequest): boolean {
+function hasMissedResponse(member: MemberImage, { memberEpoch, owned }: HeartbeatRequest): boolean {
   const isPrevious = memberEpoch === member.previousEpoch;
   return isPrevious && owned?.every((one) => member.assigned.has(partitionKey(one.topicId, one.partition))) === true;
 }
@@ -69,7 +69,7 @@ function hasMissedAnAnswer(member: MemberImage, { memberEpoch, owned }: Heartbea
  * The client can be told about those now. However, a partition that was revoked and then assigned back has been
  * consumed by other members in between, so the client must not continue with it as if nothing had happened.
  */
-function hasMissedWordAlone(member: MemberImage, { memberEpoch, owned }: HeartbeatRequest): boolean {
+function hasMissedOnlyEpochBump(member: MemberImage, { memberEpoch, owned }: HeartbeatRequest): boolean {
   const givenAt = (key: PartitionKey) => member.assigned.get(key) ?? member.pendingRevocation.get(key) ?? 0;
   return owned?.every((one) => givenAt(partitionKey(one.topicId, one.partition)) <= memberEpoch) === true;
 }

@@ -49,22 +49,22 @@ export class MemberTimers {
 
   constructor(private readonly settings: GroupSettings) {}
 
-  /** Records the member's requested session timeout, which applies from its next `heard`. */
+  /** Records the member's requested session timeout, which applies from its next `renewSession`. */
   promise({
     groupId,
     memberId,
     sessionTimeoutMs,
     isRelayed,
   }: Pick<HeartbeatRequest, 'groupId' | 'memberId' | 'sessionTimeoutMs' | 'isRelayed'>) {
-    const { minSessionTimeoutMs: least, maxSessionTimeoutMs: most } = this.settings;
+    const { minSessionTimeoutMs: min, maxSessionTimeoutMs: max } = this.settings;
     const id = idOf('session', groupId, memberId);
     if (isRelayed === true) this.#relayed.add(id);
     if (sessionTimeoutMs === undefined) this.#own.delete(id);
-    else this.#own.set(id, Math.min(most, Math.max(least, sessionTimeoutMs)));
+    else this.#own.set(id, Math.min(max, Math.max(min, sessionTimeoutMs)));
   }
 
   /** Renews the member's session. */
-  heard(groupId: string, memberId: string, now: number): void {
+  renewSession(groupId: string, memberId: string, now: number): void {
     const id = idOf('session', groupId, memberId);
     const own = this.#own.get(id);
     const { sessionTimeoutMs, heartbeatIntervalMs } = paceOf(this.settings, groupId);
@@ -93,13 +93,14 @@ export class MemberTimers {
       this.#drop(idOf('rebalance', groupId, memberId));
       return;
     }
-    if (!this.#entries.has(idOf('session', groupId, memberId))) this.heard(groupId, memberId, now);
+    if (!this.#entries.has(idOf('session', groupId, memberId))) this.renewSession(groupId, memberId, now);
     this.#followRevocation(groupId, member, now);
   }
 
   /** Returns the expired timers. They keep firing until their member is removed, because the append may be rejected. */
   expire(now: number): Expired[] {
-    if (now - this.#lastSeen > this.settings.sessionTimeoutMs / 2 && this.#lastSeen !== -Infinity) this.#forgive();
+    if (now - this.#lastSeen > this.settings.sessionTimeoutMs / 2 && this.#lastSeen !== -Infinity)
+      this.#extendDeadlines();
     this.#lastSeen = now;
     const due: Entry[] = [];
     for (const entry of this.#purgatory.expire(now)) {
@@ -127,7 +128,7 @@ export class MemberTimers {
     this.#set({ kind: 'rebalance', groupId, memberId: member.id, version, deadline });
   }
 
-  #forgive(): void {
+  #extendDeadlines(): void {
     for (const entry of [...this.#entries.values()]) {
       this.#set({ ...entry, deadline: entry.deadline + this.settings.sessionTimeoutMs / 2 });
     }

@@ -24,13 +24,13 @@ import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey, TopicPartitionId } from '../../coordinator/core/partition-key.js';
 import { isLate } from './commit-order.js';
-import type { Place } from './commit-order.js';
+import type { CommitPosition } from './commit-order.js';
 import { stateOf } from './group-image.js';
 import type { CommittedOffset, GroupImage, MemberImage } from './group-image.js';
 import { checkGroupId, checkPartitionCount, utf8Length } from './limits.js';
 import { validMember } from './member-fencing.js';
 import { groupTombstones, offsetCommitRecord, offsetTombstone } from './member-records.js';
-import { refusalOf } from './plan.js';
+import { rejectionOf } from './plan.js';
 import type { Plan } from './plan.js';
 import type { GroupSettings } from './settings.js';
 import { subscribesTo } from './subscription.js';
@@ -94,7 +94,7 @@ export interface FetchedOffset extends TopicPartitionId {
   readonly error?: BarnabasError;
 }
 
-const NOBODY_EPOCH = -1;
+const NO_MEMBER_EPOCH = -1;
 const MAX_INT32 = 2 ** 31 - 1;
 
 export function commitOffsets(
@@ -134,7 +134,7 @@ export function commitOffsets(
       else if (before === undefined || !isLate(committed, before)) plan.add(offsetCommitRecord(groupId, committed));
       return { topicId, partition, error: undefined };
     } catch (error) {
-      return { topicId, partition, error: refusalOf(error) };
+      return { topicId, partition, error: rejectionOf(error) };
     }
   });
   if (transaction !== undefined && pending.length > 0) addPending(plan, groupId, transaction, pending, now);
@@ -142,7 +142,7 @@ export function commitOffsets(
 }
 
 /** A reset does not know the group's rewind count but must always take effect, so the count is derived here. */
-function rewindsOfReset({ offset }: { readonly offset: number }, before: Place | undefined): number {
+function rewindsOfReset({ offset }: { readonly offset: number }, before: CommitPosition | undefined): number {
   if (before === undefined) return 0;
   return offset < before.offset ? Math.min(MAX_INT32, before.rewinds + 1) : before.rewinds;
 }
@@ -209,8 +209,8 @@ export function deleteOffsets(
     const committed = group.offsets.get(partitionKey(topicId, partition));
     if (committed === undefined) return { topicId, partition, error: undefined };
     if (isSubscribedTo(group, committed, context) || isRead(committed.topic)) {
-      const why = `Group ${groupId} is subscribed to topic ${committed.topic}. Stop its members first.`;
-      return { topicId, partition, error: new BarnabasError('GROUP_SUBSCRIBED_TO_TOPIC', why) };
+      const reason = `Group ${groupId} is subscribed to topic ${committed.topic}. Stop its members first.`;
+      return { topicId, partition, error: new BarnabasError('GROUP_SUBSCRIBED_TO_TOPIC', reason) };
     }
     plan.add(offsetTombstone(groupId, { topicId, partition }));
     return { topicId, partition, error: undefined };
@@ -265,7 +265,7 @@ export function forgetTopics(plan: Plan, groupId: string, isDeleted: (topicId: s
 }
 
 function committer(group: GroupImage | undefined, request: CommitRequest): MemberImage | undefined {
-  if (request.memberId === '' && request.memberEpoch === NOBODY_EPOCH) {
+  if (request.memberId === '' && request.memberEpoch === NO_MEMBER_EPOCH) {
     if (group === undefined || group.members.size === 0) return undefined;
     if (request.forAnyMember === true && request.transaction !== undefined) return undefined;
     throw new BarnabasError(

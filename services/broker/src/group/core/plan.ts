@@ -7,12 +7,12 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { applyRecord, applyTo, groupIdOf } from './apply-record.js';
-import { emptyGroup, isGone } from './group-image.js';
+import { emptyGroup, isDead } from './group-image.js';
 import type { GroupImage } from './group-image.js';
 import type { GroupRecord } from './record.js';
 
 /** Members that would receive an update if they sent a heartbeat now. */
-export interface Nudge {
+export interface Wakeup {
   readonly groupId: string;
   readonly memberIds: readonly string[];
 }
@@ -21,11 +21,11 @@ export interface Decision<R> {
   /** Appended in order, then replayed. The response waits until they are committed. */
   readonly records: readonly GroupRecord[];
   readonly response: R;
-  readonly nudges: readonly Nudge[];
+  readonly wakeups: readonly Wakeup[];
 }
 
 /** Returns the error for one part of a request. Anything other than a BarnabasError is a bug, and is rethrown. */
-export function refusalOf(error: unknown): BarnabasError {
+export function rejectionOf(error: unknown): BarnabasError {
   if (error instanceof BarnabasError) return error;
   throw error;
 }
@@ -35,14 +35,14 @@ export type Groups = ReadonlyMap<string, GroupImage>;
 export class Plan {
   readonly #drafts = new Map<string, GroupImage>();
   readonly #records: GroupRecord[] = [];
-  readonly #nudges: Nudge[] = [];
+  readonly #wakeups: Wakeup[] = [];
 
   constructor(private readonly groups: Groups) {}
 
   /** Returns the group with the plan's records applied, or undefined if it does not exist. */
   find(groupId: string): GroupImage | undefined {
     const group = this.findLeft(groupId);
-    return group === undefined || isGone(group) ? undefined : group;
+    return group === undefined || isDead(group) ? undefined : group;
   }
 
   /** Like `find`, but also returns a group of which only its deleted topics remain. */
@@ -63,11 +63,11 @@ export class Plan {
   }
 
   nudge(groupId: string, memberIds: readonly string[]): void {
-    if (memberIds.length > 0) this.#nudges.push({ groupId, memberIds });
+    if (memberIds.length > 0) this.#wakeups.push({ groupId, memberIds });
   }
 
   decide<R>(response: R): Decision<R> {
-    return { records: this.#records, response, nudges: this.#nudges };
+    return { records: this.#records, response, wakeups: this.#wakeups };
   }
 }
 
@@ -76,7 +76,7 @@ export function replayInto(groups: Map<string, GroupImage>, record: GroupRecord)
   const groupId = groupIdOf(record);
   const before = groups.get(groupId);
   const after = applyRecord(before ?? emptyGroup(groupId), record);
-  if (isGone(after) && after.targets.size + after.deletedTopics.size === 0) groups.delete(groupId);
+  if (isDead(after) && after.targets.size + after.deletedTopics.size === 0) groups.delete(groupId);
   else groups.set(groupId, after);
   return groups.get(groupId);
 }

@@ -9,7 +9,7 @@ export interface GroupSettings {
   /** group.consumer.heartbeat.interval.ms: how often members should send heartbeats. */
   readonly heartbeatIntervalMs: number;
   /** Returns the values with per-group overrides applied. If absent, there are no overrides. */
-  readonly paceOf?: (groupId: string) => Pick<GroupSettings, 'sessionTimeoutMs' | 'heartbeatIntervalMs'>;
+  readonly timeoutsOf?: (groupId: string) => Pick<GroupSettings, 'sessionTimeoutMs' | 'heartbeatIntervalMs'>;
   /** group.consumer.max.size: the maximum number of members in a group. */
   readonly maxSize: number;
   /** group.consumer.assignors: the first is the default. */
@@ -47,8 +47,8 @@ export interface StreamsSettings {
 }
 
 /** A group's heartbeat interval and session timeout. */
-export function paceOf(settings: GroupSettings, groupId: string): ReturnType<NonNullable<GroupSettings['paceOf']>> {
-  return settings.paceOf?.(groupId) ?? settings;
+export function paceOf(settings: GroupSettings, groupId: string): ReturnType<NonNullable<GroupSettings['timeoutsOf']>> {
+  return settings.timeoutsOf?.(groupId) ?? settings;
 }
 
 const MINUTE_MS = 60_000;

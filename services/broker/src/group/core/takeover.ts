@@ -20,7 +20,7 @@ export interface Ready {
 }
 
 /** Returns the assignment without the moves for which the new owners are not ready. */
-export function leaveWithOwners(
+export function deferUnreadyMoves(
   group: GroupImage,
   input: AssignorInput,
   assignment: TargetAssignment,
@@ -31,10 +31,10 @@ export function leaveWithOwners(
   const holderOf = holders(group, input);
   const changed = new Map([...assignment].map(([id, keys]) => [id, new Set(keys)]));
   for (const { id } of waiting) {
-    const able = ready?.memberId === id ? ready.partitions : NOTHING;
+    const capable = ready?.memberId === id ? ready.partitions : NOTHING;
     for (const keys of byNumber(assignment.get(id) ?? NOTHING)) {
       const holder = holderOf.get(keys[0] ?? '');
-      if (holder === undefined || holder === id || keys.every((key) => able.has(key))) continue;
+      if (holder === undefined || holder === id || keys.every((key) => capable.has(key))) continue;
       const held = fromTopicPartitions(group.members.get(holder)?.ready ?? []);
       if (!keys.every((key) => holderOf.get(key) === holder && held.has(key))) continue;
       for (const key of keys) {

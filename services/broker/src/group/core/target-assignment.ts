@@ -16,7 +16,7 @@ import type { Plan } from './plan.js';
 import type { GroupSettings } from './settings.js';
 import { resolveSubscriptions } from './subscription.js';
 import type { PatternTable } from './subscription.js';
-import { leaveWithOwners } from './takeover.js';
+import { deferUnreadyMoves } from './takeover.js';
 import type { Ready } from './takeover.js';
 
 export interface AssignmentContext {
@@ -26,7 +26,7 @@ export interface AssignmentContext {
 }
 
 /** The reason for refreshing the target. */
-export type Occasion =
+export type RefreshReason =
   /** The members or their subscriptions have changed since the group epoch was set. */
   | 'changed'
   /** The metadata may have changed. */
@@ -38,15 +38,15 @@ export type Occasion =
 export function refreshTarget(
   plan: Plan,
   groupId: string,
-  occasion: Occasion,
+  reason: RefreshReason,
   context: AssignmentContext,
   ready?: Ready,
 ): void {
   const { settings, patterns, image } = context;
   const before = plan.group(groupId);
-  if (occasion === 'none' && before.epoch === before.targetEpoch) return;
+  if (reason === 'none' && before.epoch === before.targetEpoch) return;
   const subscriptions = resolveSubscriptions(before, image, patterns);
-  if (occasion === 'changed' || subscriptions.hash !== before.metadataHash) {
+  if (reason === 'changed' || subscriptions.hash !== before.metadataHash) {
     plan.add(groupRecord(before, { epoch: before.epoch + 1, metadataHash: subscriptions.hash }));
   }
   const group = plan.group(groupId);
@@ -62,7 +62,7 @@ export function refreshTarget(
     })),
     topics: subscriptions.topics,
   };
-  const assignment = leaveWithOwners(group, input, assignorOf(members, settings).assign(input), ready);
+  const assignment = deferUnreadyMoves(group, input, assignorOf(members, settings).assign(input), ready);
   checkAssignment(input, assignment);
   for (const { id, target } of input.members) {
     const next = assignment.get(id) ?? new Set();

@@ -27,7 +27,7 @@ export interface OffsetTransaction {
 }
 
 /** How long a group remembers a producer that has no pending offsets. Kafka's producer.id.expiration.ms. */
-const MEMORY_MS = 86_400_000;
+const PRODUCER_EXPIRATION_MS = 86_400_000;
 
 /** Throws INVALID_PRODUCER_EPOCH for a transaction that has ended here. */
 export function checkTransaction(
@@ -111,7 +111,7 @@ export function unstable(): BarnabasError {
 /** Forgets producers that have had nothing pending for a day. */
 export function expireTransactions(plan: Plan, groupId: string, now: Now): void {
   for (const [producerId, { offsets, updatedMs }] of plan.find(groupId)?.transactions ?? []) {
-    if (offsets.length === 0 && now.wallMs - updatedMs >= MEMORY_MS)
+    if (offsets.length === 0 && now.wallMs - updatedMs >= PRODUCER_EXPIRATION_MS)
       plan.add(transactionTombstone(groupId, producerId));
   }
 }

@@ -21,11 +21,11 @@ export const uniformAssignor: Assignor = {
   name: 'uniform',
   assign(input: AssignorInput): TargetAssignment {
     if (input.members.length === 0) return new Map();
-    const board = new Board(input);
-    board.keep();
-    board.place();
-    board.balance();
-    return board.targets();
+    const builder = new AssignmentBuilder(input);
+    builder.keep();
+    builder.place();
+    builder.balance();
+    return builder.targets();
   },
 };
 
@@ -64,7 +64,7 @@ interface Step {
   readonly topicId: string;
 }
 
-class Board {
+class AssignmentBuilder {
   readonly #shares: readonly Share[];
   readonly #topics: readonly AssignorTopic[];
   readonly #topicsById: ReadonlyMap<string, AssignorTopic>;
@@ -115,7 +115,7 @@ class Board {
   }
 
   balance(): void {
-    for (let fullest = this.#shiftOne(); fullest; fullest = this.#shiftOne());
+    for (let mostLoaded = this.#shiftOne(); mostLoaded; mostLoaded = this.#shiftOne());
   }
 
   targets(): TargetAssignment {
@@ -162,7 +162,7 @@ class Board {
   #swapIntoRacks(): void {
     const fresh = this.#freshByRack();
     for (const share of this.#shares) {
-      for (const key of this.#strangersOf(share)) {
+      for (const key of this.#offRackPartitionsOf(share)) {
         const racks = this.#racksOf(key);
         const partner = this.#partner(share, key, racks, fresh);
         if (partner === undefined) continue;
@@ -177,16 +177,16 @@ class Board {
   }
 
   /** A member's newly placed partitions that are not rack-local to it, but would be to another subscriber. */
-  #strangersOf(share: Share): PartitionKey[] {
-    const strangers: PartitionKey[] = [];
+  #offRackPartitionsOf(share: Share): PartitionKey[] {
+    const offRack: PartitionKey[] = [];
     for (const [topicId, partitions] of share.byTopic) {
       for (const key of partitions) {
         const racks = this.#racksOf(key);
         if (this.#kept.has(key) || racks.size === 0 || racks.has(share.member.rackId)) continue;
-        if ((this.#subscribers.get(topicId) ?? []).some(({ member }) => racks.has(member.rackId))) strangers.push(key);
+        if ((this.#subscribers.get(topicId) ?? []).some(({ member }) => racks.has(member.rackId))) offRack.push(key);
       }
     }
-    return strangers;
+    return offRack;
   }
 
   #freshByRack(): ReadonlyMap<string, readonly Share[]> {
@@ -243,7 +243,7 @@ class Board {
    * owns partitions of and the next subscribes to.
    */
   #chainFrom(start: Share): { readonly steps: readonly Step[]; readonly end: Share } | undefined {
-    const cameBy = new Map<Share, Step>();
+    const reachedVia = new Map<Share, Step>();
     const seenTopics = new Set<string>();
     const queue = [start];
     let level: Share[] = [];
@@ -256,14 +256,14 @@ class Board {
           if (seenTopics.has(topicId)) continue;
           seenTopics.add(topicId);
           for (const to of this.#subscribers.get(topicId) ?? []) {
-            if (to === start || cameBy.has(to)) continue;
-            cameBy.set(to, { from, topicId });
+            if (to === start || reachedVia.has(to)) continue;
+            reachedVia.set(to, { from, topicId });
             queue.push(to);
             if (to.load <= start.load - 2 && (best === undefined || to.load < best.load)) best = to;
           }
         }
       }
-      if (best !== undefined) return { steps: stepsTo(best, start, cameBy), end: best };
+      if (best !== undefined) return { steps: stepsTo(best, start, reachedVia), end: best };
     }
     return undefined;
   }
@@ -329,10 +329,10 @@ function leastLoaded(shares: readonly Share[]): Share | undefined {
   return best;
 }
 
-function stepsTo(end: Share, start: Share, cameBy: ReadonlyMap<Share, Step>): Step[] {
+function stepsTo(end: Share, start: Share, reachedVia: ReadonlyMap<Share, Step>): Step[] {
   const steps: Step[] = [];
   for (let at = end; at !== start; ) {
-    const step = cameBy.get(at);
+    const step = reachedVia.get(at);
     if (step === undefined) break;
     steps.unshift(step);
     at = step.from;

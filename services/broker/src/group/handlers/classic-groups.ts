@@ -13,13 +13,13 @@ import type { GroupCoordinator } from '../group-coordinator.js';
 import type { GroupRunner } from '../group-runner.js';
 import { errorOf } from '../../coordinator/error-of.js';
 
-type Refusal = { readonly error: v1.Error };
+type ErrorResponse = { readonly error: v1.Error };
 
 /**
  * Caps a wait so that the member renews its session in time. Sessions are at least this long, unless
  * group.min.session.timeout.ms allows less.
  */
-const LONGEST_WAIT_MS = 2_000;
+const MAX_WAIT_MS = 2_000;
 
 export async function joinGroup(
   request: v1.JoinGroupRequest,
@@ -27,8 +27,8 @@ export async function joinGroup(
   { peer, signal }: CallContext,
 ): Promise<v1.JoinGroupResponse> {
   const { maxWaitMs, clientHost = peerHost(peer), ...join } = request;
-  const answer = await asked(request.groupId, coordinator, async (runner) => {
-    const waitMs = patience(maxWaitMs, request.sessionTimeoutMs);
+  const response = await requested(request.groupId, coordinator, async (runner) => {
+    const waitMs = longPoll(maxWaitMs, request.sessionTimeoutMs);
     const ask = { ...join, clientHost };
     const joined = await runner.question(request, (shard, now) => shard.joinGroup(ask, now), {
       waitMs,
@@ -36,7 +36,7 @@ export async function joinGroup(
     });
     return v1.JoinGroupResponse.create(joined ?? { waiting: true });
   });
-  return 'waiting' in answer ? answer : v1.JoinGroupResponse.create(answer);
+  return 'waiting' in response ? response : v1.JoinGroupResponse.create(response);
 }
 
 export async function syncGroup(
@@ -44,22 +44,22 @@ export async function syncGroup(
   coordinator: GroupCoordinator,
   { signal }: CallContext,
 ): Promise<v1.SyncGroupResponse> {
-  const answer = await asked(request.groupId, coordinator, async (runner) => {
-    const waitMs = patience(request.maxWaitMs, Infinity);
+  const response = await requested(request.groupId, coordinator, async (runner) => {
+    const waitMs = longPoll(request.maxWaitMs, Infinity);
     const assignment = await runner.question(request, (shard, now) => shard.syncGroup(request, now), {
       waitMs,
       signal: () => signal,
     });
     return v1.SyncGroupResponse.create(assignment === undefined ? { waiting: true } : { assignment });
   });
-  return 'waiting' in answer ? answer : v1.SyncGroupResponse.create(answer);
+  return 'waiting' in response ? response : v1.SyncGroupResponse.create(response);
 }
 
 export async function classicHeartbeat(
   request: v1.HeartbeatRequest,
   coordinator: GroupCoordinator,
 ): Promise<v1.HeartbeatResponse> {
-  return asked(request.groupId, coordinator, async (runner) => {
+  return requested(request.groupId, coordinator, async (runner) => {
     await runner.question(request, (shard, now) => shard.classicHeartbeat(request, now), { waitMs: 0 });
     return { error: undefined };
   });
@@ -69,17 +69,17 @@ export async function leaveGroup(
   request: v1.LeaveGroupRequest,
   coordinator: GroupCoordinator,
 ): Promise<v1.LeaveGroupResponse> {
-  return asked(request.groupId, coordinator, async (runner) => {
+  return requested(request.groupId, coordinator, async (runner) => {
     await runner.question(request, (shard, now) => shard.leaveGroup(request, now), { waitMs: 0 });
     return { error: undefined };
   });
 }
 
-async function asked<T>(
+async function requested<T>(
   groupId: string,
   coordinator: GroupCoordinator,
   ask: (runner: GroupRunner) => Promise<T>,
-): Promise<T | Refusal> {
+): Promise<T | ErrorResponse> {
   try {
     checkGroupId(groupId);
     return await ask(await coordinator.runnerFor(groupId));
@@ -88,7 +88,7 @@ async function asked<T>(
   }
 }
 
-function patience(maxWaitMs: number, sessionTimeoutMs: number): number {
+function longPoll(maxWaitMs: number, sessionTimeoutMs: number): number {
   if (maxWaitMs < 0) throw new BarnabasError('INVALID_REQUEST', 'max_wait_ms must not be negative');
-  return Math.min(maxWaitMs, LONGEST_WAIT_MS, sessionTimeoutMs / 3);
+  return Math.min(maxWaitMs, MAX_WAIT_MS, sessionTimeoutMs / 3);
 }

@@ -8,14 +8,14 @@
 import type { MetadataImage } from '@barnabas/metadata';
 import { errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
-import { checkGroupId, refusalOf } from '../core/index.js';
+import { checkGroupId, rejectionOf } from '../core/index.js';
 import type { CommitRequest, OffsetToCommit } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
-import { completed, identified } from '../group-partitions.js';
+import { completePartition, resolvePartition } from '../group-partitions.js';
 import { errorOf } from '../../coordinator/error-of.js';
 import { checkPartitionCount } from './limits.js';
 
-const NOBODY_EPOCH = -1;
+const NO_MEMBER_EPOCH = -1;
 
 /** Adds a group to a producer's transaction, after verification by the transaction coordinator. */
 export type JoinTransaction = (transaction: v1.OffsetTransaction, groupId: string) => Promise<void>;
@@ -40,7 +40,7 @@ export async function commitOffsets(
     let next = 0;
     const results = request.offsets.map(({ partition }, index): v1.CommittedOffsetResult => {
       const error = errors.get(index) ?? outcomes[next++]?.error;
-      return { partition: partition && completed(partition, image), error: error && errorToProto(error) };
+      return { partition: partition && completePartition(partition, image), error: error && errorToProto(error) };
     });
     return { results, error: undefined };
   } catch (error) {
@@ -50,24 +50,32 @@ export async function commitOffsets(
 
 /** Returns the valid offsets, and the errors of the others by index. */
 function toCommit(
-  asked: readonly v1.OffsetToCommit[],
+  requested: readonly v1.OffsetToCommit[],
   image: MetadataImage,
 ): { offsets: OffsetToCommit[]; errors: ReadonlyMap<number, BarnabasError> } {
   const offsets: OffsetToCommit[] = [];
   const errors = new Map<number, BarnabasError>();
-  for (const [index, { partition, offset, leaderEpoch = -1, ...others }] of asked.entries()) {
+  for (const [index, { partition, offset, leaderEpoch = -1, ...others }] of requested.entries()) {
     try {
-      offsets.push({ ...identified(partition ?? NOWHERE, image), offset, leaderEpoch, ...others });
+      offsets.push({ ...resolvePartition(partition ?? NO_PARTITION, image), offset, leaderEpoch, ...others });
     } catch (error) {
-      errors.set(index, refusalOf(error));
+      errors.set(index, rejectionOf(error));
     }
   }
   return { offsets, errors };
 }
 
-const NOWHERE: v1.GroupPartition = { topic: '', topicId: '', partition: 0 };
+const NO_PARTITION: v1.GroupPartition = { topic: '', topicId: '', partition: 0 };
 
 function toRequest(request: v1.CommitOffsetsRequest, offsets: readonly OffsetToCommit[]): CommitRequest {
-  const { groupId, memberId, memberEpoch = NOBODY_EPOCH, incarnation, instanceId, transaction, forAnyMember } = request;
+  const {
+    groupId,
+    memberId,
+    memberEpoch = NO_MEMBER_EPOCH,
+    incarnation,
+    instanceId,
+    transaction,
+    forAnyMember,
+  } = request;
   return { groupId, memberId, memberEpoch, incarnation, instanceId, offsets, transaction, forAnyMember };
 }

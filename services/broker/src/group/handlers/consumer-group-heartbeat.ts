@@ -13,7 +13,7 @@ import type { CallContext } from '@barnabas/rpc';
 import { JOINING_EPOCH, checkGroupId, paceOf } from '../core/index.js';
 import type { HeartbeatRequest, TopicPartitionId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
-import { identified, named } from '../group-partitions.js';
+import { resolvePartition, named } from '../group-partitions.js';
 import { errorOf } from '../../coordinator/error-of.js';
 import { checkPartitionCount } from './limits.js';
 
@@ -56,7 +56,7 @@ function toHeartbeat(
   const { groupId, memberId, memberEpoch, incarnation, enforceRebalance, subscription, owned } = request;
   const { instanceId, rackId, rebalanceTimeoutMs, sessionTimeoutMs, assignor, ready } = request;
   const isJoining = memberEpoch === JOINING_EPOCH;
-  const isUncounted = incarnation === 0;
+  const isUnversioned = incarnation === 0;
   const client = request.clientId ?? (isJoining ? clientId : undefined);
   // A member that reconnects comes from another port. Its description changes only when it joins again.
   const host = request.clientHost ?? (isJoining ? peerHost(peer) : undefined);
@@ -65,7 +65,7 @@ function toHeartbeat(
     memberId,
     memberEpoch,
     incarnation,
-    isUncounted,
+    isUnversioned,
     isRelayed: request.relayed === true,
     enforceRebalance,
     ...(client === undefined ? {} : { clientId: client }),
@@ -79,7 +79,7 @@ function toHeartbeat(
     ...(subscription === undefined || request.samePattern === true ? {} : { topicPattern: subscription.pattern }),
     ...(owned === undefined ? {} : { owned: existing(owned, image) }),
     ...(ready === undefined ? {} : { ready: existing(ready, image) }),
-    ...(owned === undefined || (isUncounted && owned.appliedVersion === 0)
+    ...(owned === undefined || (isUnversioned && owned.appliedVersion === 0)
       ? {}
       : { appliedVersion: owned.appliedVersion }),
   };
@@ -90,7 +90,7 @@ function existing({ partitions }: Pick<v1.OwnedPartitions, 'partitions'>, image:
   checkPartitionCount(partitions.length, 0);
   return partitions.flatMap((one) => {
     try {
-      return [identified(one, image)];
+      return [resolvePartition(one, image)];
     } catch (error) {
       if (error instanceof BarnabasError && error.errorName === 'UNKNOWN_TOPIC_OR_PARTITION') return [];
       throw error;

@@ -7,10 +7,10 @@
  */
 import { errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
-import { checkGroupId, refusalOf } from '../core/index.js';
+import { checkGroupId, rejectionOf } from '../core/index.js';
 import type { TopicPartitionId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
-import { completed, identified } from '../group-partitions.js';
+import { completePartition, resolvePartition } from '../group-partitions.js';
 import { errorOf } from '../../coordinator/error-of.js';
 import { checkPartitionCount } from './limits.js';
 
@@ -27,16 +27,16 @@ export async function deleteOffsets(
     const errors = new Map<number, BarnabasError>();
     for (const [index, partition] of partitions.entries()) {
       try {
-        ids.push(identified(partition, image));
+        ids.push(resolvePartition(partition, image));
       } catch (error) {
-        errors.set(index, refusalOf(error));
+        errors.set(index, rejectionOf(error));
       }
     }
     const outcomes = await runner.request((shard, _now, newest) => shard.deleteOffsets(groupId, ids, newest));
     let next = 0;
     const results = partitions.map((partition, index): v1.CommittedOffsetResult => {
       const error = errors.get(index) ?? outcomes[next++]?.error;
-      return { partition: completed(partition, image), error: error && errorToProto(error) };
+      return { partition: completePartition(partition, image), error: error && errorToProto(error) };
     });
     return { results, error: undefined };
   } catch (error) {

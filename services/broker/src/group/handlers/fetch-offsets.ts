@@ -8,20 +8,20 @@
 import type { MetadataImage } from '@barnabas/metadata';
 import { errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
-import { checkGroupId, refusalOf } from '../core/index.js';
+import { checkGroupId, rejectionOf } from '../core/index.js';
 import type { FetchedOffset, TopicPartitionId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
-import { completed, identified, named } from '../group-partitions.js';
+import { completePartition, resolvePartition, named } from '../group-partitions.js';
 import { errorOf } from '../../coordinator/error-of.js';
 import { checkPartitionCount } from './limits.js';
 
-const NOBODY_EPOCH = -1;
+const NO_MEMBER_EPOCH = -1;
 
 export async function fetchOffsets(
   request: v1.FetchOffsetsRequest,
   coordinator: GroupCoordinator,
 ): Promise<v1.FetchOffsetsResponse> {
-  const { groupId, memberId, memberEpoch = NOBODY_EPOCH, incarnation, requireStable } = request;
+  const { groupId, memberId, memberEpoch = NO_MEMBER_EPOCH, incarnation, requireStable } = request;
   try {
     checkGroupId(groupId);
     checkPartitionCount(request.partitions.length, 0);
@@ -33,11 +33,11 @@ export async function fetchOffsets(
       const offsets = all.map((one) => toMessage(named(one, image), one)).sort(byTopicAndPartition);
       return { offsets, error: undefined };
     }
-    const asked = request.partitions.map((partition) => asIdentified(partition, image));
-    const partitions = asked.flatMap(({ id }) => (id === undefined ? [] : [id]));
+    const requested = request.partitions.map((partition) => asResolved(partition, image));
+    const partitions = requested.flatMap(({ id }) => (id === undefined ? [] : [id]));
     const found = await runner.request((shard, _, latest) => shard.fetchOffsets({ ...claim, partitions }, latest));
     let next = 0;
-    const offsets = asked.map(({ partition, error }) =>
+    const offsets = requested.map(({ partition, error }) =>
       error === undefined ? toMessage(partition, found[next++]) : toMessage(partition, undefined, error),
     );
     return { offsets, error: undefined };
@@ -52,11 +52,11 @@ interface Asked {
   readonly error?: BarnabasError;
 }
 
-function asIdentified(partition: v1.GroupPartition, image: MetadataImage): Asked {
+function asResolved(partition: v1.GroupPartition, image: MetadataImage): Asked {
   try {
-    return { partition: completed(partition, image), id: identified(partition, image) };
+    return { partition: completePartition(partition, image), id: resolvePartition(partition, image) };
   } catch (error) {
-    return { partition, error: refusalOf(error) };
+    return { partition, error: rejectionOf(error) };
   }
 }
 
@@ -68,8 +68,8 @@ function toMessage(
   const { offset = -1, leaderEpoch = -1, metadata = '', commitTimestampMs = -1, rewinds = 0 } = found ?? {};
   const { mirrored, recreated } = found ?? {};
   const committed = { offset, leaderEpoch, metadata, commitTimestampMs, rewinds, mirrored, recreated };
-  const refusal = error ?? found?.error;
-  return { partition, ...committed, error: refusal && errorToProto(refusal) };
+  const rejection = error ?? found?.error;
+  return { partition, ...committed, error: rejection && errorToProto(rejection) };
 }
 
 function byTopicAndPartition(one: v1.FetchedOffset, other: v1.FetchedOffset): number {

@@ -24,7 +24,7 @@ export async function findCoordinator(
   try {
     topic = await coordinator.topic();
   } catch (error) {
-    return { coordinators: groupIds.map((groupId) => ({ ...nowhere(groupId), error: errorOf(error) })) };
+    return { coordinators: groupIds.map((groupId) => ({ ...noCoordinator(groupId), error: errorOf(error) })) };
   }
   return { coordinators: groupIds.map((groupId) => find(groupId, topic, coordinator)) };
 }
@@ -37,15 +37,15 @@ function find(groupId: string, topic: TopicImage, { image }: GroupCoordinator): 
     const broker = image.brokers.get(leader);
     const endpoint = broker === undefined ? undefined : clientEndpointOf(broker);
     if (endpoint === undefined) {
-      const why = `The coordinator is not available because partition ${partition} of ${topic.name} has no leader. Wait and retry.`;
-      throw new BarnabasError('COORDINATOR_NOT_AVAILABLE', why, { partition });
+      const reason = `The coordinator is not available because partition ${partition} of ${topic.name} has no leader. Wait and retry.`;
+      throw new BarnabasError('COORDINATOR_NOT_AVAILABLE', reason, { partition });
     }
     return { groupId, brokerId: leader, address: formatAddress(endpoint), partition, error: undefined };
   } catch (error) {
-    return { ...nowhere(groupId), error: errorOf(error) };
+    return { ...noCoordinator(groupId), error: errorOf(error) };
   }
 }
 
-function nowhere(groupId: string): Omit<v1.GroupCoordinator, 'error'> {
+function noCoordinator(groupId: string): Omit<v1.GroupCoordinator, 'error'> {
   return { groupId, brokerId: -1, address: '', partition: -1 };
 }

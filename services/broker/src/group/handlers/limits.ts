@@ -16,10 +16,10 @@ export function checkGroupCount(count: number): void {
 }
 
 /** Throws INVALID_REQUEST. */
-export function checkPartitionCount(count: number, least: 0 | 1): void {
-  if (count >= least && count <= MAX_PARTITIONS_PER_REQUEST) return;
+export function checkPartitionCount(count: number, min: 0 | 1): void {
+  if (count >= min && count <= MAX_PARTITIONS_PER_REQUEST) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `A request must name ${least} to ${MAX_PARTITIONS_PER_REQUEST} partitions, not ${count}. Split larger requests.`,
+    `A request must name ${min} to ${MAX_PARTITIONS_PER_REQUEST} partitions, not ${count}. Split larger requests.`,
   );
 }

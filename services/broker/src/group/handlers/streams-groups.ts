@@ -28,8 +28,8 @@ export async function streamsGroupHeartbeat(
     checkGroupId(groupId);
     const runner = await coordinator.runnerFor(groupId);
     const beat = { ...request, ...described };
-    const answer = await runner.request((shard, now, image) => shard.streamsHeartbeat(beat, now, image));
-    return { ...answer, error: undefined };
+    const response = await runner.request((shard, now, image) => shard.streamsHeartbeat(beat, now, image));
+    return { ...response, error: undefined };
   } catch (error) {
     return v1.StreamsGroupHeartbeatResponse.create({ memberEpoch, error: errorOf(error) });
   }

@@ -37,7 +37,7 @@ export class Coordinators {
   readonly all: ReadonlyMap<number, GroupCoordinator>;
   leader = 1;
   /** Delays brokers that cannot confirm their leadership; see GroupRunnerOptions. */
-  whenSure: () => Promise<void> | undefined = () => undefined;
+  confirmLeadership: () => Promise<void> | undefined = () => undefined;
 
   constructor(private readonly options: CoordinatorsOptions = {}) {
     this.metadata.addTopic(CONSUMER_OFFSETS_TOPIC, options.partitions ?? 1, () => NODES);
@@ -133,7 +133,7 @@ export class Coordinators {
       logger: silentLogger,
       // Only one broker gets the metrics, because a real process has only one.
       metrics: new GroupMetrics((nodeId === 1 ? this.options.metrics : undefined) ?? noMetrics),
-      whenSure: () => this.whenSure(),
+      confirmLeadership: () => this.confirmLeadership(),
       onFault: (fault) => void this.faults.push(fault),
     });
   }

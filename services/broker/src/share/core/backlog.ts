@@ -14,7 +14,7 @@ export interface Pushed {
   readonly offset: number;
   readonly holder: { readonly backlog: Backlog } | undefined;
   /** The backlog of the consumer that has acknowledged this delivery of the record, or a later record. */
-  passedBy: Backlog | undefined;
+  overtakenBy: Backlog | undefined;
 }
 
 /** Bounds the backlog of a consumer that never acknowledges. Records pushed beyond it do not count as started. */
@@ -26,13 +26,13 @@ export class Backlog {
   #head = 0;
 
   pushed(entry: Pushed): void {
-    entry.passedBy = undefined;
+    entry.overtakenBy = undefined;
     if (this.#deliveries.length - this.#head < MAX_DELIVERIES) this.#deliveries.push(entry);
   }
 
   /** The consumer has renewed the record, or with `isDone` sent any other acknowledgement, whether or not it holds it. */
   answered(partition: { find(offset: number): Pushed | undefined }, offset: number, isDone: boolean): void {
-    if (partition.find(offset)?.passedBy === this) return;
+    if (partition.find(offset)?.overtakenBy === this) return;
     const deliveries = this.#deliveries;
     let at = this.#head;
     while (at < deliveries.length && (deliveries[at]?.offset !== offset || deliveries[at]?.partition !== partition))
@@ -40,7 +40,7 @@ export class Backlog {
     if (at === deliveries.length) return;
     for (const end = isDone ? at + 1 : at; this.#head < end; this.#head++) {
       const passed = deliveries[this.#head] as Pushed;
-      if (passed.holder?.backlog === this) passed.passedBy = this;
+      if (passed.holder?.backlog === this) passed.overtakenBy = this;
     }
     if (this.#head * 2 < deliveries.length) return;
     this.#deliveries = deliveries.slice(this.#head);
@@ -48,6 +48,6 @@ export class Backlog {
   }
 
   hasStarted(entry: Pushed): boolean {
-    return this.#deliveries[this.#head] === entry || entry.passedBy === this;
+    return this.#deliveries[this.#head] === entry || entry.overtakenBy === this;
   }
 }

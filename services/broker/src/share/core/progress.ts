@@ -7,13 +7,13 @@
  * The state changes by replaying records, which ProgressEdit produces.
  */
 import type { internal, v1 } from '@barnabas/protocol';
-import type { SharePlace, ShareRecord } from './record.js';
+import type { SharePartitionId, ShareRecord } from './record.js';
 
 export const PAGE_RECORDS = 256;
-const NO_TRIES: ReadonlyMap<number, Try> = new Map();
+const NO_DELIVERY_STATES: ReadonlyMap<number, DeliveryState> = new Map();
 
 /** A record that has been delivered but is not finished. */
-export interface Try {
+export interface DeliveryState {
   /** Number of delivery attempts that have ended. */
   readonly deliveries: number;
   /** Wall-clock time from which the record may be redelivered. */
@@ -24,7 +24,7 @@ export interface Try {
 
 interface Page {
   readonly finished: Uint8Array;
-  readonly tries: Map<number, Try>;
+  readonly tries: Map<number, DeliveryState>;
   /** Whether the page has a record in the log. */
   isStored: boolean;
 }
@@ -32,7 +32,7 @@ interface Page {
 /** The changes made by replaying a page. */
 export interface PageChange {
   readonly finished: readonly number[];
-  readonly tried: ReadonlyMap<number, Try>;
+  readonly tried: ReadonlyMap<number, DeliveryState>;
 }
 
 export class Progress {
@@ -48,7 +48,7 @@ export class Progress {
     return offset < this.#startOffset || isSet(this.#pages.get(pageOf(offset)), offset);
   }
 
-  tried(offset: number): Try | undefined {
+  tried(offset: number): DeliveryState | undefined {
     return this.#pages.get(pageOf(offset))?.tries.get(offset);
   }
 
@@ -75,7 +75,7 @@ export class Progress {
   }
 
   /** Records that are to be written to the dead letter topic. */
-  *dead(): Generator<readonly [offset: number, tried: Try]> {
+  *dead(): Generator<readonly [offset: number, tried: DeliveryState]> {
     for (const { tries } of this.#pages.values()) {
       for (const [offset, tried] of tries) {
         // A page that straddles the start offset may have stale entries below it.
@@ -108,7 +108,7 @@ export class Progress {
     const before = this.#pages.get(number);
     if (value === undefined) {
       this.#pages.delete(number);
-      return { finished: [], tried: NO_TRIES };
+      return { finished: [], tried: NO_DELIVERY_STATES };
     }
     const page = newPage();
     page.isStored = true;
@@ -132,16 +132,16 @@ export class Progress {
   }
 
   /** Tombstones for all of this partition's stored state. */
-  tombstones(place: SharePlace): ShareRecord[] {
+  tombstones(sharePartition: SharePartitionId): ShareRecord[] {
     const stored = [...this.#pages].filter(([, { isStored }]) => isStored);
     return [
-      ...stored.map(([page]): ShareRecord => ({ type: 'page', ...place, page, value: undefined })),
-      { type: 'partition', ...place, value: undefined },
+      ...stored.map(([page]): ShareRecord => ({ type: 'page', ...sharePartition, page, value: undefined })),
+      { type: 'partition', ...sharePartition, value: undefined },
     ];
   }
 
-  edit(place: SharePlace): ProgressEdit {
-    return new ProgressEdit(place, this.#startOffset, this.#pages);
+  edit(sharePartition: SharePartitionId): ProgressEdit {
+    return new ProgressEdit(sharePartition, this.#startOffset, this.#pages);
   }
 }
 
@@ -150,7 +150,7 @@ export class ProgressEdit {
   readonly #edited = new Map<number, Page>();
 
   constructor(
-    private readonly place: SharePlace,
+    private readonly sharePartition: SharePartitionId,
     private readonly startOffset: number,
     private readonly pages: ReadonlyMap<number, Page>,
   ) {}
@@ -161,7 +161,7 @@ export class ProgressEdit {
     page.tries.delete(offset);
   }
 
-  try(offset: number, tried: Try): void {
+  try(offset: number, tried: DeliveryState): void {
     this.#page(offset).tries.set(offset, tried);
   }
 
@@ -171,7 +171,7 @@ export class ProgressEdit {
     const pages: ShareRecord[] = [];
     for (const [number, page] of this.#edited) {
       const isNeeded = (number + 1) * PAGE_RECORDS > start && hasContent(page, number * PAGE_RECORDS, start);
-      if (isNeeded) pages.push({ type: 'page', ...this.place, page: number, value: toValue(page, number) });
+      if (isNeeded) pages.push({ type: 'page', ...this.sharePartition, page: number, value: toValue(page, number) });
     }
     if (start === this.startOffset) return pages;
     const passed = passedPages(this.pages, this.startOffset, start).filter(
@@ -179,8 +179,8 @@ export class ProgressEdit {
     );
     return [
       ...pages,
-      { type: 'partition', ...this.place, value: { startOffset: start } },
-      ...passed.map((page): ShareRecord => ({ type: 'page', ...this.place, page, value: undefined })),
+      { type: 'partition', ...this.sharePartition, value: { startOffset: start } },
+      ...passed.map((page): ShareRecord => ({ type: 'page', ...this.sharePartition, page, value: undefined })),
     ];
   }
 

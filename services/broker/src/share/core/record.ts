@@ -4,15 +4,15 @@ import { BarnabasError, SHARE_GROUP_STATE_TOPIC, internal } from '@barnabas/prot
 /** Undefined values are tombstones. */
 export type ShareRecord =
   | { readonly type: 'group'; readonly groupId: string; readonly value: internal.ShareGroupValue | undefined }
-  | (SharePlace & { readonly type: 'partition'; readonly value: internal.SharePartitionValue | undefined })
-  | (SharePlace & {
+  | (SharePartitionId & { readonly type: 'partition'; readonly value: internal.SharePartitionValue | undefined })
+  | (SharePartitionId & {
       readonly type: 'page';
       readonly page: number;
       readonly value: internal.SharePageValue | undefined;
     });
 
 /** Identifies a partition within a share group. */
-export interface SharePlace {
+export interface SharePartitionId {
   readonly groupId: string;
   readonly topicId: string;
   readonly partition: number;
@@ -39,20 +39,20 @@ export function decodeShareRecord({ key: bytes, value }: Encoded): ShareRecord {
   const type = bytes.length < TYPE_BYTES ? -1 : ((bytes[0] ?? 0) << 8) | (bytes[1] ?? 0);
   try {
     const { groupId, topicId, partition, page } = internal.ShareKey.decode(bytes.subarray(TYPE_BYTES));
-    const place = { groupId, topicId, partition };
+    const sharePartition = { groupId, topicId, partition };
     switch (type) {
       case TYPES.group:
         return { type: 'group', groupId, value: value === null ? undefined : internal.ShareGroupValue.decode(value) };
       case TYPES.partition:
         return {
           type: 'partition',
-          ...place,
+          ...sharePartition,
           value: value === null ? undefined : internal.SharePartitionValue.decode(value),
         };
       case TYPES.page:
         return {
           type: 'page',
-          ...place,
+          ...sharePartition,
           page,
           value: value === null ? undefined : internal.SharePageValue.decode(value),
         };

@@ -24,7 +24,7 @@ export interface ShareDefaults {
 }
 
 /** A topic's retention. */
-export interface TopicLife {
+export interface TopicRetention {
   /** retention.ms, or Infinity if there is no time-based retention. */
   readonly retentionMs: number;
   /** Records are also removed by size-based retention or compaction, at unpredictable times. */

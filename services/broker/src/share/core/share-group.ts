@@ -12,9 +12,9 @@ import type { MetadataImage } from '@barnabas/metadata';
 import { waitsUntilMs } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
-import type { SharePlace, ShareRecord } from './record.js';
+import type { SharePartitionId, ShareRecord } from './record.js';
 import { retryPauseMs, settingsOf, withConfig } from './settings.js';
-import type { ShareDefaults, ShareSettings, TopicLife } from './settings.js';
+import type { ShareDefaults, ShareSettings, TopicRetention } from './settings.js';
 import type { Entry, Holder } from './share-partition.js';
 import { SharePartition } from './share-partition.js';
 import type { ProgressEdit } from './progress.js';
@@ -44,10 +44,10 @@ export interface Delivery {
 }
 
 /** A fast consumer gets this many records at once, even if others get none, to avoid a message per record. */
-const QUICK_PORTION = 10;
-const QUICK_MS = 50;
+const FAST_CONSUMER_BATCH = 10;
+const FAST_CONSUMER_MS = 50;
 /** Weight of the latest sample in `holdMs`. */
-const LATEST_SHARE = 0.2;
+const EWMA_WEIGHT = 0.2;
 
 /**
  * A consumer gets up to this many consecutive records from one partition. Acknowledgements are sent and stored by
@@ -71,8 +71,8 @@ export interface Failure {
 }
 
 /** Records of one partition that will never be accepted. */
-export interface GivenUp {
-  readonly place: SharePlace;
+export interface AbandonedRecords {
+  readonly sharePartition: SharePartitionId;
   readonly offsets: number[];
   readonly cause: 'delivery_limit' | 'rejected' | 'expired';
   /** How the last delivery ended. */
@@ -84,20 +84,20 @@ export interface GivenUp {
 /** The result of failed deliveries. */
 export interface Failed {
   readonly records: ShareRecord[];
-  readonly givenUp: GivenUp[];
+  readonly abandoned: AbandonedRecords[];
 }
 
 /** From this attempt on, or from the last one if that comes earlier, a suspect record is delivered alone. */
 const ISOLATED_ATTEMPT = 3;
 
-export type LifeOf = (topicId: string) => TopicLife;
+export type RetentionOf = (topicId: string) => TopicRetention;
 
 /** The longest backoff that a record waits out in place if its topic may lose records at any time. */
 const SHORT_PAUSE_MS = 600_000;
 
 export class ShareGroup {
   settings: ShareSettings;
-  #given: v1.ShareGroupSettings | undefined;
+  #consumerSettings: v1.ShareGroupSettings | undefined;
   #config: v1.ShareGroupSettings | undefined;
   #isMirrored = false;
   readonly members = new Map<string, ShareMember>();
@@ -112,13 +112,13 @@ export class ShareGroup {
   constructor(
     readonly groupId: string,
     private readonly defaults: ShareDefaults,
-    private readonly lifeOf: LifeOf = () => ({ retentionMs: Infinity, isUncertain: false }),
+    private readonly retentionOf: RetentionOf = () => ({ retentionMs: Infinity, isUncertain: false }),
   ) {
     this.settings = settingsOf(undefined, defaults);
   }
 
   get given(): v1.ShareGroupSettings | undefined {
-    return this.#given;
+    return this.#consumerSettings;
   }
 
   /** The operator's settings. */
@@ -132,7 +132,7 @@ export class ShareGroup {
   }
 
   replaySettings({ settings, config, mirrored = false }: internal.ShareGroupValue): void {
-    this.#given = settings;
+    this.#consumerSettings = settings;
     this.#config = config;
     this.#isMirrored = mirrored;
     this.settings = settingsOf(withConfig(settings, config), this.defaults);
@@ -185,7 +185,7 @@ export class ShareGroup {
   noteHold(member: ShareMember, { lockedUntilMs }: Entry, now: Now): void {
     const holdMs = Math.max(0, now.monotonicMs - (lockedUntilMs - this.settings.recordLockDurationMs));
     const before = member.holdMs === Infinity ? holdMs : member.holdMs;
-    member.holdMs = before + (holdMs - before) * LATEST_SHARE;
+    member.holdMs = before + (holdMs - before) * EWMA_WEIGHT;
   }
 
   /** Assigns ready records to consumers, and gives up on expired ones. */
@@ -195,15 +195,15 @@ export class ShareGroup {
     const members = [...this.members.values()];
     const lockedUntilMs = now.monotonicMs + this.settings.recordLockDurationMs;
     this.#turn = members.length === 0 ? 0 : (this.#turn + 1) % members.length;
-    const inTurn = [...members.slice(this.#turn), ...members.slice(0, this.#turn)];
+    const rotated = [...members.slice(this.#turn), ...members.slice(0, this.#turn)];
     const isolatedAttempt = Math.min(ISOLATED_ATTEMPT, this.settings.deliveryCountLimit);
-    const hasRoom = (member: ShareMember): boolean => takesMore(member, isolatedAttempt);
-    for (let hungry = inTurn.filter(hasRoom); hungry.length > 0; hungry = hungry.filter(hasRoom)) {
+    const hasCapacity = (member: ShareMember): boolean => takesMore(member, isolatedAttempt);
+    for (let hungry = rotated.filter(hasCapacity); hungry.length > 0; hungry = hungry.filter(hasCapacity)) {
       const share = Math.max(1, Math.floor(this.#ready() / hungry.length));
       let taken = 0;
       for (const member of hungry) {
-        const portion = member.holdMs > QUICK_MS ? share : Math.max(share, QUICK_PORTION);
-        for (let left = portion; left > 0 && hasRoom(member); left--) {
+        const portion = member.holdMs > FAST_CONSUMER_MS ? share : Math.max(share, FAST_CONSUMER_BATCH);
+        for (let left = portion; left > 0 && hasCapacity(member); left--) {
           const entry = this.#next(member, this.settings.maxRecordLocks, lockedUntilMs);
           if (entry === undefined) break;
           taken += 1;
@@ -237,7 +237,7 @@ export class ShareGroup {
         const index = (first + step) % partitions.length;
         const partition = partitions[index];
         if (partition === undefined || partition.ready === 0 || partition.acquired >= maxLocks) continue;
-        if (own?.has(partition.place.partition) === false) continue;
+        if (own?.has(partition.sharePartition.partition) === false) continue;
         const entry = partition.take(member, lockedUntilMs);
         if (entry === undefined) continue;
         cursor.taken = index === cursor.partition && cursor.taken < RUN_RECORDS ? cursor.taken + 1 : 1;
@@ -279,29 +279,39 @@ export class ShareGroup {
   fail(entries: Iterable<Entry>, { final, pauses, reason }: Failure, now: Now): Failed {
     const { settings } = this;
     const { deliveryCountLimit, deadLetterTopic } = settings;
-    const givenUp = new Map<SharePartition, GivenUp>();
+    const givenUp = new Map<SharePartition, AbandonedRecords>();
     const records = this.edited(entries, (edit, entry) => {
       const { offset, deliveries, partition } = entry;
       if (final === undefined && deliveries < deliveryCountLimit) {
         const dueMs = pauses ? now.wallMs + retryPauseMs(settings, deliveries) : 0;
         // A reason together with a due time means: rewrite the record at the end of its topic, to wait there.
-        edit.try(offset, { deliveries, dueMs, deadReason: pauses && this.#isGoneBy(entry, dueMs, now) ? reason : '' });
+        edit.try(offset, {
+          deliveries,
+          dueMs,
+          deadReason: pauses && this.#mayExpireBeforeDelivery(entry, dueMs, now) ? reason : '',
+        });
         return;
       }
       const cause = final ?? 'delivery_limit';
-      const known = givenUp.get(partition) ?? { place: partition.place, offsets: [], cause, reason, deadLetterTopic };
+      const known = givenUp.get(partition) ?? {
+        sharePartition: partition.sharePartition,
+        offsets: [],
+        cause,
+        reason,
+        deadLetterTopic,
+      };
       known.offsets.push(offset);
       givenUp.set(partition, known);
       const deadReason = final === undefined ? `delivered ${deliveries} times, and at last: ${reason}` : reason;
       if (deadLetterTopic === '') edit.finish(offset);
       else edit.try(offset, { deliveries, dueMs: 0, deadReason });
     });
-    return { records, givenUp: [...givenUp.values()] };
+    return { records, abandoned: [...givenUp.values()] };
   }
 
   /** Whether retention may delete the record before its next delivery has ended. */
-  #isGoneBy({ partition, timestampMs, deliverAtMs }: Entry, dueMs: number, now: Now): boolean {
-    const { retentionMs, isUncertain } = this.lifeOf(partition.place.topicId);
+  #mayExpireBeforeDelivery({ partition, timestampMs, deliverAtMs }: Entry, dueMs: number, now: Now): boolean {
+    const { retentionMs, isUncertain } = this.retentionOf(partition.sharePartition.topicId);
     if (isUncertain && dueMs - now.wallMs > SHORT_PAUSE_MS) return true;
     if (timestampMs < 0) return false;
     const waitedUntilMs = deliverAtMs > timestampMs ? waitsUntilMs(deliverAtMs, timestampMs) : 0;
@@ -314,7 +324,7 @@ export class ShareGroup {
     for (const entry of entries) {
       const { partition } = entry;
       let edit = edits.get(partition);
-      if (edit === undefined) edits.set(partition, (edit = partition.progress.edit(partition.place)));
+      if (edit === undefined) edits.set(partition, (edit = partition.progress.edit(partition.sharePartition)));
       change(edit, entry);
     }
     return [...edits.values()].flatMap((edit) => edit.records());
@@ -331,7 +341,7 @@ function takesMore({ held, maxRecords, demand, isBlocked }: ShareMember, isolate
 
 function add(deliveries: Map<string, Delivery>, member: ShareMember, entry: Entry): void {
   const { partition } = entry;
-  const key = `${member.memberId}/${partition.place.topicId}/${partition.place.partition}`;
+  const key = `${member.memberId}/${partition.sharePartition.topicId}/${partition.sharePartition.partition}`;
   const delivery = deliveries.get(key);
   if (delivery === undefined) deliveries.set(key, { member, partition, entries: [entry] });
   else delivery.entries.push(entry);

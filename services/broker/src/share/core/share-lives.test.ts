@@ -227,7 +227,7 @@ class Life {
         if (this.#core !== core) return;
         if (this.#buried.has(offset)) throw new Error(`${offset} is buried twice`);
         this.#buried.add(offset);
-        this.#write(core.buried(PLACE, [offset]));
+        this.#write(core.markDeadLettered(PLACE, [offset]));
       });
     }
   }

@@ -18,7 +18,7 @@
 import type { Backlog } from './backlog.js';
 import { OffsetIndex } from './offset-index.js';
 import { Progress } from './progress.js';
-import type { SharePlace, ShareRecord } from './record.js';
+import type { SharePartitionId, ShareRecord } from './record.js';
 import { UnsettledKeys } from './unsettled-keys.js';
 
 /** The fields of a record that the core needs. */
@@ -56,14 +56,14 @@ export interface Entry extends ReadRecord {
   /** Acquired but not yet sent to its consumer, so its lock duration has not started. */
   isOnItsWay: boolean;
   /** See backlog.ts. */
-  passedBy: Backlog | undefined;
+  overtakenBy: Backlog | undefined;
   /** Its last counted delivery ended without an acknowledgement: it may crash or hang its consumers. */
   isSuspect: boolean;
   /** The next record with the same key. */
   next: Entry | undefined;
 }
 
-interface Line {
+interface KeyQueue {
   first: Entry;
   last: Entry;
 }
@@ -81,13 +81,13 @@ export class SharePartition {
   readonly progress = new Progress();
   readonly #unsettled = new UnsettledKeys();
   readonly #entries = new Map<number, Entry>();
-  readonly #lines = new Map<number, Line>();
+  readonly #lines = new Map<number, KeyQueue>();
   /** Ordered by offset. May contain stale entries. */
   readonly #ready = new OffsetIndex();
   /** Ordered by due time. May contain stale entries. */
   readonly #waiting = new OffsetIndex();
   /** The waiting records that are due next, as selected by `prepare`. */
-  readonly #soon = new OffsetIndex();
+  readonly #dueNext = new OffsetIndex();
   /** Ordered by lock expiry. */
   readonly #locks = new Map<number, Entry>();
   #readyCount = 0;
@@ -95,7 +95,7 @@ export class SharePartition {
   #lookedUp = 0;
   #readOffset = -1;
 
-  constructor(readonly place: SharePlace) {}
+  constructor(readonly sharePartition: SharePartitionId) {}
 
   get startOffset(): number {
     return this.progress.startOffset;
@@ -116,7 +116,7 @@ export class SharePartition {
 
   /** Number of records that are waiting for their due time. */
   get waiting(): number {
-    return this.#waiting.size + this.#soon.size;
+    return this.#waiting.size + this.#dueNext.size;
   }
 
   /**
@@ -164,7 +164,7 @@ export class SharePartition {
     this.#lines.clear();
     this.#ready.clear();
     this.#waiting.clear();
-    this.#soon.clear();
+    this.#dueNext.clear();
     this.#locks.clear();
     this.#readyCount = 0;
     this.#lookedUp = 0;
@@ -189,10 +189,10 @@ export class SharePartition {
     this.#readOffset = Math.max(this.#readOffset, nextOffset);
   }
 
-  /** Adds due records that were reread. Offsets in `asked` without a record have been deleted from the log. */
-  offerDue(records: Iterable<ReadRecord>, asked: readonly number[], nowMs: number): void {
-    const missing = new Set(asked);
-    this.#lookedUp = Math.max(0, this.#lookedUp - asked.length);
+  /** Adds due records that were reread. Offsets in `requested` without a record have been deleted from the log. */
+  offerDue(records: Iterable<ReadRecord>, requested: readonly number[], nowMs: number): void {
+    const missing = new Set(requested);
+    this.#lookedUp = Math.max(0, this.#lookedUp - requested.length);
     for (const record of records) {
       if (!missing.delete(record.offset) || this.progress.isFinished(record.offset)) continue;
       if (!this.#entries.has(record.offset)) this.#enter(record, record.earlierDeliveries ?? 0, 0, nowMs);
@@ -216,7 +216,7 @@ export class SharePartition {
       holder: undefined,
       lockedUntilMs: 0,
       isOnItsWay: false,
-      passedBy: undefined,
+      overtakenBy: undefined,
       isSuspect: false,
       next: undefined,
     };
@@ -257,7 +257,7 @@ export class SharePartition {
       entry.deliveries += 1;
       entry.lockedUntilMs = lockedUntilMs;
       entry.isOnItsWay = true;
-      entry.passedBy = undefined;
+      entry.overtakenBy = undefined;
       this.#locks.set(offset, entry);
       return entry;
     }
@@ -267,7 +267,7 @@ export class SharePartition {
   /** Releases a record that its consumer has not started. It does not count as a delivery, so nothing is persisted. */
   putBack(entry: Entry, nowMs: number): void {
     entry.deliveries -= 1;
-    this.#giveBack(entry, 0, nowMs);
+    this.#release(entry, 0, nowMs);
   }
 
   /** The record is sent to its consumer now, which starts its lock. */
@@ -279,10 +279,10 @@ export class SharePartition {
   /** Extends the lock of a record that the consumer is still processing. */
   renew(entry: Entry, lockedUntilMs: number): void {
     entry.isOnItsWay = false;
-    this.prolong(entry, lockedUntilMs);
+    this.extendLock(entry, lockedUntilMs);
   }
 
-  prolong(entry: Entry, lockedUntilMs: number): void {
+  extendLock(entry: Entry, lockedUntilMs: number): void {
     entry.lockedUntilMs = lockedUntilMs;
     this.#locks.delete(entry.offset);
     this.#locks.set(entry.offset, entry);
@@ -298,12 +298,12 @@ export class SharePartition {
 
   /** When the first record is due, in wall-clock time. Infinity if there is none or enough records are ready. */
   get firstDueMs(): number {
-    return this.#hasEnough ? Infinity : Math.min(this.#soon.firstRank, this.#waiting.firstRank);
+    return this.#hasEnough ? Infinity : Math.min(this.#dueNext.firstRank, this.#waiting.firstRank);
   }
 
   /** The first due time that `prepare` has not seen, in wall-clock time. Infinity if enough records are prepared. */
   get firstUnpreparedMs(): number {
-    return this.#soon.size >= MAX_PREPARED ? Infinity : this.#waiting.firstRank;
+    return this.#dueNext.size >= MAX_PREPARED ? Infinity : this.#waiting.firstRank;
   }
 
   /**
@@ -314,7 +314,7 @@ export class SharePartition {
     while (this.firstUnpreparedMs <= untilMs) {
       const dueMs = this.#waiting.firstRank;
       const offset = this.#waiting.pop() as number;
-      this.#soon.push(dueMs, offset);
+      this.#dueNext.push(dueMs, offset);
       if (!this.#entries.has(offset) && !this.progress.isFinished(offset)) toRead.push(offset);
     }
     return toRead;
@@ -335,7 +335,7 @@ export class SharePartition {
   takeDue(nowMs: number, max: number): number[] {
     const toRead: number[] = [];
     while (this.firstDueMs <= nowMs && toRead.length < max) {
-      const next = this.#soon.firstRank <= this.#waiting.firstRank ? this.#soon : this.#waiting;
+      const next = this.#dueNext.firstRank <= this.#waiting.firstRank ? this.#dueNext : this.#waiting;
       const offset = next.pop() as number;
       const entry = this.#entries.get(offset);
       if (entry === undefined) {
@@ -367,7 +367,7 @@ export class SharePartition {
         const entry = this.#entries.get(offset);
         if (entry === undefined) continue;
         if (deadReason !== '') this.#drop(offset, nowMs);
-        else if (entry.state === 'acquired' && entry.deliveries <= deliveries) this.#giveBack(entry, dueMs, nowMs);
+        else if (entry.state === 'acquired' && entry.deliveries <= deliveries) this.#release(entry, dueMs, nowMs);
       }
       return;
     }
@@ -384,7 +384,7 @@ export class SharePartition {
     else for (const offset of [...this.#entries.keys()]) if (offset < start) this.#drop(offset, nowMs);
   }
 
-  #giveBack(entry: Entry, dueMs: number, nowMs: number): void {
+  #release(entry: Entry, dueMs: number, nowMs: number): void {
     this.#unlock(entry);
     entry.dueMs = dueMs;
     this.#wake(entry, nowMs);

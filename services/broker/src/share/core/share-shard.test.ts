@@ -61,7 +61,7 @@ function dispatch(): Record<string, string[]> {
   for (const { member: to, partition: from, entries } of write(core.dispatch('g', NOW))) {
     given[to.memberId] = [
       ...(given[to.memberId] ?? []),
-      ...entries.map(({ offset }) => `${from.place.topicId}/${offset}`),
+      ...entries.map(({ offset }) => `${from.sharePartition.topicId}/${offset}`),
     ];
   }
   return given;
@@ -101,23 +101,30 @@ test('a consumer gets runs of records from one partition, and a backlog starves 
     for (const { partition: from, entries } of write(core.dispatch('g', NOW))) {
       const offsets = entries.map(({ offset }) => offset);
       expect(offsets).toHaveLength(4);
-      served.push(from.place.partition);
-      write(core.acknowledge('g', 'm', { ...from.place, offsets, type: v1.AcknowledgeType.ACCEPT, reason: '' }, NOW));
+      served.push(from.sharePartition.partition);
+      write(
+        core.acknowledge(
+          'g',
+          'm',
+          { ...from.sharePartition, offsets, type: v1.AcknowledgeType.ACCEPT, reason: '' },
+          NOW,
+        ),
+      );
     }
   }
   expect(new Set(served).size).toBe(20);
 });
 
 test('a dead letter is written once, also where nothing follows it', () => {
-  const { place } = partition('t', 2);
+  const { sharePartition } = partition('t', 2);
   member('m', ['t'], 10);
   dispatch();
   const request = { topicId: 't', partition: 0, offsets: [0, 1], type: v1.AcknowledgeType.RELEASE, reason: 'no' };
   expect(write(core.acknowledge('g', 'm', request, NOW))).toEqual([]);
   expect([...core.deadLetters()].map(({ offset }) => offset)).toEqual([0, 1]);
-  write(core.buried(place, [0]));
+  write(core.markDeadLettered(sharePartition, [0]));
   expect([...core.deadLetters()].map(({ offset }) => offset)).toEqual([1]);
-  write(core.buried(place, [1]));
+  write(core.markDeadLettered(sharePartition, [1]));
   expect([...core.deadLetters()]).toEqual([]);
 });
 
@@ -186,8 +193,8 @@ test('many records wait for their time in little memory, and come in its order',
 
 test('a record that was delivered is due, also by a clock that is behind', () => {
   const made = partition('t', 0);
-  const { place } = made;
-  const edit = made.progress.edit(place);
+  const { sharePartition } = made;
+  const edit = made.progress.edit(sharePartition);
   edit.try(0, { deliveries: 1, dueMs: 0, deadReason: '' });
   write({ records: edit.records(), response: undefined });
   made.offer([record(0, { deliverAtMs: NOW.wallMs + 50 })], 1, NOW.wallMs);
@@ -273,7 +280,7 @@ test('a retry that retention would not wait for is written behind the others, an
   life.retentionMs = 3_999;
   write(core.acknowledge('g', 'm', { ...release, offsets: [1] }, NOW));
   expect(core.deadLetters()).toEqual([
-    { place: made.place, offset: 1, deliveries: 1, dueMs: NOW.wallMs + 3_000, deadReason: 'busy' },
+    { sharePartition: made.sharePartition, offset: 1, deliveries: 1, dueMs: NOW.wallMs + 3_000, deadReason: 'busy' },
   ]);
   made.offer([record(2, { earlierDeliveries: 1 })], 3, NOW.wallMs);
   expect(write(core.dispatch('g', NOW))[0]?.entries).toMatchObject([{ offset: 2, deliveries: 2 }]);
@@ -318,7 +325,7 @@ describe('prefetched records', () => {
   });
 
   function apply(decision: ShareDecision<unknown>): void {
-    dropped.push(...(decision.givenUp ?? []).flatMap(({ offsets }) => offsets));
+    dropped.push(...(decision.abandoned ?? []).flatMap(({ offsets }) => offsets));
     write(decision);
   }
 

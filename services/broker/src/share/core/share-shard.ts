@@ -13,21 +13,21 @@ import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { Backlog } from './backlog.js';
-import type { SharePlace, ShareRecord } from './record.js';
+import type { SharePartitionId, ShareRecord } from './record.js';
 import { checkLimits, checkSettings, withConfig } from './settings.js';
 import type { ShareDefaults } from './settings.js';
 import { ShareGroup } from './share-group.js';
-import type { Delivery, GivenUp, LifeOf, ShareMember } from './share-group.js';
+import type { Delivery, AbandonedRecords, RetentionOf, ShareMember } from './share-group.js';
 import type { Entry, SharePartition } from './share-partition.js';
-import type { Try } from './progress.js';
-import { FORGET, partitionState, recordsOf } from './share-state.js';
+import type { DeliveryState } from './progress.js';
+import { DISCARD_POSITION, partitionState, recordsOf } from './share-state.js';
 import type { GroupState } from './share-state.js';
 
 export interface ShareDecision<T> {
   readonly records: readonly ShareRecord[];
   readonly response: T;
   /** To be reported once `records` are written. */
-  readonly givenUp?: readonly GivenUp[];
+  readonly abandoned?: readonly AbandonedRecords[];
 }
 
 export interface JoinRequest {
@@ -50,8 +50,8 @@ export interface Acknowledgement {
 }
 
 /** A record to write to the dead letter topic or, if it has a due time, to rewrite at the end of its own topic. */
-export interface DeadLetter extends Try {
-  readonly place: SharePlace;
+export interface DeadLetter extends DeliveryState {
+  readonly sharePartition: SharePartitionId;
   readonly offset: number;
 }
 
@@ -67,7 +67,7 @@ export class ShareShard {
   constructor(
     readonly defaults: ShareDefaults,
     private readonly allGroups: () => number = () => this.size,
-    private readonly lifeOf?: LifeOf,
+    private readonly retentionOf?: RetentionOf,
   ) {}
 
   get size(): number {
@@ -99,7 +99,8 @@ export class ShareShard {
 
   #ensure(groupId: string): ShareGroup {
     let group = this.#groups.get(groupId);
-    if (group === undefined) this.#groups.set(groupId, (group = new ShareGroup(groupId, this.defaults, this.lifeOf)));
+    if (group === undefined)
+      this.#groups.set(groupId, (group = new ShareGroup(groupId, this.defaults, this.retentionOf)));
     return group;
   }
 
@@ -111,8 +112,8 @@ export class ShareShard {
       const { groupId, topicId, partition } = record;
       const found = this.#groups.get(groupId)?.partition(topicId, partition);
       if (found === undefined) continue;
-      const isSound = found.startOffset >= 0 && (found.readOffset < 0 || found.startOffset <= found.readOffset);
-      if (!isSound)
+      const isValid = found.startOffset >= 0 && (found.readOffset < 0 || found.startOffset <= found.readOffset);
+      if (!isValid)
         throw new InvariantError('S1: an unread record is never marked as finished', { groupId, topicId, partition });
     }
   }
@@ -131,7 +132,8 @@ export class ShareShard {
     for (const topicId of changes?.removedTopics.keys() ?? []) {
       for (const group of this.#groups.values()) {
         for (const partition of group.partitions()) {
-          if (partition.place.topicId === topicId) records.push(...partition.progress.tombstones(partition.place));
+          if (partition.sharePartition.topicId === topicId)
+            records.push(...partition.progress.tombstones(partition.sharePartition));
         }
       }
     }
@@ -159,7 +161,7 @@ export class ShareShard {
         `Share group ${groupId} has reached its maximum size of ${this.defaults.maxSize}`,
       );
     }
-    if (group === undefined) this.#checkRoom();
+    if (group === undefined) this.#checkGroupLimit();
     const hasSettings = settings === undefined || sameSettings(settings, group?.given);
     const isKnown = group !== undefined && !group.isMirrored && hasSettings;
     if (isKnown) return { records: [], response: undefined };
@@ -205,10 +207,12 @@ export class ShareShard {
   }
 
   /** Sets the start offsets of partitions that have none. */
-  start(starts: readonly (SharePlace & { readonly startOffset: number })[]): ShareDecision<void> {
-    const records = starts.flatMap(({ startOffset, ...place }): ShareRecord[] => {
-      const known = this.#groups.get(place.groupId)?.partition(place.topicId, place.partition)?.startOffset ?? -1;
-      return known >= 0 ? [] : [{ type: 'partition', ...place, value: { startOffset } }];
+  start(starts: readonly (SharePartitionId & { readonly startOffset: number })[]): ShareDecision<void> {
+    const records = starts.flatMap(({ startOffset, ...sharePartition }): ShareRecord[] => {
+      const known =
+        this.#groups.get(sharePartition.groupId)?.partition(sharePartition.topicId, sharePartition.partition)
+          ?.startOffset ?? -1;
+      return known >= 0 ? [] : [{ type: 'partition', ...sharePartition, value: { startOffset } }];
     });
     return { records, response: undefined };
   }
@@ -217,14 +221,14 @@ export class ShareShard {
    * Fits the group's position to the log's offset range. Records before the log start count as finished. If the log
    * ends before the read offset, it has lost records and their offsets will be reused.
    */
-  within(place: SharePlace, logStartOffset: number, logEndOffset: number): ShareDecision<void> {
-    const { groupId, topicId, partition } = place;
+  clampToLog(sharePartition: SharePartitionId, logStartOffset: number, logEndOffset: number): ShareDecision<void> {
+    const { groupId, topicId, partition } = sharePartition;
     const known = this.#groups.get(groupId)?.partition(topicId, partition);
     if (known === undefined) return { records: [], response: undefined };
     const startOffset = Math.min(logEndOffset, Math.max(logStartOffset, known.startOffset));
-    const start: ShareRecord = { type: 'partition', ...known.place, value: { startOffset } };
+    const start: ShareRecord = { type: 'partition', ...known.sharePartition, value: { startOffset } };
     if (logEndOffset < known.readOffset) {
-      return { records: [...known.progress.tombstones(known.place), start], response: undefined };
+      return { records: [...known.progress.tombstones(known.sharePartition), start], response: undefined };
     }
     return { records: startOffset === known.startOffset ? [] : [start], response: undefined };
   }
@@ -232,8 +236,8 @@ export class ShareShard {
   dispatch(groupId: string, now: Now): ShareDecision<readonly Delivery[]> {
     const group = this.#groups.get(groupId);
     if (group === undefined) return { records: [], response: [] };
-    const { deliveries, records, givenUp } = group.dispatch(now);
-    return { records, givenUp, response: deliveries };
+    const { deliveries, records, abandoned } = group.dispatch(now);
+    return { records, abandoned, response: deliveries };
   }
 
   /** Responds with the offsets that this consumer no longer holds. */
@@ -242,32 +246,32 @@ export class ShareShard {
     const group = this.#found(groupId);
     const member = group.members.get(memberId);
     const partition = group.partition(topicId, number);
-    const refused: number[] = [];
+    const rejected: number[] = [];
     const entries = new Set<Entry>();
     for (const offset of offsets) {
       if (partition !== undefined) member?.backlog.answered(partition, offset, type !== v1.AcknowledgeType.RENEW);
       const entry = partition?.find(offset);
       if (entry !== undefined && mayAcknowledge(entry, member, type, group)) entries.add(entry);
-      else refused.push(offset);
+      else rejected.push(offset);
     }
-    const answer = (records: ShareRecord[]): ShareDecision<number[]> => ({ records, response: refused });
+    const response = (records: ShareRecord[]): ShareDecision<number[]> => ({ records, response: rejected });
     switch (type) {
       case v1.AcknowledgeType.ACCEPT: {
         const [first] = entries;
         if (first !== undefined && member !== undefined) group.noteHold(member, first, now);
-        return answer(group.edited(entries, (edit, { offset }) => edit.finish(offset)));
+        return response(group.edited(entries, (edit, { offset }) => edit.finish(offset)));
       }
       case v1.AcknowledgeType.RENEW: {
         const lockedUntilMs = now.monotonicMs + group.settings.recordLockDurationMs;
         for (const entry of entries) entry.partition.renew(entry, lockedUntilMs);
-        return answer([]);
+        return response([]);
       }
       case v1.AcknowledgeType.RELEASE:
       case v1.AcknowledgeType.REJECT: {
         const final = type === v1.AcknowledgeType.REJECT ? 'rejected' : undefined;
         const text = reason.slice(0, MAX_REASON_LENGTH) || (final ?? 'released');
         for (const entry of entries) entry.isSuspect = false;
-        return { ...group.fail(entries, { final, pauses: true, reason: text }, now), response: refused };
+        return { ...group.fail(entries, { final, pauses: true, reason: text }, now), response: rejected };
       }
       default:
         throw new BarnabasError('INVALID_REQUEST', `Unknown acknowledgement type ${type}`);
@@ -298,20 +302,20 @@ export class ShareShard {
    */
   expire(now: Now): ShareDecision<void> {
     const records: ShareRecord[] = [];
-    const givenUp: GivenUp[] = [];
+    const abandoned: AbandonedRecords[] = [];
     for (const group of this.#groups.values()) {
       const over = [...group.partitions()].flatMap((partition) => [...partition.endedLocks(now.monotonicMs)]);
       if (over.length === 0) continue;
       const { recordLockDurationMs } = group.settings;
-      const ended = over.filter(({ isOnItsWay }) => !isOnItsWay);
+      const ended = over.filter(({ isOnItsWay: isInFlight }) => !isInFlight);
       for (const entry of over) {
-        if (entry.isOnItsWay) entry.partition.prolong(entry, now.monotonicMs + recordLockDurationMs);
+        if (entry.isOnItsWay) entry.partition.extendLock(entry, now.monotonicMs + recordLockDurationMs);
       }
       const failed = group.abandon(ended, `not acknowledged within ${recordLockDurationMs} ms`, now);
       records.push(...failed.records);
-      givenUp.push(...failed.givenUp);
+      abandoned.push(...failed.abandoned);
     }
-    return { records, givenUp, response: undefined };
+    return { records, abandoned, response: undefined };
   }
 
   // --- dead letters ---
@@ -323,11 +327,11 @@ export class ShareShard {
   deadLetters(max = Infinity, image?: MetadataImage): readonly DeadLetter[] {
     const letters: DeadLetter[] = [];
     for (const group of this.#groups.values()) {
-      for (const { place, progress } of group.partitions()) {
-        const topic = group.isMirrored ? image?.topics.withId(place.topicId) : undefined;
+      for (const { sharePartition, progress } of group.partitions()) {
+        const topic = group.isMirrored ? image?.topics.withId(sharePartition.topicId) : undefined;
         if (topic !== undefined && isMirror(topic)) continue;
         for (const [offset, tried] of progress.dead()) {
-          if (letters.push({ ...tried, place, offset }) >= max) return letters;
+          if (letters.push({ ...tried, sharePartition, offset }) >= max) return letters;
         }
       }
     }
@@ -335,10 +339,10 @@ export class ShareShard {
   }
 
   /** Finishes records that have been written to the dead letter topic, or for which there no longer is one. */
-  buried({ groupId, topicId, partition }: SharePlace, offsets: readonly number[]): ShareDecision<void> {
+  markDeadLettered({ groupId, topicId, partition }: SharePartitionId, offsets: readonly number[]): ShareDecision<void> {
     const found = this.#groups.get(groupId)?.partition(topicId, partition);
     if (found === undefined) return { records: [], response: undefined };
-    const edit = found.progress.edit(found.place);
+    const edit = found.progress.edit(found.sharePartition);
     for (const offset of offsets) if (!found.progress.isFinished(offset)) edit.finish(offset);
     return { records: edit.records(), response: undefined };
   }
@@ -356,15 +360,16 @@ export class ShareShard {
   ): ShareDecision<void> {
     checkGroupId(groupId);
     const group = this.#groups.get(groupId);
-    if (group === undefined) this.#checkRoom();
+    if (group === undefined) this.#checkGroupLimit();
     else checkEmpty(group);
     const records: ShareRecord[] =
       group === undefined ? [{ type: 'group', groupId, value: { settings: undefined, config: undefined } }] : [];
     for (const { topicId, partition, startOffset } of starts) {
-      const place = { groupId, topicId, partition };
+      const sharePartition = { groupId, topicId, partition };
       const known = group?.partition(topicId, partition);
-      if (known !== undefined) records.push(...known.progress.tombstones(place));
-      if (startOffset !== FORGET) records.push({ type: 'partition', ...place, value: { startOffset } });
+      if (known !== undefined) records.push(...known.progress.tombstones(sharePartition));
+      if (startOffset !== DISCARD_POSITION)
+        records.push({ type: 'partition', ...sharePartition, value: { startOffset } });
     }
     return { records, response: undefined };
   }
@@ -373,8 +378,11 @@ export class ShareShard {
   readState(groupId: string): ShareDecision<GroupState> {
     const group = this.#found(groupId);
     const { given: settings, config, isMirrored } = group;
-    const begun = [...group.partitions()].filter(({ startOffset }) => startOffset >= 0);
-    return { records: [], response: { groupId, settings, config, isMirrored, partitions: begun.map(partitionState) } };
+    const started = [...group.partitions()].filter(({ startOffset }) => startOffset >= 0);
+    return {
+      records: [],
+      response: { groupId, settings, config, isMirrored, partitions: started.map(partitionState) },
+    };
   }
 
   /** Partitions that are not in the given state are left unchanged. */
@@ -386,7 +394,7 @@ export class ShareShard {
     if (settings !== undefined) checkSettings(settings);
     if (config !== undefined) checkSettings(config);
     const group = this.#groups.get(groupId);
-    if (group === undefined) this.#checkRoom();
+    if (group === undefined) this.#checkGroupLimit();
     else checkEmpty(group);
     for (const { topicId } of isMirrored ? partitions : []) {
       const topic = image.topics.withId(topicId);
@@ -405,7 +413,7 @@ export class ShareShard {
     checkSettings(config);
     checkLimits(config, this.defaults);
     const group = this.#groups.get(groupId);
-    if (group === undefined) this.#checkRoom();
+    if (group === undefined) this.#checkGroupLimit();
     const deadLetterTopicId = image.topics.named(config.deadLetterTopic)?.id;
     for (const { topicIds } of group?.members.values() ?? []) {
       if (deadLetterTopicId !== undefined && topicIds.includes(deadLetterTopicId)) throw consumesItsDeadLetters();
@@ -416,12 +424,14 @@ export class ShareShard {
   delete(groupId: string): ShareDecision<void> {
     const group = this.#found(groupId);
     checkEmpty(group);
-    const records = [...group.partitions()].flatMap(({ progress, place }) => progress.tombstones(place));
+    const records = [...group.partitions()].flatMap(({ progress, sharePartition }) =>
+      progress.tombstones(sharePartition),
+    );
     return { records: [...records, { type: 'group', groupId, value: undefined }], response: undefined };
   }
 
   /** Throws if the broker cannot coordinate another group. */
-  #checkRoom(): void {
+  #checkGroupLimit(): void {
     if (this.allGroups() < this.defaults.maxGroups) return;
     throw new BarnabasError(
       'GROUP_MAX_SIZE_REACHED',

@@ -8,10 +8,10 @@
  */
 import type { v1 } from '@barnabas/protocol';
 import { PAGE_RECORDS } from './progress.js';
-import type { SharePlace, ShareRecord } from './record.js';
+import type { SharePartitionId, ShareRecord } from './record.js';
 import type { SharePartition } from './share-partition.js';
 
-export interface PartitionState extends SharePlace {
+export interface PartitionState extends SharePartitionId {
   readonly startOffset: number;
   readonly pages: readonly v1.ShareGroupPage[];
 }
@@ -25,10 +25,10 @@ export interface GroupState {
 }
 
 /** A special start offset: the group discards its position and starts in the partition as a new group would. */
-export const FORGET = -1;
+export const DISCARD_POSITION = -1;
 
-export function partitionState({ place, startOffset, progress }: SharePartition): PartitionState {
-  return { ...place, startOffset, pages: pagesBetween(progress.storedPages(), startOffset, Infinity) };
+export function partitionState({ sharePartition, startOffset, progress }: SharePartition): PartitionState {
+  return { ...sharePartition, startOffset, pages: pagesBetween(progress.storedPages(), startOffset, Infinity) };
 }
 
 /** Restricts the pages to the records between these offsets. */
@@ -61,8 +61,8 @@ export function recordsOf(
   { groupId, topicId, partition, startOffset, pages }: PartitionState,
   known: SharePartition | undefined,
 ): ShareRecord[] {
-  const place = { groupId, topicId, partition };
-  if (startOffset === FORGET) return known === undefined ? [] : known.progress.tombstones(place);
+  const sharePartition = { groupId, topicId, partition };
+  if (startOffset === DISCARD_POSITION) return known === undefined ? [] : known.progress.tombstones(sharePartition);
   const stored = [...(known?.progress.storedPages() ?? [])];
   const before = new Map(pagesBetween(stored, startOffset, Infinity).map((page) => [page.page, page]));
   const records: ShareRecord[] = [];
@@ -70,13 +70,14 @@ export function recordsOf(
   for (const { page, finished, tries } of pagesBetween(pages, startOffset, Infinity)) {
     wanted.add(page);
     if (isSame(before.get(page), { page, finished, tries })) continue;
-    records.push({ type: 'page', ...place, page, value: { finished, tries } });
+    records.push({ type: 'page', ...sharePartition, page, value: { finished, tries } });
   }
-  if (known?.startOffset !== startOffset) records.push({ type: 'partition', ...place, value: { startOffset } });
+  if (known?.startOffset !== startOffset)
+    records.push({ type: 'partition', ...sharePartition, value: { startOffset } });
   for (const { page } of stored) {
     const isPassed = (page + 1) * PAGE_RECORDS <= startOffset;
     if (isPassed || (before.has(page) && !wanted.has(page))) {
-      records.push({ type: 'page', ...place, page, value: undefined });
+      records.push({ type: 'page', ...sharePartition, page, value: undefined });
     }
   }
   return records;
@@ -89,8 +90,8 @@ function isSame(one: v1.ShareGroupPage | undefined, other: v1.ShareGroupPage): b
     one.tries.length === other.tries.length &&
     one.tries.every(({ index, deliveries, dueMs, deadReason }, at) => {
       const too = other.tries[at];
-      const isSameTry = too?.index === index && too.deliveries === deliveries;
-      return isSameTry && too.dueMs === dueMs && too.deadReason === deadReason;
+      const isSameDeliveryState = too?.index === index && too.deliveries === deliveries;
+      return isSameDeliveryState && too.dueMs === dueMs && too.deadReason === deadReason;
     })
   );
 }

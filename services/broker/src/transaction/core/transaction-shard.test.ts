@@ -1,8 +1,8 @@
 /** What a coordinator decides about one transactional id: epochs, claims, time-outs, and when the id is forgotten. */
 import { emptyImage } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
-import { TransactionShard, USED_UP_EPOCH } from './index.js';
-import type { InitAnswer, ProducerIdentity, TransactionDecision, TransactionRecord } from './index.js';
+import { TransactionShard, EXHAUSTED_EPOCH } from './index.js';
+import type { InitResponse, ProducerIdentity, TransactionDecision, TransactionRecord } from './index.js';
 
 const { TransactionState: State } = internal;
 const SETTINGS = { maxTimeoutMs: 900_000, idExpirationMs: 7 * 86_400_000, mayPrepare: true };
@@ -42,14 +42,15 @@ function pass(ms: number): void {
   for (const decision of core.tick({ wallMs, monotonicMs })) write(decision);
 }
 
-function ask(claim?: ProducerIdentity, freshId?: number): InitAnswer {
+function ask(claim?: ProducerIdentity, freshId?: number): InitResponse {
   return write(core.init({ transactionalId: ID, timeoutMs: 1000, claim }, freshId, { wallMs, monotonicMs }));
 }
 
 /** Every part has been told of what was decided. */
 function tellParts(partitions: readonly number[] = [], keptGroups: readonly string[] = []): void {
   const kept = partitions.map((partition) => ({ topicId: 'topic', partitions: [partition], assignmentEpochs: [] }));
-  for (const ending of [...core.endings()]) core.told(ending, { kept, keptGroups }, { wallMs, monotonicMs });
+  for (const ending of [...core.pendingCompletions()])
+    core.markNotified(ending, { kept, keptGroups }, { wallMs, monotonicMs });
 }
 
 /** As the runtime asks, until there is a producer. */
@@ -138,11 +139,11 @@ test('a transaction is aborted after its time-out, also when another broker has 
 test('the last epoch of a producer id writes nothing: another id follows', () => {
   const { producerId } = init();
   const { value } = log[0] as TransactionRecord;
-  log = [{ transactionalId: ID, value: value && { ...value, producerEpoch: USED_UP_EPOCH - 1 } }];
+  log = [{ transactionalId: ID, value: value && { ...value, producerEpoch: EXHAUSTED_EPOCH - 1 } }];
   takeOver();
-  add({ producerId, producerEpoch: USED_UP_EPOCH - 1 });
-  const producer = end({ producerId, producerEpoch: USED_UP_EPOCH - 1 }, true);
-  expect(producer).toEqual({ producerId, producerEpoch: USED_UP_EPOCH });
+  add({ producerId, producerEpoch: EXHAUSTED_EPOCH - 1 });
+  const producer = end({ producerId, producerEpoch: EXHAUSTED_EPOCH - 1 }, true);
+  expect(producer).toEqual({ producerId, producerEpoch: EXHAUSTED_EPOCH });
   tellParts();
   expect(() => add(producer)).toThrow(fenced);
   expect(ask()).toEqual({ kind: 'needs-id' });
@@ -178,7 +179,7 @@ test('a completed transaction has no record of its own when the next one follows
   // Another coordinator does not know that the parts have been told.
   tellParts();
   takeOver();
-  expect([...core.endings()]).toHaveLength(1);
+  expect([...core.pendingCompletions()]).toHaveLength(1);
   tellParts();
   pass(999);
   expect(log).toHaveLength(5);
@@ -253,7 +254,8 @@ describe('a prepared transaction', () => {
 });
 
 const image = { topics: { withId: () => ({ partitions: [{}, {}] }) } } as never;
-const told = () => [...core.endings()].map(({ partitions, committed }) => [partitions[0]?.partitions, committed]);
+const told = () =>
+  [...core.pendingCompletions()].map(({ partitions, committed }) => [partitions[0]?.partitions, committed]);
 
 function writesTo(producer: ProducerIdentity, partition: number, { registers = false } = {}): void {
   const partitions = new Set([`topic/${partition}`]);
@@ -364,7 +366,7 @@ describe('a producer whose transactions leaders may commit', () => {
 
   test('goes on where partitions were kept for it, and is fenced there like anywhere else', () => {
     const next = end(producer, true, true);
-    expect([...core.endings()]).toMatchObject([{ keepsPartitions: true }]);
+    expect([...core.pendingCompletions()]).toMatchObject([{ keepsPartitions: true }]);
     // A partition that was told before the others may have taken its next transaction.
     expect(() => end(next, true)).toThrow(expect.objectContaining({ errorName: 'CONCURRENT_TRANSACTIONS' }));
     tellParts([0, 1]);
@@ -375,7 +377,7 @@ describe('a producer whose transactions leaders may commit', () => {
     takeOver();
     expect(ask()).toEqual({ kind: 'wait' });
     expect(told()).toEqual([[[0, 1], false]]);
-    expect([...core.endings()]).toMatchObject([{ keepsPartitions: false }]);
+    expect([...core.pendingCompletions()]).toMatchObject([{ keepsPartitions: false }]);
     tellParts();
     expect(ask()).toMatchObject({ kind: 'ready' });
   });
@@ -386,16 +388,16 @@ describe('a producer whose transactions leaders may commit', () => {
     tellParts([], ['g']);
     expect(stateNow()).toBe(State.COMPLETE_COMMIT);
     end(next, false, true);
-    expect([...core.endings()]).toMatchObject([{ groups: ['g'], partitions: [], committed: false }]);
+    expect([...core.pendingCompletions()]).toMatchObject([{ groups: ['g'], partitions: [], committed: false }]);
     tellParts();
     expect(ask()).toMatchObject({ kind: 'ready' });
   });
 
   test('keeps no partitions for the last epoch, which no producer writes with', () => {
     const { value } = log.at(-1) as TransactionRecord;
-    log = [{ transactionalId: ID, value: value && { ...value, producerEpoch: USED_UP_EPOCH - 1 } }];
+    log = [{ transactionalId: ID, value: value && { ...value, producerEpoch: EXHAUSTED_EPOCH - 1 } }];
     takeOver();
-    end({ ...producer, producerEpoch: USED_UP_EPOCH - 1 }, true, true);
-    expect([...core.endings()]).toMatchObject([{ keepsPartitions: false }]);
+    end({ ...producer, producerEpoch: EXHAUSTED_EPOCH - 1 }, true, true);
+    expect([...core.pendingCompletions()]).toMatchObject([{ keepsPartitions: false }]);
   });
 });

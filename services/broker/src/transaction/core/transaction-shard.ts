@@ -49,7 +49,7 @@ export interface InitRequest {
   readonly claim: ProducerIdentity | undefined;
 }
 
-export type InitAnswer =
+export type InitResponse =
   | ({ readonly kind: 'ready' } & ProducerIdentity)
   /** An earlier transaction is being completed. Retry once it has finished. */
   | { readonly kind: 'wait' }
@@ -87,7 +87,7 @@ export interface EndRequest extends TransactionOf {
 }
 
 /** A decided transaction whose participants must be notified. */
-export interface Ending extends TransactionOf {
+export interface PendingCompletion extends TransactionOf {
   readonly committed: boolean;
   /** The producer keeps using its partitions. See keeps_partitions in EndPartsRequest. */
   readonly keepsPartitions: boolean;
@@ -96,7 +96,7 @@ export interface Ending extends TransactionOf {
 }
 
 /** The partitions and groups that a producer may keep using after its transaction, without verification. */
-export interface KeptParts {
+export interface KeptParticipants {
   readonly kept: readonly internal.GroupTopicPartitions[];
   readonly keptGroups: readonly string[];
 }
@@ -106,11 +106,11 @@ export interface TransactionDescription extends Value {
 }
 
 /** The maximum producer epoch. It marks the producer id as exhausted, and no producer writes with it. */
-export const USED_UP_EPOCH = 32_767;
+export const EXHAUSTED_EPOCH = 32_767;
 export const DEFAULT_TIMEOUT_MS = 60_000;
 const MAX_ID_LENGTH = 255;
 const REQUEST_DIGEST_BYTES = 8;
-const REMEMBERED_REQUESTS = 64;
+const MAX_REQUEST_DIGESTS = 64;
 /** Delay before a failed write is retried. */
 const RETRY_MS = 500;
 const EXPIRY_CHECK_MS = 3_600_000;
@@ -162,10 +162,10 @@ export class TransactionShard {
     for (const { transactionalId, value } of records) {
       if (value === undefined) continue;
       const isOpen = value.state === State.ONGOING;
-      const hasParts = value.partitions.length + value.groups.length > 0;
+      const hasParticipants = value.partitions.length + value.groups.length > 0;
       const isSound =
         (isOpen === value.startedMs >= 0 || isPreparing(value)) &&
-        (IDLE.has(value.state) ? !hasParts : hasParts) &&
+        (IDLE.has(value.state) ? !hasParticipants : hasParticipants) &&
         value.endedEpoch < value.producerEpoch;
       if (!isSound)
         throw new InvariantError("T: a transaction's state is consistent", { transactionalId, state: value.state });
@@ -173,16 +173,16 @@ export class TransactionShard {
   }
 
   /** Transactions that are decided but whose participants have not all been notified. */
-  *endings(): Generator<Ending> {
+  *pendingCompletions(): Generator<PendingCompletion> {
     for (const [transactionalId, value] of this.#ids) {
-      const ending = endingOf(transactionalId, value);
+      const ending = pendingCompletionOf(transactionalId, value);
       if (ending !== undefined) yield ending;
     }
   }
 
   // --- producer requests; all may throw a BarnabasError ---
 
-  init(request: InitRequest, freshId: number | undefined, now: Now): TransactionDecision<InitAnswer> {
+  init(request: InitRequest, freshId: number | undefined, now: Now): TransactionDecision<InitResponse> {
     const { transactionalId, claim } = request;
     checkTransactionalId(transactionalId);
     const timeoutMs = this.#timeout(request.timeoutMs);
@@ -200,17 +200,17 @@ export class TransactionShard {
       return { records: [preparing(transactionalId, current, false, now)], response: { kind: 'wait' } };
     }
     if (current !== undefined && isPreparing(current)) return { records: [], response: { kind: 'wait' } };
-    const isUsedUp = current === undefined || current.producerEpoch + 1 >= USED_UP_EPOCH;
-    if (isUsedUp && freshId === undefined) return { records: [], response: { kind: 'needs-id' } };
-    const producerId = isUsedUp ? (freshId as number) : current.producerId;
-    const producerEpoch = isUsedUp ? 0 : current.producerEpoch + 1;
+    const isExhausted = current === undefined || current.producerEpoch + 1 >= EXHAUSTED_EPOCH;
+    if (isExhausted && freshId === undefined) return { records: [], response: { kind: 'needs-id' } };
+    const producerId = isExhausted ? (freshId as number) : current.producerId;
+    const producerEpoch = isExhausted ? 0 : current.producerEpoch + 1;
     const value: Value = {
       producerId,
       producerEpoch,
       timeoutMs,
       state: State.EMPTY,
       // Used to recognize a retry of this request. A new producer fences all others.
-      endedEpoch: claim === undefined || isUsedUp ? -1 : claim.producerEpoch,
+      endedEpoch: claim === undefined || isExhausted ? -1 : claim.producerEpoch,
       startedMs: -1,
       updatedMs: now.wallMs,
       partitions: [],
@@ -231,7 +231,7 @@ export class TransactionShard {
   /** Verifies that the producer may write, and adds the partitions and groups to its transaction. */
   add(request: AddRequest, now: Now, image: MetadataImage): TransactionDecision<void> {
     const { transactionalId, partitions, groups } = request;
-    this.#mustNotBeAborted(request);
+    this.#checkNotAborted(request);
     const current = this.#current(request);
     if (current.prepared) {
       throw new BarnabasError(
@@ -239,7 +239,7 @@ export class TransactionShard {
         `The transaction of ${transactionalId} is prepared. Commit or abort it first.`,
       );
     }
-    if (isPreparing(current)) throw beingCompleted(transactionalId);
+    if (isPreparing(current)) throw concurrentTransactions(transactionalId);
     for (const partition of partitions) checkExists(partition, image);
     const isOpen = current.state === State.ONGOING;
     // If a transaction is open, the partitions join it, so that the leaders' writes end with it.
@@ -294,7 +294,7 @@ export class TransactionShard {
         'Two-phase commit is disabled in this cluster. Set transaction.two.phase.commit.enable on the brokers to prepare transactions.',
       );
     }
-    this.#mustNotBeAborted(request);
+    this.#checkNotAborted(request);
     const current = this.#current(request);
     const isOpen = current.state === State.ONGOING;
     if (!isOpen && !(request.hasWritten === true && mayBeWritten(current))) return { records: [], response: '' };
@@ -340,13 +340,13 @@ export class TransactionShard {
     this.#current(request);
     if (mayBeWritten(current)) {
       // No producer writes with the last epoch.
-      const keeps = keepsPartitions && next.producerEpoch < USED_UP_EPOCH;
+      const keeps = keepsPartitions && next.producerEpoch < EXHAUSTED_EPOCH;
       const { beganEpoch } = current;
       const kept = { keepsPartitions: keeps, beganEpoch };
       const decided = commit ? withRequest(current, request.requestDigest) : current;
       return { records: [preparing(transactionalId, decided, commit, now, kept)], response: next };
     }
-    if (isPreparing(current)) throw beingCompleted(transactionalId);
+    if (isPreparing(current)) throw concurrentTransactions(transactionalId);
     // The transaction is empty. Bump the epoch anyway, so that its delayed requests cannot open the next one.
     const state = commit ? State.COMPLETE_COMMIT : State.COMPLETE_ABORT;
     const value: Value = { ...current, ...next, endedEpoch: producerEpoch, state, updatedMs: now.wallMs };
@@ -357,7 +357,11 @@ export class TransactionShard {
    * Marks all participants as notified. The producer may keep using those in `kept` without verification. The record is
    * written later.
    */
-  told({ transactionalId, producerEpoch }: Ending, { kept, keptGroups }: KeptParts, now: Now): void {
+  markNotified(
+    { transactionalId, producerEpoch }: PendingCompletion,
+    { kept, keptGroups }: KeptParticipants,
+    now: Now,
+  ): void {
     const current = this.#ids.get(transactionalId);
     if (current === undefined || !isPreparing(current) || current.producerEpoch !== producerEpoch) return;
     const state = current.state === State.PREPARE_COMMIT ? State.COMPLETE_COMMIT : State.COMPLETE_ABORT;
@@ -388,11 +392,11 @@ export class TransactionShard {
 
   /** Aborts transactions that have been open at leaders past their timeout. Returns the time left for the others. */
   expire(open: readonly OpenAtLeader[], now: Now): TransactionDecision<TimeLeft[]> {
-    const asked = new Map(open.map((one) => [one.producerId, one]));
+    const requested = new Map(open.map((one) => [one.producerId, one]));
     const records: TransactionRecord[] = [];
     const response: TimeLeft[] = [];
     for (const [transactionalId, value] of this.#ids) {
-      const one = asked.get(value.producerId);
+      const one = requested.get(value.producerId);
       if (one === undefined || one.producerEpoch !== value.producerEpoch) continue;
       const leftMs = value.timeoutMs - one.openMs;
       const isLeaders = value.directPartitions.length + value.directGroups.length > 0 && !value.prepared;
@@ -463,18 +467,18 @@ export class TransactionShard {
     this.#nextDeadline = Math.min(this.#nextDeadline, deadline);
   }
 
-  #timeout(asked: number): number {
+  #timeout(requested: number): number {
     const { maxTimeoutMs } = this.settings;
-    if (asked === 0) return Math.min(DEFAULT_TIMEOUT_MS, maxTimeoutMs);
-    if (asked > 0 && asked <= maxTimeoutMs) return asked;
+    if (requested === 0) return Math.min(DEFAULT_TIMEOUT_MS, maxTimeoutMs);
+    if (requested > 0 && requested <= maxTimeoutMs) return requested;
     throw new BarnabasError(
       'INVALID_TRANSACTION_TIMEOUT',
-      `The transaction timeout must be from 1 to ${maxTimeoutMs} ms (transaction.max.timeout.ms), not ${asked}`,
+      `The transaction timeout must be from 1 to ${maxTimeoutMs} ms (transaction.max.timeout.ms), not ${requested}`,
       { maxTimeoutMs },
     );
   }
 
-  #mustNotBeAborted({ transactionalId, producerId, producerEpoch }: TransactionOf): void {
+  #checkNotAborted({ transactionalId, producerId, producerEpoch }: TransactionOf): void {
     const ended = this.#ids.get(transactionalId);
     // No other producer has taken over the id, so this one may continue with its next transaction.
     if (ended?.producerId === producerId && ended.endedEpoch === producerEpoch && isAborted(ended)) {
@@ -487,7 +491,7 @@ export class TransactionShard {
     const { transactionalId, producerId, producerEpoch } = request;
     const current = this.#ids.get(transactionalId);
     if (current?.producerId !== producerId) throw unknownMapping(transactionalId, producerId);
-    if (producerEpoch === current.producerEpoch && producerEpoch < USED_UP_EPOCH) return current;
+    if (producerEpoch === current.producerEpoch && producerEpoch < EXHAUSTED_EPOCH) return current;
     throw fenced(request, current);
   }
 }
@@ -506,7 +510,7 @@ function mayBeWritten({ state, directPartitions, directGroups }: Value): boolean
 const isAborted = ({ state }: Value): boolean => state === State.PREPARE_ABORT || state === State.COMPLETE_ABORT;
 
 /** The notification for a decided transaction's participants, or undefined in any other state. */
-export function endingOf(transactionalId: string, value: Value | undefined): Ending | undefined {
+export function pendingCompletionOf(transactionalId: string, value: Value | undefined): PendingCompletion | undefined {
   if (value === undefined || !isPreparing(value)) return undefined;
   const { producerId, producerEpoch, partitions, groups, keepsPartitions, state } = value;
   const committed = state === State.PREPARE_COMMIT;
@@ -565,7 +569,7 @@ function withRequest(current: Value, digest: Uint8Array | undefined): Value {
       `request_digest has ${digest.length} bytes. Send ${REQUEST_DIGEST_BYTES} bytes, or omit it.`,
     );
   }
-  const earlier = current.committedRequests?.subarray(-(REMEMBERED_REQUESTS - 1) * REQUEST_DIGEST_BYTES) ?? [];
+  const earlier = current.committedRequests?.subarray(-(MAX_REQUEST_DIGESTS - 1) * REQUEST_DIGEST_BYTES) ?? [];
   return { ...current, committedRequests: Buffer.from([...earlier, ...digest]) };
 }
 
@@ -603,8 +607,8 @@ export function checkTransactionalId(transactionalId: string): void {
 function checkClaim(transactionalId: string, current: Value, claim: ProducerIdentity): void {
   const { producerId, producerEpoch } = claim;
   // A producer with an open transaction knows its epoch, so a claim to the previous epoch is stale.
-  const mayNotKnow = current.state !== State.ONGOING && producerEpoch >= 0;
-  const isIts = producerEpoch === current.producerEpoch || (mayNotKnow && producerEpoch === current.endedEpoch);
+  const mayBeUnaware = current.state !== State.ONGOING && producerEpoch >= 0;
+  const isIts = producerEpoch === current.producerEpoch || (mayBeUnaware && producerEpoch === current.endedEpoch);
   if (producerId !== current.producerId || !isIts) throw fenced({ transactionalId, ...claim }, current);
 }
 
@@ -626,7 +630,7 @@ function fenced({ transactionalId, producerEpoch }: TransactionOf, current: Valu
   );
 }
 
-function beingCompleted(transactionalId: string): BarnabasError {
+function concurrentTransactions(transactionalId: string): BarnabasError {
   return new BarnabasError(
     'CONCURRENT_TRANSACTIONS',
     `The previous transaction of ${transactionalId} is still being completed. Retry the call.`,

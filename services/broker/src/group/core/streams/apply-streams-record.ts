@@ -62,7 +62,7 @@ const NOTHING_ASSIGNED = {
 
 /** The initial state of a member before any of its records are applied. */
 function unassigned(id: string): StreamsMember {
-  const who = { instanceId: '', rackId: '', clientId: '', clientHost: '', processId: '' };
+  const identity = { instanceId: '', rackId: '', clientId: '', clientHost: '', processId: '' };
   const what = { rebalanceTimeoutMs: 0, topologyEpoch: 0, userEndpoint: undefined, clientTags: {} };
-  return { id, ...who, ...what, target: new Set(), ...NOTHING_ASSIGNED };
+  return { id, ...identity, ...what, target: new Set(), ...NOTHING_ASSIGNED };
 }

@@ -5,7 +5,7 @@ import type { TopicPartitionId } from '../../../coordinator/core/partition-key.j
 import type { DescribedGroup, DescribedMember } from '../group-admin.js';
 import { membersOf, stateOf } from '../group-image.js';
 import type { GroupImage } from '../group-image.js';
-import { readByTasks } from './streams-answer.js';
+import { readByTasks } from './streams-response.js';
 import { NO_STREAMS, STREAMS, sortedStreamsMembers } from './streams-image.js';
 import { isReady, topologyOf } from './streams-target.js';
 import { toTasks } from './tasks.js';
@@ -55,9 +55,9 @@ export function describeAsGroup(group: GroupImage, image: MetadataImage | undefi
   const topicNames = [...new Set((streams.topology?.subtopologies ?? []).flatMap(readBy))].sort();
   const members = sortedStreamsMembers(streams).map((member): DescribedMember => {
     const { id: memberId, instanceId, rackId, clientId, clientHost, assigned, target } = member;
-    const who = { memberId, instanceId, rackId, clientId, clientHost, epoch: member.epoch };
+    const identity = { memberId, instanceId, rackId, clientId, clientHost, epoch: member.epoch };
     const what = { assignment: partitionsOf(assigned.keys()), target: partitionsOf(target) };
-    return { ...who, topicNames, topicPattern: '', ...what };
+    return { ...identity, topicNames, topicPattern: '', ...what };
   });
   const state = stateOf(group);
   return { groupId, state, epoch, targetEpoch, assignor: 'sticky', protocolType: STREAMS, members };

@@ -24,7 +24,7 @@ import { describeStreamsGroup } from './streams-description.js';
 import { removeStreamsMember, streamsHeartbeat } from './streams-heartbeat.js';
 import { heldBy } from './streams-image.js';
 import type { StreamsMember } from './streams-image.js';
-import type { StreamsAnswer, StreamsHeartbeat } from './streams-request.js';
+import type { StreamsResponse, StreamsHeartbeat } from './streams-request.js';
 import { refreshTasks, topologyOf } from './streams-target.js';
 import type { StreamsContext } from './streams-target.js';
 import { parseTaskKey, taskId } from './tasks.js';
@@ -41,7 +41,7 @@ export class StreamsGroups {
   /** The version of the assignment being revoked, by group and member. */
   readonly #revocations = new Map<string, number>();
   /** The task offsets that members last reported, by group and member. */
-  readonly #told = new Map<string, Told>();
+  readonly #reportedOffsets = new Map<string, ReportedOffsets>();
 
   constructor(
     private readonly settings: GroupSettings,
@@ -65,7 +65,7 @@ export class StreamsGroups {
     const member = this.groups.get(groupId)?.streams?.members.get(memberId);
     if (member === undefined) {
       this.#sessions.drop(due);
-      this.#told.delete(id);
+      this.#reportedOffsets.delete(id);
     }
     if (member?.state !== 'unrevoked') {
       this.#waits.drop(due);
@@ -80,22 +80,22 @@ export class StreamsGroups {
   loaded(now: Now): void {
     for (const { id: groupId, streams } of this.groups.values()) {
       for (const memberId of streams?.members.keys() ?? []) {
-        this.#heard({ groupId, memberId }, now);
+        this.#renewSession({ groupId, memberId }, now);
         this.follow(groupId, memberId, now);
       }
     }
   }
 
-  heartbeat(request: StreamsHeartbeat, now: Now, image: MetadataImage): Decision<StreamsAnswer> {
+  heartbeat(request: StreamsHeartbeat, now: Now, image: MetadataImage): Decision<StreamsResponse> {
     const { groupId, memberId, memberEpoch, taskOffsets, taskEndOffsets } = request;
     const isFirst = memberEpoch === JOINING_EPOCH && this.find(groupId) === undefined;
     const { initialRebalanceDelayMs } = this.settings.streamsOf(groupId);
     const isWaiting = this.#delayed.has(groupId);
     if (isFirst && initialRebalanceDelayMs > 0) this.#delayed.add(groupId);
     const plan = new Plan(this.groups);
-    let answer: StreamsAnswer;
+    let response: StreamsResponse;
     try {
-      answer = streamsHeartbeat(plan, request, now, this.#context(image));
+      response = streamsHeartbeat(plan, request, now, this.#context(image));
     } catch (error) {
       if (!isWaiting) this.#delayed.delete(groupId);
       throw error;
@@ -104,10 +104,10 @@ export class StreamsGroups {
       this.#waits.set({ groupId, memberId: '' }, now.monotonicMs + initialRebalanceDelayMs);
     }
     if (memberEpoch >= JOINING_EPOCH) {
-      this.#heard({ groupId, memberId }, now);
-      if (taskOffsets.length > 0) this.#told.set(`${groupId}\n${memberId}`, { taskOffsets, taskEndOffsets });
+      this.#renewSession({ groupId, memberId }, now);
+      if (taskOffsets.length > 0) this.#reportedOffsets.set(`${groupId}\n${memberId}`, { taskOffsets, taskEndOffsets });
     }
-    return plan.decide(answer);
+    return plan.decide(response);
   }
 
   /** Handles expired sessions, overdue revocations and delayed initial assignments. */
@@ -145,7 +145,11 @@ export class StreamsGroups {
     if (group?.streams === undefined) {
       throw new BarnabasError('GROUP_ID_NOT_FOUND', `Streams group ${groupId} does not exist`);
     }
-    return describeStreamsGroup(group, image, (memberId) => this.#told.get(`${groupId}\n${memberId}`) ?? NOTHING_TOLD);
+    return describeStreamsGroup(
+      group,
+      image,
+      (memberId) => this.#reportedOffsets.get(`${groupId}\n${memberId}`) ?? NO_REPORTED_OFFSETS,
+    );
   }
 
   /** Whether members read the topic. */
@@ -187,7 +191,7 @@ export class StreamsGroups {
     if (claim.memberEpoch !== member.epoch) throw staleEpoch(member, claim.memberEpoch);
   }
 
-  #heard(due: Due, now: Now): void {
+  #renewSession(due: Due, now: Now): void {
     this.#sessions.set(due, now.monotonicMs + this.settings.streamsOf(due.groupId).sessionTimeoutMs);
   }
 
@@ -197,15 +201,15 @@ export class StreamsGroups {
       image,
       isDelayed: (groupId) => this.#delayed.has(groupId),
       offsetsOf: (groupId, memberId) => {
-        const { taskOffsets } = this.#told.get(`${groupId}\n${memberId}`) ?? NOTHING_TOLD;
+        const { taskOffsets } = this.#reportedOffsets.get(`${groupId}\n${memberId}`) ?? NO_REPORTED_OFFSETS;
         return new Map(taskOffsets.map(({ offset, ...task }) => [taskId(task), offset]));
       },
     };
   }
 }
 
-type Told = Pick<v1.DescribedStreamsMember, 'taskOffsets' | 'taskEndOffsets'>;
-const NOTHING_TOLD: Told = { taskOffsets: [], taskEndOffsets: [] };
+type ReportedOffsets = Pick<v1.DescribedStreamsMember, 'taskOffsets' | 'taskEndOffsets'>;
+const NO_REPORTED_OFFSETS: ReportedOffsets = { taskOffsets: [], taskEndOffsets: [] };
 
 function claimed({ id, streams }: GroupImage, { memberId }: MemberClaim): StreamsMember {
   const member = streams?.members.get(memberId);

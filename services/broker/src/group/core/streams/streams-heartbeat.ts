@@ -15,7 +15,7 @@ import { groupRecord, targetRecord } from '../member-records.js';
 import type { Plan } from '../plan.js';
 import { OWNS_NOTHING, UNKNOWN_OWNERSHIP, reconcile } from '../reconciliation.js';
 import type { OwnershipReport } from '../reconciliation.js';
-import { answerTo, goneAnswer } from './streams-answer.js';
+import { answerTo, leftGroupResponse } from './streams-response.js';
 import { NO_STREAMS, blockerOf, holderOf } from './streams-image.js';
 import type { StreamsMember } from './streams-image.js';
 import {
@@ -26,7 +26,7 @@ import {
   topologyRecord,
 } from './streams-records.js';
 import { checkStreamsRequest, invalid } from './streams-request.js';
-import type { StreamsAnswer, StreamsHeartbeat } from './streams-request.js';
+import type { StreamsResponse, StreamsHeartbeat } from './streams-request.js';
 import { refreshTasks } from './streams-target.js';
 import type { StreamsContext } from './streams-target.js';
 import { fromTasks } from './tasks.js';
@@ -37,15 +37,15 @@ export function streamsHeartbeat(
   request: StreamsHeartbeat,
   now: Now,
   context: StreamsContext,
-): StreamsAnswer {
+): StreamsResponse {
   checkStreamsRequest(request, context.settings);
   switch (request.memberEpoch) {
     case LEAVING_EPOCH:
       removeStreamsMember(plan, request.groupId, memberOf(plan, request).id, now, context);
-      return goneAnswer(LEAVING_EPOCH);
+      return leftGroupResponse(LEAVING_EPOCH);
     case STATIC_LEAVING_EPOCH:
-      leaveForAMoment(plan, request);
-      return goneAnswer(STATIC_LEAVING_EPOCH);
+      leaveTemporarily(plan, request);
+      return leftGroupResponse(STATIC_LEAVING_EPOCH);
     case JOINING_EPOCH:
       return join(plan, request, context);
     default:
@@ -69,7 +69,7 @@ export function removeStreamsMember(
 
 // --- joining ---
 
-function join(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): StreamsAnswer {
+function join(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): StreamsResponse {
   const { groupId, memberId, instanceId = '' } = request;
   const { streams = NO_STREAMS } = plan.group(groupId);
   const known = streams.members.get(memberId);
@@ -129,15 +129,15 @@ function takeOver(plan: Plan, groupId: string, old: StreamsMember, memberId: str
 
 // --- regular heartbeats ---
 
-function live(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): StreamsAnswer {
+function live(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): StreamsResponse {
   const member = memberOf(plan, request);
   const { groupId, memberEpoch, owned, appliedVersion } = request;
   const tasks = owned && fromTasks(owned);
-  const hasMissedAnAnswer =
+  const hasMissedResponse =
     memberEpoch === member.previousEpoch &&
     tasks !== undefined &&
     [...tasks.keys()].every((key) => member.assigned.has(key));
-  if (memberEpoch !== member.epoch && !hasMissedAnAnswer) throw fencedEpoch(member, memberEpoch);
+  if (memberEpoch !== member.epoch && !hasMissedResponse) throw fencedEpoch(member, memberEpoch);
   takeTopology(plan, request, plan.group(groupId).streams?.members.size === 1);
   // A delayed heartbeat reports stale ownership. See reportOf in ../heartbeat.ts.
   const isOld = appliedVersion !== 0 && appliedVersion !== member.assignmentVersion;
@@ -184,7 +184,7 @@ function describe(plan: Plan, request: StreamsHeartbeat): boolean {
     throw invalid(`Member ${memberId} cannot change its group.instance.id. Join as a new member.`);
   }
   const isJoining = request.memberEpoch === JOINING_EPOCH;
-  const said: Partial<internal.StreamsMemberValue> = {
+  const description: Partial<internal.StreamsMemberValue> = {
     ...(instanceId !== undefined && { instanceId }),
     ...(rackId !== undefined && { rackId }),
     ...(clientId !== '' && { clientId }),
@@ -195,14 +195,14 @@ function describe(plan: Plan, request: StreamsHeartbeat): boolean {
     ...((isJoining || userEndpoint !== undefined) && { userEndpoint }),
     ...(isJoining && { clientTags }),
   };
-  const isNews = (field: keyof internal.StreamsMemberValue): boolean =>
-    field in said && JSON.stringify(said[field]) !== JSON.stringify(known?.[field]);
-  const fields = Object.keys(said) as (keyof internal.StreamsMemberValue)[];
-  if (known === undefined || fields.some(isNews)) {
-    const value = { ...internal.StreamsMemberValue.create(), ...known, ...said };
+  const isNew = (field: keyof internal.StreamsMemberValue): boolean =>
+    field in description && JSON.stringify(description[field]) !== JSON.stringify(known?.[field]);
+  const fields = Object.keys(description) as (keyof internal.StreamsMemberValue)[];
+  if (known === undefined || fields.some(isNew)) {
+    const value = { ...internal.StreamsMemberValue.create(), ...known, ...description };
     plan.add(streamsMemberRecord(groupId, memberId, value));
   }
-  return known === undefined || isNews('processId') || isNews('topologyEpoch');
+  return known === undefined || isNew('processId') || isNew('topologyEpoch');
 }
 
 /** Updates the target assignment, and reconciles the member as far as possible. */
@@ -211,7 +211,7 @@ function settle(
   request: StreamsHeartbeat,
   { isChanged, report }: { readonly isChanged: boolean; readonly report: OwnershipReport },
   context: StreamsContext,
-): StreamsAnswer {
+): StreamsResponse {
   const { groupId, memberId, shutdownApplication } = request;
   const { streams = NO_STREAMS } = plan.group(groupId);
   if (shutdownApplication && streams.shutdownBy === '') {
@@ -240,7 +240,7 @@ function reconciled(group: GroupImage, member: StreamsMember, report: OwnershipR
 // --- leaving ---
 
 /** A static member keeps its assignment until its session expires. Tasks pending revocation are released. */
-function leaveForAMoment(plan: Plan, request: StreamsHeartbeat): void {
+function leaveTemporarily(plan: Plan, request: StreamsHeartbeat): void {
   const { groupId } = request;
   const member = memberOf(plan, request);
   if (member.instanceId === '') {

@@ -21,8 +21,8 @@ export function streamsMemberRecord(
 ): GroupRecord {
   const { instanceId, rackId, clientId, clientHost, rebalanceTimeoutMs } = described;
   const { topologyEpoch, processId, userEndpoint, clientTags } = described;
-  const who = { instanceId, rackId, clientId, clientHost, processId };
-  const value = { ...who, rebalanceTimeoutMs, topologyEpoch, userEndpoint, clientTags };
+  const identity = { instanceId, rackId, clientId, clientHost, processId };
+  const value = { ...identity, rebalanceTimeoutMs, topologyEpoch, userEndpoint, clientTags };
   return { type: 'streamsMember', key: { groupId, memberId }, value };
 }
 

@@ -11,7 +11,7 @@ import { readBy } from './topology.js';
 
 /** `clientHost` is filled in. */
 export type StreamsHeartbeat = v1.StreamsGroupHeartbeatRequest;
-export type StreamsAnswer = Omit<v1.StreamsGroupHeartbeatResponse, 'error'>;
+export type StreamsResponse = Omit<v1.StreamsGroupHeartbeatResponse, 'error'>;
 
 const MAX_SUBTOPOLOGIES = 1_000;
 const MAX_TAGS = 100;
@@ -78,12 +78,12 @@ function checkTopology({ subtopologies }: v1.StreamsTopology): void {
         throw invalid(`The partition count of an internal topic must be at least 0, not ${partitions}`);
       checkPartitionCount(partitions);
     }
-    const stranger = copartitionGroups.flatMap(({ topics }) => topics).find((name) => !read.includes(name));
-    if (stranger === undefined) continue;
+    const unknownTopic = copartitionGroups.flatMap(({ topics }) => topics).find((name) => !read.includes(name));
+    if (unknownTopic === undefined) continue;
     throw invalid(
-      `Subtopology ${subtopology.subtopologyId} joins topic ${stranger}, which is not one of its source topics`,
+      `Subtopology ${subtopology.subtopologyId} joins topic ${unknownTopic}, which is not one of its source topics`,
     );
   }
 }
 
-export const invalid = (why: string): BarnabasError => new BarnabasError('INVALID_REQUEST', why);
+export const invalid = (reason: string): BarnabasError => new BarnabasError('INVALID_REQUEST', reason);

@@ -53,14 +53,14 @@ export function assignTasks(
         Array.from({ length: tasks }, (_, partition) => ({ subtopologyId, partition })),
       );
   const [stateful, stateless] = [tasksOf(true), tasksOf(false)];
-  const division = new Division(members);
-  division.assignActive(stateful, stateful.length);
-  division.assignActive(stateless, stateful.length + stateless.length);
-  division.assignStandbys(stateful, standbyReplicas);
-  return division.result();
+  const distribution = new TaskDistribution(members);
+  distribution.assignActive(stateful, stateful.length);
+  distribution.assignActive(stateless, stateful.length + stateless.length);
+  distribution.assignStandbys(stateful, standbyReplicas);
+  return distribution.result();
 }
 
-class Division {
+class TaskDistribution {
   readonly #workers: readonly Worker[];
   /** The members that hold a task or have it in their previous target, by role. */
   readonly #before: Readonly<Record<TaskRole, ReadonlyMap<string, readonly Worker[]>>>;
@@ -107,12 +107,12 @@ class Division {
 
   /** `total` is the number of active tasks once these have been assigned. */
   assignActive(tasks: readonly Task[], total: number): void {
-    const least = Math.floor(total / this.#workers.length);
+    const min = Math.floor(total / this.#workers.length);
     const extras = total % this.#workers.length;
-    let above = this.#workers.filter(({ active }) => active > least).length;
-    const mayTake = ({ active }: Worker): boolean => active < least || (active === least && above < extras);
+    let above = this.#workers.filter(({ active }) => active > min).length;
+    const mayTake = ({ active }: Worker): boolean => active < min || (active === min && above < extras);
     const give = (task: Task, worker: Worker): void => {
-      if (worker.active === least) above += 1;
+      if (worker.active === min) above += 1;
       worker.active += 1;
       this.#give(worker, 'active', task);
     };
@@ -125,10 +125,10 @@ class Division {
         return worker === undefined;
       });
     };
-    keep((task) => this.#before.warmup.get(task) ?? NOBODY);
-    keep((task) => this.#before.active.get(task) ?? NOBODY);
-    keep((task) => this.#before.standby.get(task) ?? NOBODY);
-    keep((task) => this.#state.get(task) ?? NOBODY);
+    keep((task) => this.#before.warmup.get(task) ?? NO_MEMBER);
+    keep((task) => this.#before.active.get(task) ?? NO_MEMBER);
+    keep((task) => this.#before.standby.get(task) ?? NO_MEMBER);
+    keep((task) => this.#state.get(task) ?? NO_MEMBER);
     for (const task of left.toSorted(compareTasks)) {
       const worker = leastLoaded(this.#workers, mayTake);
       assert(worker !== undefined, 'there is capacity for every task', { task: taskId(task) });
@@ -139,13 +139,13 @@ class Division {
   /** Assigns as many standbys as there are other processes for, up to `replicas`. */
   assignStandbys(tasks: readonly Task[], replicas: number): void {
     const active = this.#workers.reduce((sum, worker) => sum + worker.active, 0);
-    const most = Math.ceil((active + tasks.length * replicas) / this.#workers.length);
+    const max = Math.ceil((active + tasks.length * replicas) / this.#workers.length);
     const left: Task[] = [];
     for (const task of tasks) {
       const id = taskId(task);
-      const known = ROLES_WITH_STATE.flatMap((role) => this.#before[role].get(id) ?? NOBODY);
+      const known = ROLES_WITH_STATE.flatMap((role) => this.#before[role].get(id) ?? NO_MEMBER);
       for (let copy = 0; copy < replicas; copy++) {
-        const worker = known.find(({ process, tasks: own }) => !process.tasks.has(id) && own.size < most);
+        const worker = known.find(({ process, tasks: own }) => !process.tasks.has(id) && own.size < max);
         if (worker === undefined) left.push(task);
         else this.#give(worker, 'standby', task);
       }
@@ -171,7 +171,7 @@ class Division {
   }
 }
 
-const NOBODY: readonly Worker[] = [];
+const NO_MEMBER: readonly Worker[] = [];
 const ROLES_WITH_STATE: readonly TaskRole[] = ['standby', 'active', 'warmup'];
 
 /** Among the eligible members, picks the least loaded member of the least loaded process. */

@@ -11,7 +11,7 @@ import { stateOf } from '../group-image.js';
 import { GroupShard } from '../group-shard.js';
 import type { HeartbeatRequest, HeartbeatResponse } from '../heartbeat-request.js';
 import type { CommitRequest } from '../offsets.js';
-import type { Decision, Nudge } from '../plan.js';
+import type { Decision, Wakeup } from '../plan.js';
 import { decodeGroupRecord, encodeGroupRecord } from '../record-codec.js';
 import type { EncodedGroupRecord } from '../record-codec.js';
 import { DEFAULT_GROUP_SETTINGS } from '../settings.js';
@@ -22,7 +22,7 @@ export class TestCoordinator {
   readonly metadata: TestMetadata;
   shard: GroupShard;
   log: EncodedGroupRecord[] = [];
-  nudges: Nudge[] = [];
+  wakeups: Wakeup[] = [];
   now: Now = { monotonicMs: 0, wallMs: 1_700_000_000_000 };
 
   constructor(options: { settings?: Partial<GroupSettings>; metadata?: TestMetadata } = {}) {
@@ -40,7 +40,7 @@ export class TestCoordinator {
     }
     this.shard.check(decision.records);
     this.shard.checkAll();
-    this.nudges.push(...decision.nudges);
+    this.wakeups.push(...decision.wakeups);
     return decision.response;
   }
 

@@ -6,7 +6,7 @@ import { STREAMS_VERSION } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import { DEFAULT_STREAMS_SETTINGS } from '../settings.js';
 import type { StreamsSettings } from '../settings.js';
-import type { StreamsAnswer, StreamsHeartbeat } from '../streams/streams-request.js';
+import type { StreamsResponse, StreamsHeartbeat } from '../streams/streams-request.js';
 import { fromTasks } from '../streams/tasks.js';
 import { TestCoordinator } from './coordinator.js';
 
@@ -53,14 +53,14 @@ export class TestInstance {
     return [...this.tasks].filter((key) => key.startsWith('active/')).sort();
   }
 
-  join(change: Partial<StreamsHeartbeat> = {}): StreamsAnswer {
+  join(change: Partial<StreamsHeartbeat> = {}): StreamsResponse {
     const about = { topology: TOPOLOGY, rebalanceTimeoutMs: 60_000, processId: `p-${this.memberId}`, ...this.facts };
     this.tasks = new Set();
     return this.say({ memberEpoch: 0, ...about, ...change });
   }
 
   /** Reports the owned tasks, and applies the assignment in the response. */
-  beat(change: Partial<StreamsHeartbeat> = {}): StreamsAnswer {
+  beat(change: Partial<StreamsHeartbeat> = {}): StreamsResponse {
     const lists = { active: 'active/', standby: 'standby/', warmup: 'warmup/' } as const;
     const owned = v1.StreamsTasks.create();
     for (const [role, prefix] of Object.entries(lists)) {
@@ -77,7 +77,7 @@ export class TestInstance {
     return this.say({ memberEpoch: this.epoch, owned, ...change });
   }
 
-  say(change: Partial<StreamsHeartbeat>): StreamsAnswer {
+  say(change: Partial<StreamsHeartbeat>): StreamsResponse {
     const request = v1.StreamsGroupHeartbeatRequest.create({ groupId: GROUP, memberId: this.memberId, ...change });
     const answer = this.at.take(this.at.shard.streamsHeartbeat(request, this.at.now, this.at.metadata.image));
     this.epoch = answer.memberEpoch;

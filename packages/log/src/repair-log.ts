@@ -1,0 +1,81 @@
+/**
+ * Repairs a log that has lost records, so that it opens, once an operator has accepted the loss. Intact batches stay at
+ * their offsets; missing and damaged ones become batches without records, as compaction leaves them. So no offset is
+ * assigned twice.
+ */
+import { MAX_OFFSET_DELTA, fillerBatch } from '@barnabas/protocol';
+import type { BatchHeader } from '@barnabas/protocol';
+import type { Entry, KeyValueStore, StoreOperation } from '@barnabas/store';
+import { decodeKey, encodeKey } from './keys.js';
+import { batchOf, CorruptEntry } from './stored-batches.js';
+
+/** A range of offsets whose records are lost. `to` is exclusive. */
+export interface LostRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+const CHUNK_BYTES = 4 * 1024 * 1024;
+
+/**
+ * Repairs and syncs the log. It is known to have held every offset below `committedTo`. Batches below
+ * `localStartOffset` are in remote storage.
+ */
+export async function repairLog(store: KeyValueStore, committedTo: number, localStartOffset = 0): Promise<LostRange[]> {
+  const lost: LostRange[] = [];
+  let leaderEpoch = 0;
+  /** The next expected offset. Undefined before the first entry, which defines the log start. */
+  let expected: number | undefined;
+  const fill = (to: number): StoreOperation[] => {
+    const from = Math.max(expected ?? to, localStartOffset);
+    if (from >= to) return [];
+    lost.push({ from, to });
+    return fillers(from, to, leaderEpoch);
+  };
+  for await (const entries of store.read({ chunkBytes: CHUNK_BYTES })) {
+    const operations: StoreOperation[] = [];
+    for (const entry of entries) {
+      const key = decodeKey(entry.key);
+      const header =
+        key === undefined || key.kind === 'segmentEnd' ? undefined : intact(entry, key.offset, leaderEpoch);
+      const isMisplaced = key === undefined || key.offset < (expected ?? 0);
+      if (isMisplaced || (key.kind !== 'segmentEnd' && header === undefined)) {
+        operations.push({ type: 'del', key: entry.key });
+        // If the log's first batch is corrupt, the next entry shows where it ended.
+        if (key !== undefined) expected ??= key.offset;
+        continue;
+      }
+      operations.push(...fill(key.offset));
+      expected = header === undefined ? key.offset : header.lastOffset + 1;
+      leaderEpoch = header?.partitionLeaderEpoch ?? leaderEpoch;
+    }
+    if (operations.length > 0) await store.write(operations, { sync: false });
+  }
+  expected ??= 0;
+  const rest = fill(committedTo);
+  if (rest.length > 0) await store.write(rest, { sync: false });
+  await store.sync();
+  return lost;
+}
+
+/** Returns undefined for a batch that recovery or a reader would reject. */
+function intact(entry: Entry, offset: number, leaderEpoch: number): BatchHeader | undefined {
+  try {
+    const { header } = batchOf(entry, offset);
+    return header.partitionLeaderEpoch < leaderEpoch ? undefined : header;
+  } catch (error) {
+    if (error instanceof CorruptEntry) return undefined;
+    throw error;
+  }
+}
+
+function fillers(from: number, to: number, partitionLeaderEpoch: number): StoreOperation[] {
+  const operations: StoreOperation[] = [];
+  for (let baseOffset = from; baseOffset < to; ) {
+    const lastOffset = Math.min(to - 1, baseOffset + MAX_OFFSET_DELTA);
+    const value = fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch });
+    operations.push({ type: 'put', key: encodeKey(baseOffset, 'batch'), value });
+    baseOffset = lastOffset + 1;
+  }
+  return operations;
+}

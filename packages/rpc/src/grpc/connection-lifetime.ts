@@ -1,0 +1,64 @@
+/**
+ * Closes a server's old or idle connections without losing a call.
+ *
+ * grpc-js's own options for this tell the client that every call will still be accepted, and then ignore the calls in
+ * flight. Closing the session instead identifies the last accepted call, so that the client resends the others on a new
+ * connection.
+ */
+import type { ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
+import type { ConnectionAge } from '../limits.js';
+
+/** Random variation of the maximum age, so that connections opened together do not close together. */
+const AGE_JITTER = 0.1;
+
+export class ConnectionLifetime {
+  #openCalls = 0;
+  #idleSince = performance.now();
+  readonly #timers = new Set<NodeJS.Timeout>();
+
+  constructor(
+    private readonly session: ServerHttp2Session,
+    private readonly age: ConnectionAge,
+  ) {
+    const { maxAgeMs, maxIdleMs } = age;
+    if (maxAgeMs !== undefined)
+      this.#after(maxAgeMs * (1 + (Math.random() * 2 - 1) * AGE_JITTER), () => this.#retire());
+    if (maxIdleMs !== undefined) {
+      session.on('stream', (stream: ServerHttp2Stream) => this.#opened(stream));
+      this.#watchIdle(maxIdleMs);
+    }
+    session.once('close', () => {
+      for (const timer of this.#timers) clearTimeout(timer);
+    });
+  }
+
+  #retire(): void {
+    const { maxAgeGraceMs } = this.age;
+    this.session.close();
+    if (maxAgeGraceMs !== undefined) this.#after(maxAgeGraceMs, () => this.session.destroy());
+  }
+
+  #opened(stream: ServerHttp2Stream): void {
+    this.#openCalls += 1;
+    stream.once('close', () => {
+      this.#openCalls -= 1;
+      this.#idleSince = performance.now();
+    });
+  }
+
+  /** One timer serves all calls. It checks again at the earliest time that the idle limit could be reached. */
+  #watchIdle(maxIdleMs: number): void {
+    const left = this.#openCalls > 0 ? maxIdleMs : this.#idleSince + maxIdleMs - performance.now();
+    if (left > 0) this.#after(left, () => this.#watchIdle(maxIdleMs));
+    else this.session.close();
+  }
+
+  #after(delayMs: number, callback: () => void): void {
+    if (this.session.destroyed) return;
+    const timer = setTimeout(() => {
+      this.#timers.delete(timer);
+      callback();
+    }, delayMs);
+    this.#timers.add(timer.unref());
+  }
+}

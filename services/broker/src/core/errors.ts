@@ -1,0 +1,253 @@
+/** The error codes and messages that the replica manager returns. */
+import { refusal } from '@barnabas/protocol';
+import type { BarnabasError } from '@barnabas/protocol';
+import type { LostOffsets } from './assignment.js';
+import type { PartitionName } from './pending-produce.js';
+
+/** A partition and its leader, which is -1 if there is none. */
+interface LedPartition extends PartitionName {
+  readonly leader: number;
+  readonly leaderEpoch: number;
+}
+
+function nameOf({ topic, partition }: PartitionName): string {
+  return `${topic}-${partition}`;
+}
+
+export function unknownPartition(at: PartitionName): BarnabasError {
+  return refusal(
+    'UNKNOWN_TOPIC_OR_PARTITION',
+    `${nameOf(at)} does not exist. Check the name, create the topic, or refresh metadata.`,
+    { topic: at.topic, partition: at.partition },
+  );
+}
+
+/** The first argument is this broker's view of the topic. Either the caller's metadata or the broker's may be stale. */
+export function topicIdMismatch(
+  { topic, topicId }: { topic: string; topicId: string },
+  requested: string,
+): BarnabasError {
+  return refusal(
+    'INCONSISTENT_TOPIC_ID',
+    `Topic ${topic} was deleted and recreated, so its id is ${topicId}, not ${requested}. Refresh metadata and retry.`,
+    { topic, topicId, asked: requested },
+  );
+}
+
+export function notLeader(at: PartitionName, leader: number, leaderEpoch: number): BarnabasError {
+  return refusal(
+    'NOT_LEADER_OR_FOLLOWER',
+    `The leader of ${nameOf(at)} is broker ${leader} in epoch ${leaderEpoch}. Refresh metadata and retry.`,
+    { topic: at.topic, partition: at.partition, leader, leaderEpoch },
+  );
+}
+
+/** The broker has not heard from the controller, so it cannot tell whether it is still the leader. */
+export function leadershipUnconfirmed(at: PartitionName, offset: number): BarnabasError {
+  return refusal(
+    'NOT_LEADER_OR_FOLLOWER',
+    `This broker's log of ${nameOf(at)} does not match the records read up to offset ${offset}, and the broker cannot confirm that it is still the leader. Refresh metadata and retry.`,
+    { topic: at.topic, partition: at.partition, offset },
+  );
+}
+
+/** The offline reason for a replica that has lost records which no other replica has. */
+export function lostReason({ fromOffset, toOffset }: LostOffsets): string {
+  const end = toOffset === undefined ? 'onward' : `to ${toOffset}`;
+  const what = fromOffset === undefined ? 'records' : `records from offset ${fromOffset} ${end}`;
+  return `${what} are lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean")`;
+}
+
+/** The error with which a stale leader steps down after a restart. */
+export function outdatedLeader(at: PartitionName, followerId: number): BarnabasError {
+  return refusal(
+    'KAFKA_STORAGE_ERROR',
+    `broker ${followerId} has a more recent log of ${nameOf(at)} and is taking over; this replica rejoins automatically`,
+    { topic: at.topic, partition: at.partition, kind: 'behind' },
+  );
+}
+
+export function noLeader(at: PartitionName): BarnabasError {
+  return refusal('LEADER_NOT_AVAILABLE', `${nameOf(at)} has no leader. Wait and retry.`, {
+    topic: at.topic,
+    partition: at.partition,
+  });
+}
+
+/** `at` is this broker's view. The error includes the current leader, so that the caller can go there directly. */
+export function fencedLeaderEpoch(at: LedPartition, requested: number): BarnabasError {
+  const { topic, partition, leader, leaderEpoch } = at;
+  return refusal(
+    'FENCED_LEADER_EPOCH',
+    `Stale leader epoch ${requested} for ${nameOf(at)}; the current epoch is ${leaderEpoch}. Refresh metadata.`,
+    { topic, partition, asked: requested, leader, leaderEpoch },
+  );
+}
+
+export function unknownLeaderEpoch(at: PartitionName, requested: number, current: number): BarnabasError {
+  return refusal(
+    'UNKNOWN_LEADER_EPOCH',
+    `Leader epoch ${requested} of ${nameOf(at)} is newer than this broker's epoch ${current}. Retry the call.`,
+    { topic: at.topic, partition: at.partition, asked: requested, current },
+  );
+}
+
+export function offline(at: PartitionName, reason: string): BarnabasError {
+  return refusal('KAFKA_STORAGE_ERROR', `The log of ${nameOf(at)} is offline: ${reason}`, {
+    topic: at.topic,
+    partition: at.partition,
+  });
+}
+
+export const FREE_SPACE_REMEDY =
+  'Lower retention, delete records ("barnabas topics delete-records") or topics, or enlarge the disk. Writes then resume automatically.';
+
+/** Nothing was written. Reads and deletions still work. */
+export function diskFull(
+  at: PartitionName,
+  { directory, brokerId, reserveBytes }: { directory: string; brokerId: number; reserveBytes: number },
+): BarnabasError {
+  const kept = Math.ceil(reserveBytes / 1024 / 1024);
+  return refusal(
+    'KAFKA_STORAGE_ERROR',
+    `Cannot write to ${nameOf(at)}: the disk of ${directory} on broker ${brokerId} is full (the last ${kept} MiB are reserved for deletions). ${FREE_SPACE_REMEDY}`,
+    { topic: at.topic, partition: at.partition, brokerId, directory, kind: 'no-space' },
+  );
+}
+
+export function isMirror(at: PartitionName): BarnabasError {
+  return refusal(
+    'POLICY_VIOLATION',
+    `${nameOf(at)} is a read-only mirror of a topic in another cluster. Produce to the source topic, or promote the mirror ("barnabas mirrors promote").`,
+    { topic: at.topic, partition: at.partition },
+  );
+}
+
+/** For records that arrive from the source after the topic was promoted. */
+export function notAMirror(at: PartitionName): BarnabasError {
+  return refusal('INVALID_REQUEST', `${nameOf(at)} is no longer a mirror`, {
+    topic: at.topic,
+    partition: at.partition,
+  });
+}
+
+export function notEnoughReplicas(at: PartitionName, isr: number, required: number): BarnabasError {
+  return refusal(
+    'NOT_ENOUGH_REPLICAS',
+    `The number of in-sync replicas of ${nameOf(at)} is ${isr}, but min.insync.replicas is ${required}. Nothing was written. Retry the call.`,
+    { topic: at.topic, partition: at.partition, isr, required },
+  );
+}
+
+export function notEnoughReplicasAfterAppend(at: PartitionName, isr: number, required: number): BarnabasError {
+  return refusal(
+    'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
+    `The records were written to ${nameOf(at)}, but the number of in-sync replicas fell to ${isr}, below min.insync.replicas (${required})`,
+    { topic: at.topic, partition: at.partition, isr, required },
+  );
+}
+
+export function timedOut(at: PartitionName): BarnabasError {
+  return refusal(
+    'REQUEST_TIMED_OUT',
+    `Timed out waiting for the required acks for ${nameOf(at)}. The records may have been written. Retry with an idempotent producer.`,
+    { topic: at.topic, partition: at.partition },
+  );
+}
+
+export function unknownTopicId({ topicId, partition }: { topicId: string; partition: number }): BarnabasError {
+  return refusal(
+    'UNKNOWN_TOPIC_ID',
+    `This broker has no replica of partition ${partition} of topic id ${topicId}. Metadata may still be propagating. Retry the call.`,
+    { topicId, partition },
+  );
+}
+
+export function notReplica(at: PartitionName, brokerId: number): BarnabasError {
+  return refusal(
+    'NOT_LEADER_OR_FOLLOWER',
+    `Broker ${brokerId} is not a replica of ${nameOf(at)} in this leader's metadata, which may still be propagating. Retry the call.`,
+    { topic: at.topic, partition: at.partition, brokerId },
+  );
+}
+
+export function replicaNotReady(at: PartitionName, reason: string): BarnabasError {
+  return refusal('REPLICA_NOT_AVAILABLE', `Cannot replicate ${nameOf(at)} at present: ${reason}. Retry the call.`, {
+    topic: at.topic,
+    partition: at.partition,
+  });
+}
+
+export function replicaTruncates(at: PartitionName): BarnabasError {
+  return refusal(
+    'NOT_LEADER_OR_FOLLOWER',
+    `This replica of ${nameOf(at)} is being reconciled with its leader. Send the request to the leader.`,
+    { topic: at.topic, partition: at.partition },
+  );
+}
+
+export function staleFollower(brokerId: number, brokerEpoch: number, known: number): BarnabasError {
+  return refusal(
+    'STALE_BROKER_EPOCH',
+    `Stale epoch ${brokerEpoch} for broker ${brokerId}; the current epoch is ${known}`,
+    { brokerId, brokerEpoch, known },
+  );
+}
+
+/** Names the broker that leads instead, if there is one. */
+export function notServed(at: LedPartition): BarnabasError {
+  return at.leader === -1 ? noLeader(at) : notLeader(at, at.leader, at.leaderEpoch);
+}
+
+/**
+ * For an entry that was already appended when this broker lost leadership. NOT_LEADER_OR_FOLLOWER would imply that
+ * nothing was written, so a non-idempotent producer would retry and duplicate the batch.
+ */
+export function outcomeUnknown(at: LedPartition): BarnabasError {
+  const { topic, partition, leader, leaderEpoch } = at;
+  const leaderText =
+    leader === -1 ? 'the partition has no leader' : `broker ${leader} is the leader in epoch ${leaderEpoch}`;
+  return refusal(
+    'REQUEST_TIMED_OUT',
+    `This broker lost leadership of ${nameOf(at)} before the write was committed (${leaderText}). The records may have been kept. Retry with an idempotent producer.`,
+    { topic, partition, leader, leaderEpoch },
+  );
+}
+
+/** Like `outcomeUnknown`, but for a replica that was removed. The other replicas may have its records. */
+export function removedOutcomeUnknown(at: PartitionName): BarnabasError {
+  return refusal(
+    'REQUEST_TIMED_OUT',
+    `This broker's replica of ${nameOf(at)} was removed before the write was committed. If the partition still exists, the records may have been kept. Retry with an idempotent producer.`,
+    { topic: at.topic, partition: at.partition },
+  );
+}
+
+/** For followers of an epoch that has ended. */
+export function leaderEpochEnded(at: LedPartition): BarnabasError {
+  return fencedLeaderEpoch(at, -1);
+}
+
+export function offsetNotAvailable(at: PartitionName): BarnabasError {
+  return refusal(
+    'OFFSET_NOT_AVAILABLE',
+    `The new leader of ${nameOf(at)} has not established its high watermark yet. Wait and retry.`,
+    { topic: at.topic, partition: at.partition },
+  );
+}
+
+export function notDeletedEverywhere(at: PartitionName, beforeOffset: number): BarnabasError {
+  return refusal(
+    'REQUEST_TIMED_OUT',
+    `Records of ${nameOf(at)} below offset ${beforeOffset} were deleted on the leader, but not yet on all replicas. Retry the call.`,
+    { topic: at.topic, partition: at.partition, beforeOffset },
+  );
+}
+
+export function offsetNotReplicatedYet(at: PartitionName, offset: number, highWatermark: number): BarnabasError {
+  return refusal(
+    'OFFSET_NOT_AVAILABLE',
+    `Offset ${offset} is beyond the high watermark ${highWatermark} of this replica of ${nameOf(at)}. Read from the leader.`,
+    { topic: at.topic, partition: at.partition, offset, highWatermark },
+  );
+}

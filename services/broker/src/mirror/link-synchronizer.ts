@@ -1,0 +1,264 @@
+/**
+ * The coordinator of one link. It periodically polls the source cluster and synchronizes topics, partition counts,
+ * topic configuration, ACLs, committed offsets and share group state. Every step is idempotent, so it is harmless if
+ * two brokers briefly both act as the coordinator.
+ *
+ * An existing local topic that is not a mirror is skipped, and reported in the link's problems. Mirrors of this
+ * cluster's own topics are not mirrored back. Protocol: docs/protocols/mirroring.md, section 5.
+ */
+import { InvariantError } from '@barnabas/common';
+import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
+import type { Admin, MirrorTopicDescription, TopicDescription } from '@barnabas/client';
+import { isMirror } from '@barnabas/metadata';
+import type { MetadataImage, TopicImage } from '@barnabas/metadata';
+import type { ControllerClient } from '@barnabas/metadata/follower';
+import type { LinkStatus } from '@barnabas/handlers';
+import { BarnabasError, errorFromProto, toBarnabasError, TopicPattern, v1 } from '@barnabas/protocol';
+import { ruleChanges } from './acl-sync.js';
+import { GroupPositions } from './group-positions.js';
+import { SharePositions } from './share-positions.js';
+import type { MirroredTopic, SourceCluster } from './source-cluster.js';
+
+export type MirrorController = Pick<
+  ControllerClient,
+  'createTopics' | 'createPartitions' | 'incrementalAlterConfigs' | 'alterMirrorPartition'
+>;
+
+export interface LinkSynchronizerParts {
+  readonly source: SourceCluster;
+  readonly clusterId: string;
+  readonly image: () => MetadataImage;
+  readonly controller: MirrorController;
+  /** The admin client for the local cluster. */
+  readonly admin: Admin;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly onFault: (fault: Error) => void;
+}
+
+/** Settings that refer to one cluster's brokers, and are therefore not copied. */
+const OWN_SETTINGS = new Set(['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas']);
+const MAX_PROBLEMS = 20;
+
+export class LinkSynchronizer {
+  readonly source: SourceCluster;
+  readonly #parts: LinkSynchronizerParts;
+  readonly #positions: GroupPositions;
+  readonly #shares: SharePositions;
+  #timer: Timer | undefined;
+  #isStopped = false;
+  #problems: readonly string[] = ['The source cluster has not responded yet'];
+  /** Start time of the last refresh that synchronized all committed offsets. */
+  #commitsAsOf: number | undefined;
+
+  constructor(parts: LinkSynchronizerParts) {
+    this.#parts = parts;
+    this.source = parts.source;
+    this.#positions = new GroupPositions(parts.source, parts.admin, parts.image);
+    this.#shares = new SharePositions(parts.source, parts.admin);
+    this.#refresh();
+  }
+
+  get status(): LinkStatus {
+    const asOf = this.#commitsAsOf;
+    const commitsAgeMs = asOf === undefined ? -1 : Math.round(this.#parts.clock.monotonic() - asOf);
+    return { sourceClusterId: this.source.knownClusterId, problems: [...this.#problems], commitsAgeMs };
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #refresh(): void {
+    const { timers, onFault, logger } = this.#parts;
+    const problems: string[] = [];
+    this.#look(problems)
+      .catch((thrown: unknown) => {
+        if (thrown instanceof InvariantError) throw thrown;
+        problems.push(toBarnabasError(thrown).message);
+      })
+      .then(() => {
+        if (this.#isStopped) return;
+        const newProblems = problems.filter((problem) => !this.#problems.includes(problem));
+        if (newProblems.length > 0) {
+          const action = 'see "barnabas mirrors describe"; unaffected topics and groups are still mirrored';
+          logger.warn('Cluster link has problems', { action, link: this.source.link, problems: newProblems });
+        }
+        this.#problems = problems.slice(0, MAX_PROBLEMS);
+        this.#timer = timers.after(this.source.config['refresh.interval.ms'], () => this.#refresh());
+      })
+      .catch((fault: unknown) => onFault(fault as Error));
+  }
+
+  async #look(problems: string[]): Promise<void> {
+    const { source } = this;
+    const { clusterId, clock } = this.#parts;
+    const { config } = source;
+    if ((await source.clusterId()) === clusterId)
+      throw new BarnabasError('INVALID_REQUEST', 'The link points to this cluster itself');
+    const startedAt = clock.monotonic();
+    const isWanted = chosen(config.topics, config['topics.exclude']);
+    const [topics, mirrors] = await Promise.all([source.admin.listTopics(), source.mirrors()]);
+    const wanted = topics.filter(({ name }) => isWanted(name));
+    const remote = new Map(mirrors.topics.map((one) => [one.topicId, one]));
+    // A failure in one step, such as a missing permission, does not block the others.
+    await this.#attempt(problems, () => this.#createMissing(wanted, remote, problems));
+    this.#recordDeleted(topics, problems);
+    await this.#attempt(problems, () => this.#addPartitions(topics, problems));
+    if (config['sync.topic.configs.enabled']) {
+      await this.#attempt(problems, () => this.#syncSettings(topics, problems));
+    }
+    if (config['sync.topic.acls.enabled']) await this.#attempt(problems, () => this.#syncAcls(topics));
+    if (config.groups === '') return;
+    const before = problems.length;
+    for (const positions of [this.#positions, this.#shares]) {
+      await this.#attempt(problems, async () => {
+        const isFollowed = chosen(config.groups, config['groups.exclude']);
+        problems.push(...(await positions.follow(this.#pairs(topics), isFollowed)));
+      });
+    }
+    if (problems.length === before) this.#commitsAsOf = startedAt;
+  }
+
+  async #attempt(problems: string[], work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (thrown) {
+      if (thrown instanceof InvariantError) throw thrown;
+      problems.push(toBarnabasError(thrown).message);
+    }
+  }
+
+  /** Pairs source topics with the current mirrors. A topic may have been promoted while the source was queried. */
+  #pairs(topics: readonly TopicDescription[]): readonly MirroredTopic[] {
+    const byId = new Map(topics.map((topic) => [topic.topicId, topic]));
+    return this.#mirrors().flatMap((mirror) => {
+      const source = byId.get(mirror.mirror?.topicId ?? '');
+      return source === undefined ? [] : [{ source, mirror }];
+    });
+  }
+
+  #mirrors(): readonly TopicImage[] {
+    const { link } = this.source;
+    return [...this.#parts.image().topics.values()].filter((topic) => isMirror(topic) && topic.mirror?.link === link);
+  }
+
+  #recordDeleted(topics: readonly TopicDescription[], problems: string[]): void {
+    const ids = new Set(topics.map(({ topicId }) => topicId));
+    for (const { name, mirror } of this.#mirrors()) {
+      if (mirror === undefined || mirror.topicId === '' || ids.has(mirror.topicId)) continue;
+      problems.push(
+        `Topic ${mirror.topic} was deleted in the source cluster, or is not visible to this link. Its mirror ${name} is no longer updated. Promote or delete it.`,
+      );
+    }
+  }
+
+  async #createMissing(
+    wanted: readonly TopicDescription[],
+    source: ReadonlyMap<string, MirrorTopicDescription>,
+    problems: string[],
+  ): Promise<void> {
+    const { link, config } = this.source;
+    const image = this.#parts.image();
+    const topics: v1.NewTopic[] = [];
+    for (const { name, topicId, partitions } of wanted) {
+      const local = `${config['topic.prefix']}${name}`;
+      const clusters = [...pathOf(source.get(topicId)), this.source.knownClusterId];
+      // The topic's records originate in this cluster, so mirroring it would create a cycle.
+      if (clusters.includes(this.#parts.clusterId)) continue;
+      const existing = image.topics.named(local);
+      if (existing !== undefined) {
+        if (existing.mirror?.link !== link)
+          problems.push(`Topic ${local} already exists in this cluster and is not a mirror of this link`);
+        continue;
+      }
+      const mirror = { link, topic: name, topicId, clusters };
+      topics.push({ name: local, partitions: partitions.length, assignments: [], configs: {}, mirror });
+    }
+    if (topics.length === 0) return;
+    const { results } = await this.#parts.controller.createTopics({ topics, validateOnly: false, timeoutMs: 0 });
+    note(results, problems);
+  }
+
+  async #addPartitions(found: readonly TopicDescription[], problems: string[]): Promise<void> {
+    const topics = this.#pairs(found)
+      .filter(({ source, mirror }) => source.partitions.length > mirror.partitions.length)
+      .map(({ source, mirror }) => ({ name: mirror.name, totalCount: source.partitions.length, assignments: [] }));
+    if (topics.length === 0) return;
+    const { results } = await this.#parts.controller.createPartitions({ topics, validateOnly: false, timeoutMs: 0 });
+    note(results, problems);
+  }
+
+  async #syncSettings(topics: readonly TopicDescription[], problems: string[]): Promise<void> {
+    const requested = this.#pairs(topics).map(({ source: { name } }) => name);
+    if (requested.length === 0) return;
+    const described = await this.source.admin.describeConfigs(
+      requested.map((name) => ({ type: 'topic' as const, name })),
+    );
+    const image = this.#parts.image();
+    const isCopied = chosen('.*', this.source.config['config.properties.exclude']);
+    const resources = this.#pairs(topics).flatMap(({ source, mirror: { name } }) => {
+      const settings = described[requested.indexOf(source.name)];
+      if (settings === undefined) return [];
+      const entries = settings.entries.filter(({ source }) => source === 'DYNAMIC_TOPIC_CONFIG');
+      const wanted = new Map(entries.map(({ key, value }) => [key, value]));
+      const ops = settingChanges(wanted, image.configs.of({ type: 'topic', name })).filter(({ key }) => isCopied(key));
+      return ops.length === 0 ? [] : [{ resource: { type: v1.ConfigResourceType.TOPIC, name }, ops }];
+    });
+    if (resources.length === 0) return;
+    const { results } = await this.#parts.controller.incrementalAlterConfigs({ resources, validateOnly: false });
+    note(
+      results.map(({ resource, error }) => ({ name: resource?.name ?? '', error })),
+      problems,
+    );
+  }
+
+  async #syncAcls(topics: readonly TopicDescription[]): Promise<void> {
+    const { rules } = await this.source.router.callAnyNode((channel, options) =>
+      channel.client(v1.AuthorizationServiceDefinition).describeAcls({}, options),
+    );
+    const ops = ruleChanges(rules, this.#parts.image().configs.of({ type: 'acl', name: '' }), this.#pairs(topics));
+    if (ops.length === 0) return;
+    const resources = [{ resource: { type: v1.ConfigResourceType.ACL, name: '' }, ops }];
+    const { results } = await this.#parts.controller.incrementalAlterConfigs({ resources, validateOnly: false });
+    const error = results[0]?.error;
+    if (error !== undefined) throw errorFromProto(error);
+  }
+}
+
+/** Matches names that fit `include` but not `exclude`. An empty pattern matches nothing. */
+function chosen(include: string, exclude: string): (name: string) => boolean {
+  const wanted = new TopicPattern(include);
+  const unwanted = exclude === '' ? undefined : new TopicPattern(exclude);
+  return (name) => wanted.matches(name) && unwanted?.matches(name) !== true;
+}
+
+/** The clusters through which a topic's records have been mirrored. Empty for a promoted mirror, which has its own. */
+function pathOf(mirror: MirrorTopicDescription | undefined): readonly string[] {
+  return mirror === undefined || mirror.state === 'promoted' ? [] : mirror.clusters;
+}
+
+function settingChanges(wanted: ReadonlyMap<string, string>, set: ReadonlyMap<string, string>): v1.AlterConfigOp[] {
+  const keys = [...new Set([...wanted.keys(), ...set.keys()])].filter((key) => !OWN_SETTINGS.has(key));
+  return keys.flatMap((key) => {
+    const value = wanted.get(key);
+    if (value === set.get(key)) return [];
+    return [
+      { key, value: value ?? '', type: value === undefined ? v1.AlterConfigOpType.DELETE : v1.AlterConfigOpType.SET },
+    ];
+  });
+}
+
+function note(
+  results: readonly { readonly name: string; readonly error?: v1.Error | undefined }[],
+  problems: string[],
+): void {
+  for (const { name, error } of results) {
+    if (error === undefined) continue;
+    const rejection = errorFromProto(error);
+    // Another broker has created the topic in the meantime.
+    if (rejection.errorName !== 'TOPIC_ALREADY_EXISTS') problems.push(`${name}: ${rejection.message}`);
+  }
+}

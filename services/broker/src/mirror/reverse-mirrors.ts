@@ -1,0 +1,30 @@
+/**
+ * Failback: checks that a topic in the other cluster is the promoted mirror of a local one, which can then follow it.
+ * Pure.
+ */
+import type { MirrorTopicDescription } from '@barnabas/client';
+import { BarnabasError } from '@barnabas/protocol';
+
+/** The local topic. */
+interface OwnTopic {
+  readonly topic: string;
+  readonly topicId: string;
+}
+
+/**
+ * Throws INVALID_REQUEST unless `source` is the promoted mirror. `source` is the other cluster's topic of that name, if
+ * it is or was a mirror.
+ */
+export function promotedMirrorOf(
+  source: MirrorTopicDescription | undefined,
+  { topic, topicId }: OwnTopic,
+): MirrorTopicDescription {
+  if (source === undefined || source.sourceTopicId !== topicId) {
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `The topic in the other cluster was never a mirror of ${topic}. Delete ${topic} in this cluster to copy that topic from the beginning.`,
+    );
+  }
+  if (source.state === 'promoted') return source;
+  throw new BarnabasError('INVALID_REQUEST', `The mirror of ${topic} in the other cluster must be promoted first`);
+}

@@ -1,0 +1,25 @@
+/** Broker states in a metadata image, as used by leader election and replica placement. */
+import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
+
+/** Whether the broker is serving (neither fenced nor in controlled shutdown), so it may lead and join an ISR. */
+export function serves(broker: BrokerImage | undefined): boolean {
+  return broker !== undefined && !broker.fenced && !broker.inControlledShutdown;
+}
+
+/** Whether the broker is unfenced. One in controlled shutdown may keep its current roles but gets no new ones. */
+export function isUp(broker: BrokerImage | undefined): boolean {
+  return broker !== undefined && !broker.fenced;
+}
+
+/** The same predicates, precomputed for repeated lookups in one image. */
+export interface BrokerStates {
+  serves(broker: number): boolean;
+  isUp(broker: number): boolean;
+}
+
+export function brokerStatesOf(image: MetadataImage): BrokerStates {
+  const up = [...image.brokers.values()].filter(isUp);
+  const upIds = new Set(up.map(({ id }) => id));
+  const serving = new Set(up.filter(serves).map(({ id }) => id));
+  return { serves: (id) => serving.has(id), isUp: (id) => upIds.has(id) };
+}
