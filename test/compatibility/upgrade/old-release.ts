@@ -24,7 +24,8 @@ export function oldRelease(folder = path.join(repository, '.cache', 'upgrade', C
     const run = (command: string, args: readonly string[], cwd: string) => execFileSync(command, args, { cwd });
     run('git', ['worktree', 'prune'], repository);
     run('git', ['worktree', 'add', '--detach', folder, COMMIT], repository);
-    run('npm', ['ci', '--no-audit', '--no-fund'], folder);
+    // The compiler and Node's types come from this clone, and the native modules are prebuilt.
+    run('npm', ['ci', '--omit=dev', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'], folder);
     const compiler = path.join(repository, 'node_modules/@typescript/native/bin/tsc');
     run(process.execPath, [compiler, '-b', '--noCheck', 'packages/cli'], folder);
   }
