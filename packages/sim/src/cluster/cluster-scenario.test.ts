@@ -6,16 +6,18 @@ jest.setTimeout(300_000);
 
 testScenario(clusterScenario, {
   caughtAt: {
+    'ignore-full-disks': 4,
+    'ignore-sequences': 2,
     'count-shrinks-at-once': 2,
     'truncate-to-high-watermark': 1,
     'trust-older-disks': 3,
     'never-refill-controllers': 4,
-    'out-of-files-is-final': 15,
+    'out-of-files-is-final': 20,
     'unclassified-read-errors': 7,
-    'acknowledge-before-fsync': 22,
-    'follower-acknowledges-on-append': 43,
-    'ignore-broker-epochs': 41,
-    'ignore-pending-admissions': 17,
+    'acknowledge-before-fsync': 1,
+    'follower-acknowledges-on-append': 26,
+    'ignore-broker-epochs': 14,
+    'ignore-pending-admissions': 7,
   },
   rare: [
     'admit-by-the-watermark-alone',

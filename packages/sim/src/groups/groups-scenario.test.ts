@@ -7,8 +7,8 @@ jest.setTimeout(300_000);
 testScenario(groupsScenario, {
   caughtAt: {
     'answer-after-losing-the-lead': 7,
-    'assign-before-revoked': 37,
-    'every-commit-rewinds': 6,
+    'assign-before-revoked': 11,
+    'every-commit-rewinds': 4,
     'late-rewinds': 19,
     'ignore-incarnations': 7,
     'static-without-fencing': 4,

@@ -6,11 +6,11 @@ jest.setTimeout(300_000);
 
 testScenario(transactionsScenario, {
   caughtAt: {
-    'late-in-next': 16,
-    'judge-retries': 4,
-    'forget-sequences': 4,
-    'late-behind-others': 32,
+    'late-in-next': 20,
+    'judge-retries': 8,
+    'forget-sequences': 8,
+    'late-behind-others': 8,
     'forget-direct': 3,
-    'take-old-epochs': 30,
+    'take-old-epochs': 14,
   },
 });
