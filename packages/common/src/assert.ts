@@ -3,7 +3,7 @@
  * on. A role that throws an InvariantError resigns, logs the error and exits the process with a non-zero status.
  */
 
-/** Facts that explain a failure; every value must be printable as JSON. */
+/** Details that explain a failure. Every value must be serializable as JSON. */
 export type Facts = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 export class InvariantError extends Error {
@@ -16,12 +16,12 @@ export class InvariantError extends Error {
   }
 }
 
-/** Throws an InvariantError when `condition` is false. `message` says what must hold. */
+/** Throws an InvariantError if `condition` is false. `message` states the invariant. */
 export function assert(condition: boolean, message: string, facts?: Facts): asserts condition {
   if (!condition) throw new InvariantError(message, facts);
 }
 
-/** The value, which must be present; for map look-ups whose key is known to be there. */
+/** Asserts that the value is not null or undefined and returns it. For map lookups whose key is known to exist. */
 export function present<T>(value: T | undefined | null, what: string, facts?: Facts): T {
   if (value === undefined || value === null) throw new InvariantError(`${what} must be present`, facts);
   return value;

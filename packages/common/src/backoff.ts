@@ -6,10 +6,10 @@ export interface BackoffLimits {
   readonly maxMs: number;
 }
 
-/** Far beyond all bounds, and still a number. */
+/** Enough to exceed any limit while keeping the result finite. */
 const MOST_DOUBLINGS = 30;
 
-/** The pause after so many failures in a row, from 1: twice as long each time, up to a bound. */
+/** Returns the delay after `failures` consecutive failures (1 or more). It doubles each time, up to `maxMs`. */
 export function growingPauseMs({ minMs, maxMs }: BackoffLimits, failures: number): number {
   return Math.min(maxMs, minMs * 2 ** Math.min(failures - 1, MOST_DOUBLINGS));
 }
@@ -24,15 +24,16 @@ export class Backoff {
     private readonly random: Pick<Random, 'float'>,
   ) {}
 
-  /** The next waiting time: doubled each time, minus up to half at random. */
+  /** Returns the next delay, which doubles each time and is reduced by a random jitter of up to half. */
   next(): number {
     this.#failures++;
     return growingPauseMs(this.limits, this.#failures) * (1 - this.random.float() / 2);
   }
 
   /**
-   * The waiting time after something has ended that seemed to work. Only what has worked for longer than the longest
-   * pause begins anew: of two clients that throw each other out, each works while the other one waits.
+   * Returns the delay after an apparently successful attempt has ended. The backoff resets only if the attempt lasted
+   * longer than the maximum delay, because two clients that keep evicting each other each succeed while the other
+   * waits.
    */
   afterEnd(nowMs: number): number {
     if (nowMs - this.#resumedMs > this.limits.maxMs) this.reset();

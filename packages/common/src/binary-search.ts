@@ -1,8 +1,8 @@
 /** Binary search in sorted lists. */
 
 /**
- * The index of the first item that `isBefore` does not hold for, or the length where it holds for all. It must hold for the
- * first items, from the index `from` on, and for no later ones.
+ * Returns the index of the first item for which `isBefore` is false, or the length if there is no such item. From index
+ * `from` on, all items for which it is true must precede all others.
  */
 export function firstNotBefore<T>(items: readonly T[], isBefore: (item: T) => boolean, from = 0): number {
   let low = from;

@@ -10,7 +10,7 @@ export class EventQueue {
   #running: Promise<void> | undefined;
   #closed = false;
 
-  /** Jobs waiting, without the one that is running. */
+  /** The number of waiting jobs, excluding the running one. */
   get length(): number {
     return this.#jobs.length;
   }

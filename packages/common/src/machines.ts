@@ -4,15 +4,15 @@
 
 export interface BrokerPlace {
   readonly id: number;
-  /** Empty if it has none. */
+  /** Empty if the broker has no rack. */
   readonly rack: string;
-  /** barnabas.machine; absent or empty if the broker has not said. */
+  /** barnabas.machine. Absent or empty if the broker has not reported it. */
   readonly machine?: string | undefined;
 }
 
 /**
- * The same text for two brokers where they share a machine. A machine is in one rack, so equal names in different racks
- * are different machines. A broker that has not named its machine counts as alone on it.
+ * Returns a key that is equal for brokers on the same machine. A machine belongs to one rack, so the same name in
+ * different racks means different machines. A broker without a machine name is assumed to have a machine of its own.
  */
 export function machineOf({ id, rack, machine = '' }: BrokerPlace): string {
   return machine === '' ? `broker ${id}` : `${rack}\n${machine}`;

@@ -28,14 +28,14 @@ export interface MetricOptions {
 }
 
 export interface Metrics {
-  /** Asking twice for one name returns the same metric, so that roles in one process can share it. */
+  /** Returns the same metric for the same name, so that roles in one process can share it. */
   counter(options: MetricOptions): Counter;
   gauge(options: MetricOptions): Gauge;
   /** A gauge read at scrape time. */
   sampled(options: MetricOptions, read: () => number): void;
   /**
-   * A gauge for each set of labels that `read` gives at scrape time; sets that it leaves out are gone. Give a
-   * bounded number. Optional, since implementations from before it have none.
+   * A gauge with one series per label set that `read` returns at scrape time. Omitted sets are removed. The number of
+   * sets must be bounded. Optional, because older implementations lack it.
    */
   sampledEach?(options: MetricOptions, read: () => Iterable<Sample>): void;
   histogram(options: MetricOptions & { readonly buckets: readonly number[] }): Histogram;

@@ -18,12 +18,12 @@ export class Purgatory<T extends Deadlined> {
   readonly #buckets = new Map<number, Set<T>>();
   #size = 0;
 
-  /** Entries waiting. Kafka's PurgatorySize. */
+  /** The number of waiting entries (Kafka's PurgatorySize). */
   get size(): number {
     return this.#size;
   }
 
-  /** Adding an entry that is there already does nothing. */
+  /** Adding an entry that is already present has no effect. */
   add(entry: T): void {
     const bucket = bucketOf(entry.deadline);
     const waiting = this.#buckets.get(bucket);
@@ -43,7 +43,7 @@ export class Purgatory<T extends Deadlined> {
     return true;
   }
 
-  /** Takes out what is due at `now`, in order of deadline. */
+  /** Removes and returns the entries that have expired at `now`, in deadline order. */
   expire(now: number): T[] {
     const due: T[] = [];
     for (const [bucket, waiting] of this.#buckets) {
@@ -55,7 +55,7 @@ export class Purgatory<T extends Deadlined> {
     return due.sort((a, b) => a.deadline - b.deadline);
   }
 
-  /** When to call expire next; undefined when nothing waits. */
+  /** The time at which to call expire next, or undefined if no entries are waiting. */
   nextDeadline(): number | undefined {
     if (this.#buckets.size === 0) return undefined;
     let first = Infinity;

@@ -25,7 +25,7 @@ export class SeededRandom implements Random {
   }
 }
 
-/** The generator begins with nearly equal numbers for neighbouring seeds; murmur3's finalizer sets them apart. */
+/** Adjacent seeds make the generator start with nearly equal numbers, so the seed is mixed with murmur3's finalizer. */
 function scrambled(seed: number): number {
   let bits = seed | 0;
   bits = Math.imul(bits ^ (bits >>> 16), 0x85eb_ca6b);

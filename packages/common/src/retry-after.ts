@@ -12,6 +12,6 @@ export function retryAfterMs(value: string | null, nowMs: number): number {
   return Number.isFinite(delayMs) ? Math.min(MOST_DELAY_MS, Math.max(0, delayMs)) : 0;
 }
 
-/** Dates are in UTC, though the oldest of the forms does not say so. */
+/** HTTP dates are in UTC, although the oldest format does not specify a zone. */
 const timeOf = (text: string): number =>
   /^[a-z]/i.test(text) ? Date.parse(/GMT$/i.test(text) ? text : `${text} GMT`) : NaN;

@@ -1,19 +1,19 @@
 /** The time interface. Production code uses the system clock, while tests and the simulator use a virtual one. */
 
 export interface Clock {
-  /** Milliseconds since the Unix epoch; may jump. For timestamps that people and records see. */
+  /** Milliseconds since the Unix epoch, which may jump. For timestamps that are displayed or stored in records. */
   now(): number;
-  /** Milliseconds from an arbitrary origin; never goes back. For time-outs and durations. */
+  /** Milliseconds from an arbitrary origin, which never decrease. For timeouts and durations. */
   monotonic(): number;
 }
 
 export interface Timer {
-  /** Cancelling a timer that has fired, or twice, does nothing. */
+  /** Has no effect if the timer has already fired or been cancelled. */
   cancel(): void;
 }
 
 export interface Timers {
-  /** Runs `callback` once after at least `delayMs` (0 or more). A pending timer keeps no process alive. */
+  /** Runs `callback` once after at least `delayMs` (0 or more). A pending timer does not keep the process alive. */
   after(delayMs: number, callback: () => void): Timer;
   /** Runs `callback` after the I/O events that are ready now. Use it through `atEndOfTurn`. */
   afterIo?(callback: () => void): void;
@@ -28,7 +28,7 @@ export function atEndOfTurn(timers: Timers, callback: () => void): void {
   else timers.afterIo(callback);
 }
 
-/** A clock and timers that move only when told to. Due timers run in order of deadline, then of creation. */
+/** A clock and timers that advance only on request. Due timers run in order of deadline, then of creation. */
 export class VirtualTime implements Clock, Timers {
   #elapsed = 0;
   #sequence = 0;
@@ -62,7 +62,7 @@ export class VirtualTime implements Clock, Timers {
     return this.#pending[0]?.deadline;
   }
 
-  /** Moves time forward and runs what falls due on the way, including timers set meanwhile. */
+  /** Advances the time and runs the timers that become due, including those that their callbacks set. */
   advance(byMs: number): void {
     const target = this.#elapsed + byMs;
     for (let next = this.#pending[0]; next !== undefined && next.deadline <= target; next = this.#pending[0]) {

@@ -18,16 +18,16 @@ export interface SpanOptions {
 }
 
 export interface Span {
-  /** For those who work on this span's behalf. */
+  /** The context to propagate to child spans. */
   readonly traceparent: string;
-  /** A part of it that is over, between two readings of the monotonic clock. */
+  /** Records a completed child span, between two readings of the monotonic clock. */
   part(name: string, fromMs: number, toMs: number): void;
-  /** Once. With an error's name, where it failed. */
+  /** Ends the span. Call it once, with the error name if the operation failed. */
   end(error?: string): void;
 }
 
 export interface Tracer {
-  /** Undefined where this trace is not recorded. */
+  /** Starts a span, or returns undefined if the trace is not sampled. */
   begin(options: SpanOptions): Span | undefined;
 }
 
@@ -41,7 +41,7 @@ export interface TraceContext {
 
 const FORM = /^(?!ff)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(?=-|$)/;
 
-/** As W3C's Trace Context has it; undefined for any other text. */
+/** Parses a W3C Trace Context header. Returns undefined if it is malformed. */
 export function parseTraceparent(text: string): TraceContext | undefined {
   const [, traceId, spanId, flags] = FORM.exec(text) ?? [];
   if (traceId === undefined || spanId === undefined || flags === undefined) return undefined;

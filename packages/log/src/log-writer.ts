@@ -1,12 +1,12 @@
 /**
- * Takes planned appends to disk, in order. While a write is on its way the next appends gather into one; synced writes
- * to files go two at a time, since a disk syncs two in little more time than one. Owns the flush policy and the numbers
- * that say how far the disk is.
+ * Writes planned appends to disk in order. Appends that arrive while a write is in flight are coalesced into the next
+ * write. Up to two synced writes to value files run concurrently, because a disk syncs two in little more time than
+ * one. This module owns the flush policy and the offsets that track the disk's progress.
  *
  * Invariants (L3 to L5 of docs/protocols/partition-log.md):
- *   recoveryPoint <= stableEndOffset <= the end of what was enqueued;
- *   `stable` of an append resolves after the write, and after the sync where the policy asks for one;
- *   a write is told as done once those before it are: recovery cuts off what lies behind a lost one;
+ *   recoveryPoint <= stableEndOffset <= the end offset of the enqueued appends;
+ *   an append's `stable` resolves after the write, and after the sync if the policy requires one;
+ *   writes are reported complete in order, because recovery truncates everything after a lost write;
  *   a segment end is written only when everything before it is synced;
  *   after a failure nothing more is written.
  */
@@ -28,9 +28,9 @@ interface Group {
   bytes: number;
   records: number;
   endOffset: number;
-  /** Its write, once begun. */
+  /** The write operation, once it has started. */
   write: Promise<void> | undefined;
-  /** When the write began, in monotonic time. */
+  /** The monotonic time at which the write started. */
   beganMs: number;
 }
 
@@ -54,20 +54,21 @@ export interface LogWriterOptions {
   readonly maxUnstableBytes: number;
   readonly policy: () => FlushPolicy;
   /**
-   * Whether a write of so many bytes goes to a file of its own. Others go one at a time: their keys tell recovery that all
-   * before them was synced (`batchAfterSync`), which a write beside another cannot say. Files tell it themselves.
+   * Whether a write of this size goes to a value file. Other writes run one at a time, because their keys indicate to
+   * recovery that all earlier data was synced (`batchAfterSync`), which a concurrent write cannot guarantee. Value
+   * files record their synced position themselves.
    */
   readonly usesValueFile: (bytes: number) => boolean;
-  /** The disk has everything below the offset: not necessarily synced. */
+  /** Called when everything below the offset has been written, though not necessarily synced. */
   readonly onWritten: (endOffset: number) => void;
-  /** Called once; what it returns rejects everything that waits. */
+  /** Called once. All pending operations are rejected with the returned error. */
   readonly onFailure: (error: unknown) => Error;
 }
 
 export class LogWriter {
   readonly #queue: Group[] = [];
   #writing: Group | undefined;
-  /** Begun beside `#writing`, and the next to be told as done. */
+  /** The write that runs concurrently with `#writing`. It is the next to be reported complete. */
   #overlapping: Group | undefined;
   #stableEndOffset: number;
   #recoveryPoint: number;
@@ -79,7 +80,7 @@ export class LogWriter {
   #flushes: Flush[] = [];
   #drained: Deferred<void> | undefined;
   #failure: Error | undefined;
-  /** A truncation or another change by whileIdle() is under way: no write starts. */
+  /** Set while whileIdle() runs a truncation or another change. No write may start. */
   #isHeld = false;
 
   constructor(
@@ -106,7 +107,7 @@ export class LogWriter {
     return this.#unstableBytes > this.options.maxUnstableBytes;
   }
 
-  /** `segmentEnd` goes in front of the batches, which begin a new segment; either may be absent. */
+  /** Writes `segmentEnd` before the batches, which then start a new segment. Either may be absent. */
   enqueue(baseOffset: number, segmentEnd: Buffer | undefined, batches: readonly PlannedBatch[]): Promise<void> {
     if (this.#failure !== undefined) return suppressUnhandled(Promise.reject(this.#failure));
     let group = this.#queue.at(-1);
@@ -123,7 +124,7 @@ export class LogWriter {
       });
       group.batches.push(batch);
       group.bytes += batch.bytes.length;
-      // One without records (compaction leaves such, and followers fetch them) is to be synced like any other.
+      // An empty batch, which compaction can leave and followers then fetch, must be synced like any other.
       group.records += Math.max(1, batch.header.recordCount);
       group.endOffset = batch.header.lastOffset + 1;
       this.#unstableBytes += batch.bytes.length;
@@ -152,14 +153,14 @@ export class LogWriter {
     return this.#flushTo(this.#last?.endOffset ?? this.#stableEndOffset);
   }
 
-  /** Resolves when nothing is on its way; never rejects. */
+  /** Resolves when no write is in flight. Never rejects. */
   async whenIdle(): Promise<void> {
     while (this.#running !== undefined) await this.#running;
   }
 
   /**
-   * Runs `change` while nothing is on its way; what falls due meanwhile, a flush by time above all, waits.
-   * `change` resolves to where the log ends then, and the disk has all of it.
+   * Runs `change` while no write is in flight. Work that becomes due in the meantime, such as a timed flush, is
+   * deferred. `change` resolves to the new log end offset, and everything below it must be on disk.
    */
   async whileIdle(change: () => Promise<number>): Promise<void> {
     await this.whenIdle();
@@ -177,7 +178,7 @@ export class LogWriter {
     return this.#queue.at(-1) ?? this.#overlapping ?? this.#writing;
   }
 
-  /** Rejects everything that waits, now and later. */
+  /** Rejects all pending and future operations. */
   stop(error: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
@@ -194,7 +195,7 @@ export class LogWriter {
     this.#unsyncedRecords = 0;
     this.#stableEndOffset = endOffset;
     this.#recoveryPoint = endOffset;
-    // What was to be synced is, or is no more.
+    // The data that these flushes were waiting for has been either synced or removed.
     for (const flush of this.#flushes.splice(0)) flush.done.resolve();
   }
 
@@ -215,11 +216,11 @@ export class LogWriter {
   }
 
   async #run(): Promise<void> {
-    // Appends of the same turn of the event loop gather before the first write.
+    // Lets appends from the same event loop iteration accumulate before the first write.
     await Promise.resolve();
     try {
       while (this.#failure === undefined) {
-        // Before the next write, or steady appends would put a due flush off for ever.
+        // Flush before the next write. Otherwise a steady stream of appends would postpone a due flush indefinitely.
         if (this.#flushes.some((flush) => flush.endOffset <= this.#stableEndOffset)) await this.#flushDue();
         const group = this.#overlapping ?? this.#queue.shift();
         this.#overlapping = undefined;
@@ -241,18 +242,18 @@ export class LogWriter {
       this.#writing = undefined;
       this.stop(failure);
     }
-    // Stopped, maybe between two writes: nothing is on its way once this ends.
+    // The writer may have stopped between two overlapping writes. No write may be in flight when this returns.
     if (this.#overlapping !== undefined) await this.#overlapping.write?.catch(() => undefined);
     this.#overlapping = undefined;
     this.#running = undefined;
   }
 
-  /** A segment end alone closes a log or takes the place of deleted batches: nothing may outlast it. */
+  /** A write with only a segment end is always synced, because it closes a log or replaces deleted batches. */
   #isSynced({ batches, records }: Group): boolean {
     return batches.length === 0 || this.#unsyncedRecords + records >= this.options.policy().flushMessages;
   }
 
-  /** Begins the next write, unless it is to wait for the one that is on its way. */
+  /** Starts the next write, unless it must wait for the one in flight. */
   #writeOverlapping(): void {
     const [next] = this.#queue;
     const writing = this.#writing;
@@ -264,7 +265,7 @@ export class LogWriter {
     this.#queue.shift();
     this.#overlapping = next;
     next.write = this.#store(next, true);
-    // Its turn to be awaited comes.
+    // #run awaits this write later.
     next.write.catch(() => undefined);
   }
 
@@ -354,7 +355,7 @@ function newGroup(baseOffset: number, segmentEnd: Buffer | undefined): Group {
   };
 }
 
-/** Keeps a rejection that no caller awaits from ending the process: the log's state tells of the failure too. */
+/** Prevents an unhandled rejection from terminating the process. The log's state also reports the failure. */
 function suppressUnhandled(promise: Promise<void>): Promise<void> {
   promise.catch(() => undefined);
   return promise;

@@ -1,16 +1,16 @@
 /**
- * The newest batches of all logs in memory, so that consumers near the end read no disk.
+ * Caches the newest batches of all logs in memory, so that consumers near the log end need no disk reads.
  *
- * Owns: which batches are kept, with one cap in bytes for the whole broker. A batch that is not on
- * disk yet is never dropped: it is nowhere else. Such batches may exceed the cap; back-pressure
- * bounds them. Batches read from here were checked when they came and are not checked again.
+ * One size limit applies to the whole broker. A batch that is not yet on disk is never evicted, because the cache holds
+ * its only copy. Such batches may exceed the limit, and are bounded by backpressure instead. Batches are validated on
+ * arrival, and not again when they are read from the cache.
  *
- * Large batches that are on disk have a lower cap. The operating system has their file in its cache, and they come so fast
- * that buffers which are kept for longer outlive V8's young generation: it then collects the whole heap after each 64 MiB,
- * for a fifth of a broker's processor time.
+ * Large batches that are on disk have a lower limit. They are already in the operating system's page cache, and they
+ * arrive so fast that buffers retained any longer outlive V8's young generation. V8 then runs a full collection after
+ * every 64 MiB, which costs a fifth of a broker's CPU time.
  *
- * Invariants: a log's batches here are contiguous and end at its log end (or there are none);
- * `bytes` is the sum of their sizes.
+ * Invariants: a log's cached batches, if any, are contiguous and end at its log end offset, and `bytes` is the sum of
+ * their sizes.
  */
 import { assert, firstNotBefore } from '@barnabas/common';
 import type { PlannedBatch } from './append-plan.js';
@@ -21,15 +21,15 @@ const MAX_LARGE_BYTES = 4 * 1024 * 1024;
 
 interface CachedBatch extends PlannedBatch {
   readonly tail: LogTail;
-  /** Its place in the order in which batches were written; -1: it is not on disk. */
+  /** The batch's position in write order, or -1 if it is not yet on disk. */
   number: number;
   older: CachedBatch | undefined;
   newer: CachedBatch | undefined;
 }
 
 /**
- * Batches that are on disk, oldest first over all logs. A linked list and no Set: the tables that a Set has outgrown keep
- * their entries alive until the whole heap is collected.
+ * Batches that are on disk, oldest first across all logs. This is a linked list instead of a Set, because the hash
+ * tables that a Set has outgrown keep their entries alive until the next full garbage collection.
  */
 class WrittenBatches {
   oldest: CachedBatch | undefined;
@@ -67,7 +67,7 @@ export class TailCache {
     return this.#bytes;
   }
 
-  /** A tail for one log; forget() it when the log goes. */
+  /** Creates the tail of one log. Call its forget() when the log is discarded. */
   newTail(): LogTail {
     return new LogTail({
       added: (batch) => {
@@ -111,13 +111,13 @@ interface CacheEvents {
 /** One log's part of the cache. */
 export class LogTail {
   readonly #batches: (CachedBatch | undefined)[] = [];
-  /** Slots before this index are empty; the array is cut when they are many. */
+  /** Slots before this index are empty. They are removed once they make up more than half of the array. */
   #first = 0;
   #writtenEndOffset = 0;
 
   constructor(private readonly cache: CacheEvents) {}
 
-  /** Where the cached batches begin; undefined when there are none. */
+  /** The base offset of the first cached batch, or undefined if nothing is cached. */
   get startOffset(): number | undefined {
     return this.#batches[this.#first]?.header.baseOffset;
   }
@@ -150,7 +150,7 @@ export class LogTail {
     this.cache.trim();
   }
 
-  /** Undefined when the offset is not cached: it is on disk, or nowhere. */
+  /** Returns undefined if the offset is not cached, in which case it is either on disk or does not exist. */
   read({ offset, maxBytes, maxOffset, minOneBatch }: ReadRequest): ReadResult | undefined {
     const start = this.startOffset;
     if (start === undefined || offset < start) return undefined;
@@ -182,7 +182,7 @@ export class LogTail {
     }
   }
 
-  /** Drops what lies below the offset and is on disk: other batches stand there now. */
+  /** Evicts batches below the offset that are on disk, because other batches have replaced them there. */
   evictBelow(offset: number): void {
     const last = this.#batches[this.#indexOf(Math.min(offset, this.#writtenEndOffset)) - 1];
     if (last !== undefined) this.dropThrough(last);
@@ -195,7 +195,7 @@ export class LogTail {
     this.#writtenEndOffset = 0;
   }
 
-  /** The index of the batch that holds the offset, or of the first behind it. */
+  /** Returns the index of the batch that contains the offset, or else of the first batch after it. */
   #indexOf(offset: number): number {
     return firstNotBefore(this.#batches, (batch) => (batch?.header.lastOffset ?? -1) < offset, this.#first);
   }

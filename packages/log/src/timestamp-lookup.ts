@@ -9,7 +9,7 @@ import { searchFrom } from './segments.js';
 import type { SegmentSummary, TimeIndexEntry } from './segments.js';
 import type { ReadRequest, ReadResult, TimestampAndOffset } from './types.js';
 
-/** What a lookup needs of the log. */
+/** The parts of a log that a lookup uses. */
 export interface LookupSource {
   readonly logStartOffset: number;
   /** All segments, the active one last. */

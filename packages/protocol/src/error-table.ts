@@ -228,8 +228,8 @@ export const ERRORS = Object.freeze({
   ...group('slow-down', 'retriable', 'RESOURCE_EXHAUSTED', {
     THROTTLING_QUOTA_EXCEEDED: [89, 'a quota has been exceeded'],
   }),
-  // Another replica may lead by the time of a retry, so a writer may try again within its deadline;
-  // a person must look all the same.
+  // Another replica may be the leader by the time of a retry, so a writer may retry within its deadline. An operator
+  // must still investigate.
   ...group('report', 'retriable', 'DATA_LOSS', {
     KAFKA_STORAGE_ERROR: [56, 'the disk failed, or a stored batch fails its CRC'],
   }),

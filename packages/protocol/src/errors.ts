@@ -86,7 +86,7 @@ export interface ErrorMessage {
   retriable?: boolean | undefined;
 }
 
-/** A server of an earlier version says no more than the code and its text. */
+/** Older servers send only the code and the message. */
 type ReceivedError = Readonly<Pick<ErrorMessage, 'code' | 'message'> & Partial<ErrorMessage>>;
 
 /** A partition's current leader, as reported in the error for a rejected request (KIP-951). */
@@ -142,8 +142,8 @@ export function conflictOf({ errorName, facts }: BarnabasError): AppendConflict 
 }
 
 /**
- * REQUEST_TIMED_OUT: of a leader that has lost the lead while it waited for others. NOT_COORDINATOR: who
- * leads the group's partition of __consumer_offsets.
+ * Errors that may identify a leader. REQUEST_TIMED_OUT does if the broker lost leadership while waiting for other
+ * replicas. NOT_COORDINATOR identifies the leader of the group's __consumer_offsets partition.
  */
 const NAMES_A_LEADER: ReadonlySet<ErrorName> = new Set([
   'NOT_LEADER_OR_FOLLOWER',

@@ -62,7 +62,7 @@ export function numberOfFloat(float: number): number {
   return Number(float.toPrecision(9));
 }
 
-/** The same text for the same number: 1.50 and 15e-1 are 15e-1. Undefined for what is no number. */
+/** Returns a number's canonical form: both 1.50 and 15e-1 give 15e-1. Returns undefined if the text is not a number. */
 function digitsOf(text: string): string | undefined {
   const [, sign = '', whole = '', part = '', exponent = '0'] =
     /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d+))?$/i.exec(text) ?? [];

@@ -11,7 +11,7 @@ const NO_UUID = Buffer.alloc(UUID_BYTES);
 const MAX_VARINT_BYTES = 5;
 const NOTHING = Buffer.alloc(0);
 
-/** Shorter bytes are copied; a message refers to longer ones, which must not change until it is sent. */
+/** Byte arrays up to this size are copied. Larger ones are referenced, and must not change until they are sent. */
 const COPIED_BYTES = 256;
 const [FIRST_CHUNK_BYTES, MAX_CHUNK_BYTES] = [256, 65_536];
 const TWO_TO_32 = 2 ** 32;
@@ -19,7 +19,7 @@ const TWO_TO_32 = 2 ** 32;
 export class KafkaWriter {
   readonly #pieces: Buffer[] = [];
   #isFlexible = false;
-  /** From `#start` to `#at` it is written, and no piece yet. */
+  /** The current chunk. The range from `#start` to `#at` has been written but not yet added to `#pieces`. */
   #chunk = NOTHING;
   #start = 0;
   #at = 0;
@@ -92,7 +92,7 @@ export class KafkaWriter {
     return this.unsigned(length + 1).#text(value, length);
   }
 
-  /** In the form of versions that are not flexible, whichever this message has. */
+  /** Writes a non-compact string, whether or not the message version is flexible. */
   private plainString(value: string): this {
     const length = Buffer.byteLength(value);
     return this.int16(length).#text(value, length);
@@ -155,7 +155,7 @@ export class KafkaWriter {
     return pieces.length === 1 ? (pieces[0] ?? NOTHING) : Buffer.concat(pieces);
   }
 
-  /** What is written, in order: long bytes are not copied. */
+  /** Returns the written buffers in order. Large byte arrays are not copied. */
   private pieces(): readonly Buffer[] {
     this.#close();
     return this.#pieces;
@@ -171,13 +171,13 @@ export class KafkaWriter {
     return this;
   }
 
-  /** What is written of the chunk is a piece. */
+  /** Adds the written part of the current chunk to `#pieces`. */
   #close(): void {
     if (this.#at > this.#start) this.#pieces.push(this.#chunk.subarray(this.#start, this.#at));
     this.#start = this.#at;
   }
 
-  /** The chunk, with so much room behind `#at`. */
+  /** Returns a chunk with at least `size` free bytes after `#at`. */
   #room(size: number): Buffer {
     if (this.#chunk.length - this.#at >= size) return this.#chunk;
     this.#close();
@@ -300,12 +300,12 @@ export class KafkaReader {
   }
 
   #items<T>(length: number, read: () => T): T[] {
-    // Each has a byte at least: a wrong length must not cost memory.
+    // Each item takes at least one byte. This check keeps a corrupt length from causing a large allocation.
     if (length > this.buffer.length - this.#at) throw corrupt('an array is longer than its message');
     return Array.from({ length: Math.max(0, length) }, read);
   }
 
-  /** Of so many bytes. */
+  /** Reads a string of `length` bytes. */
   private text(length: number): string {
     const at = this.#take(length);
     return this.buffer.toString('utf8', at, at + length);
@@ -323,7 +323,8 @@ function corrupt(why: string): BarnabasError {
   return new BarnabasError('CORRUPT_MESSAGE', `Cannot decode a Kafka protocol message: ${why}`);
 }
 
-// Programs may have readers and writers of their own, which lack what came later: so that is no part of the classes' face.
+// Applications may implement their own readers and writers, which lack methods added later. Those methods are therefore
+// kept out of the classes' public interfaces and exposed as functions.
 
 /** Returns the written buffers in order. Large byte arrays are not copied. */
 export const piecesOf = (writer: KafkaWriter): readonly Buffer[] => writer['pieces']();

@@ -22,7 +22,7 @@ export function readOtlpMetrics(bytes: Uint8Array): OtlpMetric[] {
   const found: OtlpMetric[] = [];
   const reader = protobuf.Reader.create(bytes);
   try {
-    // MetricsData, ResourceMetrics and ScopeMetrics are but what the metrics are in.
+    // MetricsData, ResourceMetrics and ScopeMetrics are only containers for the metrics.
     read(reader, reader.len, {
       1: inside({ 2: inside({ 2: (_, end) => void found.push(...readMetric(reader, end)) }) }),
     });
@@ -72,7 +72,7 @@ const inside =
 
 const LENGTH_DELIMITED = 2;
 
-/** Calls what is wanted with the end of each field that has a length, and skips all others. */
+/** Calls the handler of each field in `fields`, with the end position if it is length-delimited. Skips other fields. */
 function read(reader: Reader, end: number, fields: Fields): void {
   while (reader.pos < end) {
     const tag = reader.uint32();

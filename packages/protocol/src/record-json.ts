@@ -28,7 +28,7 @@ export class RecordInputError extends Error {
 }
 
 const FORM = '{"key":"k","value":"v","headers":[{"key":"h","value":"1"}],"timestamp":0,"partition":0}';
-/** Of a record as it is printed. Where it was is read over. */
+/** The fields of a printed record. Fields that only describe its original location are accepted and ignored. */
 const KNOWN = new Set([
   'topic',
   'partition',
@@ -38,7 +38,7 @@ const KNOWN = new Set([
   'keyBase64',
   'value',
   'valueBase64',
-  // The console's export has them beside the bytes.
+  // The console's export includes these in addition to the raw bytes.
   'keyDecoded',
   'valueDecoded',
   'headers',
@@ -63,7 +63,7 @@ export function readJsonRecord(line: Buffer): InputRecord {
     ...(partition === undefined || partition === null
       ? {}
       : { partition: wholeNumber('partition', partition, 2 ** 31 - 1) }),
-    // -1: it had none.
+    // -1 means that the record had no timestamp.
     ...(timestamp === undefined || timestamp === null || timestamp === -1 ? {} : { timestamp: timeOf(timestamp) }),
   };
 }

@@ -1,7 +1,7 @@
 /**
- * A broker's configuration: Kafka's keys and defaults where Kafka has them. Keys of our own begin
- * with `barnabas.`. Only keys that do something are here; the defaults of topics come from
- * @barnabas/metadata, so that `log.retention.ms` here and `retention.ms` there are one rule.
+ * Broker configuration, using Kafka's keys and defaults where they exist. Barnabas-specific keys start with
+ * `barnabas.`. Only keys that have an effect are defined. Topic defaults come from @barnabas/metadata, so that the
+ * broker's `log.retention.ms` and the topic's `retention.ms` share one definition.
  */
 import {
   addresses,
@@ -27,7 +27,7 @@ import {
   topicDefaultKeys,
 } from '@barnabas/metadata';
 
-/** A name, or a path: what is neither is a slip of the pen. */
+/** A built-in assignor's name or a module path. Anything else is treated as a typo. */
 const assignorName = string({
   pattern: /^(uniform|range|.*[/\\.].*)$/,
   allowed: 'uniform, range, or the path of a custom assignor module',
@@ -41,7 +41,7 @@ const MAX_DELIVERY_COUNT_LIMIT = 10_000;
 
 type Numbers<Min extends string, Key extends string, Max extends string> = Readonly<Record<Min | Key | Max, number>>;
 
-/** The default of all groups is within what one of them may have. */
+/** Requires the default for all groups to lie within the bounds for a single group. */
 function between<Min extends string, Key extends string, Max extends string>(min: Min, name: Key, max: Max) {
   return {
     key: name,
@@ -57,7 +57,7 @@ export const brokerConfig = defineConfig(
     ...loggingKeys,
     ...cordonKeys,
 
-    // Who and where.
+    // Identity and addresses.
     'node.id': key(integer({ min: 0 }), { required: true, doc: 'The id of this broker, unique among brokers.' }),
     'broker.rack': key(string({ minLength: 1 }), {
       default: null,
@@ -89,7 +89,7 @@ export const brokerConfig = defineConfig(
       doc: 'Controllers to contact to discover a dynamic quorum (KIP-853). Either this or controller.quorum.voters is required.',
     }),
 
-    // Life with the controller.
+    // Communication with the controller.
     'broker.heartbeat.interval.ms': key(integer({ min: 1 }), {
       default: 2000,
       doc: 'Interval between the broker’s heartbeats to the controller.',
@@ -112,7 +112,7 @@ export const brokerConfig = defineConfig(
     }),
     ...delegationTokenKeys,
 
-    // What one request or client may cost.
+    // Limits per request and client.
     'socket.request.max.bytes': key(integer({ min: 1 }), {
       default: 100 * MiB,
       doc: 'Maximum bytes of batches and records in one produce request.',
@@ -499,7 +499,7 @@ export type BrokerConfig = ConfigOf<typeof brokerConfig>;
 export const logDirectories = (config: Pick<BrokerConfig, 'log.dir' | 'log.dirs'>): readonly string[] =>
   config['log.dirs'] ?? [config['log.dir']];
 
-/** The entries that stand for a key in coarser units, finest first. */
+/** Alternatives to a key that use coarser units, finest first. */
 const COARSER_UNIT_KEYS: Readonly<Record<string, readonly (readonly [key: keyof BrokerConfig, unitMs: number])[]>> = {
   'log.retention.ms': [
     ['log.retention.minutes', MINUTE_MS],
@@ -509,7 +509,7 @@ const COARSER_UNIT_KEYS: Readonly<Record<string, readonly (readonly [key: keyof 
   'log.roll.jitter.ms': [['log.roll.jitter.hours', HOUR_MS]],
 };
 
-/** What the broker was started with, by key; milliseconds that were given in hours or minutes are filled in. */
+/** Returns the broker's static configuration by key, with millisecond values derived from any hour or minute keys. */
 export function brokerConfigEntries(config: BrokerConfig): readonly ConfigEntry[] {
   const entries = brokerConfig.entries(config);
   const given = new Map(entries.map((entry) => [entry.key, entry]));

@@ -1,4 +1,7 @@
-/** A controller's configuration: Kafka's keys and defaults where Kafka has them. Only keys that do something are here. */
+/**
+ * Controller configuration, using Kafka's keys and defaults where they exist. Only keys that have an effect are
+ * defined.
+ */
 import {
   addresses,
   advertisedListeners,
@@ -121,7 +124,7 @@ export const controllerConfig = defineConfig(
 
 export type ControllerConfig = ConfigOf<typeof controllerConfig>;
 
-/** What decisions depend on. */
+/** Extracts the settings that the controller's decisions depend on. */
 export function settingsOf(config: ControllerConfig): ControllerSettings {
   return {
     numPartitions: config['num.partitions'],

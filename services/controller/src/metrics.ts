@@ -1,6 +1,6 @@
 /**
- * What a controller tells about itself: Kafka's controller metrics, read when they are asked for.
- * Elections are counted as they come about: runtime/election-metrics.ts.
+ * Kafka's controller metrics, computed at scrape time. Elections are counted as they occur, in
+ * runtime/election-metrics.ts.
  */
 import type { Metrics } from '@barnabas/common';
 import { NO_LEADER } from '@barnabas/metadata';

@@ -1,6 +1,6 @@
 /**
- * A gateway's configuration: Kafka's keys where Kafka has them. Those that begin with `gateway.` stand
- * apart from a broker's `listeners` and `compression.type`, because both may be in one process and file.
+ * Gateway configuration, using Kafka's keys where they exist. The `gateway.` prefix distinguishes keys such as
+ * `listeners` and `compression.type` from the broker's, because both roles may share a process and a file.
  */
 import {
   address,
@@ -25,7 +25,7 @@ const MiB = 1024 * 1024;
 
 export const gatewayConfig = defineConfig(
   {
-    // Where.
+    // Addresses.
     'gateway.listeners': key(listeners(), {
       default: [{ name: 'CLIENT', host: '', port: 7600 }],
       doc: 'The gateway’s gRPC listeners.',
@@ -82,7 +82,7 @@ export const gatewayConfig = defineConfig(
       doc: 'Controllers to contact to discover a dynamic quorum (KIP-853). Either this or controller.quorum.voters is required.',
     }),
 
-    // How it writes for clients that send records instead of batches.
+    // Batching, for clients that send individual records.
     'linger.ms': key(integer({ min: 0 }), {
       default: 0,
       doc: 'How long the gateway waits for more records from thin clients to fill a batch. Records that arrive together are always batched.',
@@ -100,7 +100,7 @@ export const gatewayConfig = defineConfig(
       doc: 'Maximum bytes that one client may have in flight through the gateway.',
     }),
 
-    // How long it tries.
+    // Timeouts and retries.
     'request.timeout.ms': key(integer({ min: 1 }), {
       default: 30_000,
       doc: 'How long the gateway waits for a leader’s response before it treats the request as lost.',
@@ -111,7 +111,7 @@ export const gatewayConfig = defineConfig(
       doc: 'How long the gateway keeps retrying a record from a thin client. The client’s own timeout_ms limits the wait for the response.',
     }),
 
-    // What one request, stream or client may cost.
+    // Limits per request, stream and client.
     'message.max.bytes': key(integer({ min: 0 }), {
       default: 1_048_588,
       doc: 'Maximum size of a batch that the gateway builds for a topic that does not set max.message.bytes. Should match the brokers’ limit.',

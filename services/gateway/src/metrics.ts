@@ -1,4 +1,7 @@
-/** What the gateway counts. Once a request or a batch, never once a record; topics that exist, never names that clients make up. */
+/**
+ * Gateway metrics. They are updated per request or batch, never per record. Only existing topics are used as labels,
+ * never arbitrary names from clients.
+ */
 import type { Counter, Histogram, Metrics } from '@barnabas/common';
 import type { ErrorName } from '@barnabas/protocol';
 
@@ -60,7 +63,7 @@ export class GatewayMetrics {
     );
   }
 
-  /** See ProduceMetrics of log-service. */
+  /** See ProduceMetrics in log-service. */
   recordEntryResponse(topic: string, error: ErrorName | undefined, bytes: number): void {
     if (error === undefined) {
       this.#produced.add(1, { topic });

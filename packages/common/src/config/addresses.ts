@@ -8,7 +8,7 @@ import type { ConfigType } from './types.js';
 export * from './hosts.js';
 
 export interface Address {
-  /** A name or an address, without brackets; empty only for a listener on every interface. */
+  /** A host name or IP address, without brackets. Empty only for a listener on all interfaces. */
   readonly host: string;
   readonly port: number;
 }
@@ -18,7 +18,7 @@ export interface Listener extends Address {
   readonly name: string;
 }
 
-/** Of a listener, if it has a name. */
+/** An address with an optional listener name. */
 export interface NamedAddress extends Address {
   readonly name?: string | undefined;
 }
@@ -32,7 +32,7 @@ const IPV6 = /^[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*(%[A-Za-z0-9_.-]+)?$/;
 const MAX_PORT = 65_535;
 const MAX_ID = 2 ** 31 - 1;
 
-/** `host:port`; undefined if it is not. An empty host is left to the caller to judge. */
+/** Parses `host:port`, or returns undefined if the text is malformed. The caller must check for an empty host. */
 export function parseAddress(text: string): Address | undefined {
   const match = /^(?:\[([^\]]*)\]|([^:[\]]*)):(\d{1,5})$/.exec(text.trim());
   if (match === null) return undefined;
@@ -47,12 +47,12 @@ export function formatAddress({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** A port; 0 asks the system for a free one. */
+/** A port number. With 0, the operating system chooses a free port. */
 export function port(): ConfigType<number> {
   return { ...integer({ min: 0, max: MAX_PORT }), allowed: `a port from 0 to ${MAX_PORT}; 0 selects a free port` };
 }
 
-/** `host:port` of another machine: neither part may be left open. */
+/** A remote `host:port`. The host must not be empty, and the port must not be 0. */
 export function address(): ConfigType<Address> {
   return custom({
     allowed: 'an address as host:port',
@@ -61,7 +61,7 @@ export function address(): ConfigType<Address> {
   });
 }
 
-/** `host:port`, or `NAME://host:port` of a listener whose name says how it is protected. */
+/** `host:port`, or `NAME://host:port`, where the listener name determines the security protocol. */
 export function namedAddress({ mayBeAnyPort = false } = {}): ConfigType<NamedAddress> {
   const usable = (value: NamedAddress | undefined): NamedAddress | undefined =>
     mayBeAnyPort && value?.host !== '' ? value : reachable(value);
@@ -79,7 +79,7 @@ function reachable(value: Address | undefined): Address | undefined {
   return value === undefined || value.host === '' || value.port === 0 ? undefined : value;
 }
 
-/** Splits a comma-separated text and reads every part; undefined if one of them is refused or there is none. */
+/** Parses each item of a comma-separated list. Returns undefined if the list is empty or any item is invalid. */
 function readAll<T>(text: string, read: (part: string) => T | undefined): readonly T[] | undefined {
   const values = text.split(',').map((part) => read(part.trim()));
   return values.some((value) => value === undefined) ? undefined : (values as readonly T[]);
@@ -104,7 +104,7 @@ function distinctListeners(values: readonly Listener[] | undefined): readonly Li
 
 const formatListener = (listener: Listener) => `${listener.name}://${formatAddress(listener)}`;
 
-/** Machines of which any will do: `host:port,host:port`. */
+/** A list of interchangeable servers: `host:port,host:port`. */
 export function addresses(): ConfigType<readonly Address[]> {
   return custom({
     name: 'LIST',
@@ -118,7 +118,7 @@ function distinctAddresses(values: readonly Address[] | undefined): readonly Add
   return values === undefined || new Set(values.map(formatAddress)).size === values.length ? values : undefined;
 }
 
-/** Where a node listens: `CLIENT://127.0.0.1:7700`. An empty host means every interface, port 0 a free one. */
+/** A node's listeners: `CLIENT://127.0.0.1:7700`. An empty host means all interfaces, and port 0 means a free port. */
 export function listeners(): ConfigType<readonly Listener[]> {
   return custom({
     name: 'LIST',
@@ -128,7 +128,7 @@ export function listeners(): ConfigType<readonly Listener[]> {
   });
 }
 
-/** What a node tells others to connect to: like listeners, but every host and port is given. */
+/** The addresses that a node advertises. Like listeners, but every host and port must be specified. */
 export function advertisedListeners(): ConfigType<readonly Listener[]> {
   const bound = listeners();
   const complete = (values: readonly Listener[] | undefined) =>
@@ -148,7 +148,7 @@ export type SecurityProtocol = (typeof SECURITY_PROTOCOLS)[number];
 
 const LISTENER_NAME = /^[A-Za-z][A-Za-z0-9_]*$/;
 
-/** The name of a listener, in any case. */
+/** A listener name, case-insensitive. */
 export function listenerName(): ConfigType<string> {
   return custom({
     allowed: 'the name of a listener',
@@ -157,7 +157,7 @@ export function listenerName(): ConfigType<string> {
   });
 }
 
-/** Which protocol each listener speaks: `CLIENT:SASL_SSL,INTERNAL:SSL`. */
+/** The security protocol of each listener: `CLIENT:SASL_SSL,INTERNAL:SSL`. */
 export function protocolMap(): ConfigType<ReadonlyMap<string, SecurityProtocol>> {
   return custom({
     name: 'LIST',
@@ -192,7 +192,7 @@ function distinctVoters(values: readonly QuorumVoter[] | undefined): readonly Qu
   return ids.size === values.length && addresses.size === values.length ? values : undefined;
 }
 
-/** The controllers that vote: `1@host:port,2@host:port`. */
+/** The voting controllers: `1@host:port,2@host:port`. */
 export function quorumVoters(): ConfigType<readonly QuorumVoter[]> {
   return custom({
     name: 'LIST',

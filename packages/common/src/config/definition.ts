@@ -24,17 +24,17 @@ interface KeyCommon {
 }
 
 export interface ConfigKey<V> extends KeyCommon {
-  // The value type differs by key, so a table of keys can only hold it as "some type".
+  // The value type differs by key, so a table of keys cannot be typed more precisely.
   readonly type: ConfigType<NonNullable<V>>;
-  /** Has no default: the configuration must give it. */
+  /** Whether the key has no default and must be set. */
   readonly required: boolean;
   readonly defaultValue: V | undefined;
 }
 
-/** A key with a default; null where "not set" is a value of its own, as Kafka's broker.rack. */
+/** Defines a key with a default. Use null if "not set" is a meaningful value, as for Kafka's broker.rack. */
 export function key<T>(type: ConfigType<T>, options: KeyCommon & { readonly default: NoInfer<T> }): ConfigKey<T>;
 export function key<T>(type: ConfigType<T>, options: KeyCommon & { readonly default: null }): ConfigKey<T | null>;
-/** A key that must be given. */
+/** Defines a required key. */
 export function key<T>(type: ConfigType<T>, options: KeyCommon & { readonly required: true }): ConfigKey<T>;
 export function key<T>(
   type: ConfigType<T>,
@@ -44,7 +44,7 @@ export function key<T>(
   return { ...common, type: type as ConfigType<NonNullable<T>>, required, defaultValue };
 }
 
-// Keys of different value types in one table; nothing but the key's own type reads or writes its values.
+// One table holds keys of different value types. Only a key's own type reads or writes its values.
 // oxlint-disable-next-line typescript/no-explicit-any
 type AnyKey = ConfigKey<any>;
 export type ConfigKeys = Readonly<Record<string, AnyKey>>;
@@ -56,16 +56,16 @@ export type ValuesOf<K extends ConfigKeys> = {
 /** `ConfigOf<typeof brokerConfig>`: the type of a parsed configuration. */
 export type ConfigOf<D> = D extends ConfigDefinition<infer K> ? ValuesOf<K> : never;
 
-/** A rule between keys, checked when a whole configuration is parsed. */
+/** A constraint across keys, checked when a complete configuration is parsed. */
 export interface ConfigRule<V> {
-  /** The key that a message names. */
+  /** The key to report in the error message. */
   readonly key: keyof V & string;
   readonly holds: (config: V) => boolean;
   /** Completes "must be …". */
   readonly allowed: string;
 }
 
-/** One key of a parsed configuration, for DescribeConfigs and for people. */
+/** One key of a parsed configuration, for DescribeConfigs and for display. */
 export interface ConfigEntry {
   readonly key: string;
   /** Null if not set, or if the key is sensitive. */
@@ -81,7 +81,7 @@ export interface ConfigEntry {
 export interface KeyDescription {
   readonly key: string;
   readonly type: ConfigTypeName;
-  /** Null if there is none or it is "not set". */
+  /** Null if there is no default, or if the default is "not set". */
   readonly defaultValue: string | null;
   readonly required: boolean;
   readonly allowed: string;
@@ -106,17 +106,17 @@ export class ConfigDefinition<K extends ConfigKeys> {
     return this.names.has(name);
   }
 
-  /** A whole configuration from values by key; keys that are absent get their defaults. */
+  /** Parses a complete configuration from values by key. Missing keys get their defaults. */
   parse(values: Readonly<Record<string, unknown>>): ValuesOf<K> {
     return this.resolve(assignLayers([{ source: 'flag', values }], this.names));
   }
 
-  /** A whole configuration from several sources; see layers.ts for which wins. */
+  /** Parses a complete configuration from several sources. See layers.ts for their precedence. */
   parseLayers(layers: readonly ConfigLayer[]): ValuesOf<K> {
     return this.resolve(assignLayers(layers, this.names));
   }
 
-  /** A whole configuration from assigned values, of which those of other definitions are left out. */
+  /** Builds a complete configuration from assigned values, ignoring keys that belong to other definitions. */
   resolve(assignments: Assignments): ValuesOf<K> {
     const problems: ConfigProblem[] = [];
     const values: Record<string, unknown> = {};
@@ -135,7 +135,7 @@ export class ConfigDefinition<K extends ConfigKeys> {
     return config;
   }
 
-  /** Only the keys that are given, read and checked: the overrides of a topic, for example. */
+  /** Parses and validates only the given keys, such as a topic's overrides. */
   parsePartial(values: Readonly<Record<string, unknown>>): Partial<ValuesOf<K>> {
     const problems: ConfigProblem[] = [];
     const result: Record<string, unknown> = {};
@@ -148,7 +148,7 @@ export class ConfigDefinition<K extends ConfigKeys> {
     return Object.freeze(result) as Partial<ValuesOf<K>>;
   }
 
-  /** One value, read and checked. */
+  /** Parses and validates one value. */
   parseValue<N extends keyof K & string>(name: N, value: unknown): ValuesOf<K>[N] {
     const problems: ConfigProblem[] = [];
     const read = readValue(name, this.#key(name), { value, source: 'flag', where: undefined }, problems);
@@ -156,17 +156,19 @@ export class ConfigDefinition<K extends ConfigKeys> {
     return read as ValuesOf<K>[N];
   }
 
-  /** A value as the text that parses back to it; null for "not set". Not redacted. */
+  /**
+   * Formats a value as text that parses back to it, or returns null for "not set". Sensitive values are not redacted.
+   */
   format<N extends keyof K & string>(name: N, value: ValuesOf<K>[N]): string | null {
     return value === null ? null : this.#key(name).type.write(value);
   }
 
-  /** Every key with its value and where that came from; sensitive values are left out. */
+  /** Returns every key with its value and source. Sensitive values are omitted. */
   entries(config: ValuesOf<K>): readonly ConfigEntry[] {
     const sources = this.#sources.get(config);
     return this.describe().map(({ key: name, type, dynamic, sensitive, doc }) => {
       const value = this.format(name, config[name] as ValuesOf<K>[typeof name]);
-      // A copy of a parsed configuration has lost its sources; then only "given or not" can be told.
+      // A copy of a parsed configuration has no sources, so only default and non-default values can be distinguished.
       const source = sources?.get(name) ?? (this.#isDefault(name, value) ? 'default' : 'file');
       return { key: name, value: sensitive ? null : value, source, type, dynamic, sensitive, doc };
     });
@@ -190,7 +192,7 @@ export class ConfigDefinition<K extends ConfigKeys> {
     });
   }
 
-  /** A JSON schema (draft 7, which Helm reads) of an object with these keys, dotted. */
+  /** Returns a JSON schema (draft 7, as Helm requires) for an object with these keys in dotted form. */
   jsonSchema(): Record<string, unknown> {
     const properties: Record<string, unknown> = {};
     for (const description of this.describe()) {
@@ -233,8 +235,8 @@ export class ConfigDefinition<K extends ConfigKeys> {
 }
 
 /**
- * Makes a definition from a table of keys and rules between them. A key: `'log.retention.ms': key(long({ min: -1 }),
- * { default: 604_800_000, doc: 'How long records are kept.' })`.
+ * Creates a definition from a table of keys and the constraints across them. An example of a key: `'log.retention.ms':
+ * key(long({ min: -1 }), { default: 604_800_000, doc: 'How long records are kept.' })`.
  */
 export function defineConfig<const K extends ConfigKeys>(
   keys: K,
@@ -243,7 +245,7 @@ export function defineConfig<const K extends ConfigKeys>(
   return new ConfigDefinition(keys, rules);
 }
 
-/** A given value as text, or null for "not set"; undefined if it is of a kind that no key takes. */
+/** Converts an input value to text. Returns null for "not set", and undefined for an unsupported kind of value. */
 function toText(value: unknown, type: ConfigType<unknown>): string | null | undefined {
   if (value === null) return null;
   if (typeof value === 'string') return value;
@@ -252,7 +254,7 @@ function toText(value: unknown, type: ConfigType<unknown>): string | null | unde
     return value.join(',');
   }
   try {
-    // Not text, so perhaps a value that was read before and is parsed again.
+    // This may be an already parsed value that is being parsed again.
     return type.write(value);
   } catch {
     return undefined;

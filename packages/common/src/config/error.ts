@@ -8,13 +8,13 @@
 
 export interface ConfigProblem {
   readonly key: string;
-  /** What was given, as text; undefined if nothing was, or if the key is sensitive. */
+  /** The supplied value as text. Undefined if the value is missing or the key is sensitive. */
   readonly value?: string;
-  /** What would have been accepted. */
+  /** A description of the allowed values. */
   readonly allowed: string;
-  /** Where it was given: a file, an environment variable, a flag. */
+  /** The value's source: a file, an environment variable or a flag. */
   readonly where?: string;
-  /** One line with all of the above. */
+  /** A one-line message that includes all of the above. */
   readonly text: string;
 }
 
@@ -32,24 +32,24 @@ export class ConfigError extends Error {
     return this.problems[0].key;
   }
 
-  /** What the first problem was given. */
+  /** The value of the first problem. */
   get value(): string | undefined {
     return this.problems[0].value;
   }
 
-  /** What the first problem's key allows. */
+  /** The allowed values for the first problem's key. */
   get allowed(): string {
     return this.problems[0].allowed;
   }
 }
 
-/** Throws what was gathered, if anything was. */
+/** Throws a ConfigError if there are any problems. */
 export function throwProblems(problems: readonly ConfigProblem[]): void {
   const [first, ...others] = problems;
   if (first !== undefined) throw new ConfigError(first, ...others);
 }
 
-/** Values longer than this are cut in messages; a message is for a person. */
+/** Longer values are truncated in messages, to keep them readable. */
 const SHOWN_CHARACTERS = 120;
 
 export function shown(text: string): string {

@@ -10,13 +10,13 @@ import type { ConfigLayer } from './layers.js';
 import { looksLikeProperties, parseProperties } from './properties.js';
 import { yamlLimitProblem } from './yaml-limits.js';
 
-/** Loaded when a file is read: it takes longer to load than everything else that a client needs of common. */
+/** Loaded lazily, because it takes longer to load than everything else that a client uses from this package. */
 function yaml(): typeof Yaml {
   return require('yaml') as typeof Yaml;
 }
 
 /**
- * The layer of a configuration file: YAML, JSON, or Java's properties, as Kafka's server.properties. Throws a
+ * Loads a configuration file in YAML, JSON or Java properties format, such as Kafka's server.properties. Throws a
  * ConfigError that names the file.
  */
 export function loadYaml(file: string): ConfigLayer {
@@ -30,7 +30,7 @@ export function loadYaml(file: string): ConfigLayer {
   return looksLikeProperties(text, file) ? propertiesLayer(text, file) : parseYaml(text, file);
 }
 
-/** The layer of a properties file; `name` is used in messages. */
+/** Parses the text of a properties file. `name` is used in messages. */
 export function propertiesLayer(text: string, name: string): ConfigLayer {
   const lines = new Map<string, number>();
   const values: Record<string, string> = {};
@@ -43,7 +43,7 @@ export function propertiesLayer(text: string, name: string): ConfigLayer {
   return { source: 'file', values, where: (key) => `file ${name} line ${lines.get(key) ?? 0}` };
 }
 
-/** The same from text; `name` is used in messages. */
+/** Parses the text of a YAML file. `name` is used in messages. */
 export function parseYaml(text: string, name: string): ConfigLayer {
   const excess = yamlLimitProblem(text);
   if (excess !== undefined) throw fileError(name, excess);

@@ -3,7 +3,7 @@
  * is consulted only for undefined keys, so an entry is harmless if its key is added later.
  */
 
-/** The key that does here what theirs does there, or how the same is said. */
+/** Advice for each Kafka key: the equivalent Barnabas key, or another way to get the same effect. */
 const OTHER_NAMES: Readonly<Record<string, string>> = {
   'broker.id': 'use node.id',
   'metadata.log.dirs': 'use metadata.log.dir',
@@ -101,12 +101,12 @@ const REMOVED: readonly (readonly [keys: RegExp, why: string])[] = [
   ],
 ];
 
-/** Undefined for what has no other name here. */
+/** Returns the advice for a key in OTHER_NAMES, or undefined for any other key. */
 export function otherNameOf(key: string): string | undefined {
   return Object.hasOwn(OTHER_NAMES, key) ? OTHER_NAMES[key] : undefined;
 }
 
-/** Undefined for what is none of Kafka's keys, as far as is known here. */
+/** Explains why a Kafka key is not supported. Returns undefined if it is not a known Kafka key. */
 export function whyNotHere(key: string): string | undefined {
   return REMOVED.find(([keys]) => keys.test(key))?.[1];
 }

@@ -9,19 +9,19 @@ import { shown, throwProblems } from './error.js';
 import type { ConfigProblem } from './error.js';
 import { otherNameOf, whyNotHere } from './kafka-keys.js';
 
-/** Where a value came from, lowest precedence first. */
+/** The sources of values, lowest precedence first. */
 export const CONFIG_SOURCES = ['default', 'file', 'environment', 'flag'] as const;
 export type ConfigSource = (typeof CONFIG_SOURCES)[number];
 
-/** One source of values. `default` is for what a program decides by itself, over the defaults of the keys. */
+/** One source of values. A `default` layer holds values that the program chooses, which override the keys' defaults. */
 export interface ConfigLayer {
   readonly source: ConfigSource;
   readonly values: Readonly<Record<string, unknown>>;
-  /** Says where a key was given, for messages: `file /etc/barnabas.yaml`. */
+  /** Describes where a key was set, for messages: `file /etc/barnabas.yaml`. */
   readonly where?: (key: string) => string;
 }
 
-/** A value that some layer gave, before it is read. */
+/** An unparsed value from a layer. */
 export interface Assignment {
   readonly value: unknown;
   readonly source: ConfigSource;
@@ -30,17 +30,19 @@ export interface Assignment {
 
 export type Assignments = ReadonlyMap<string, Assignment>;
 
-/** As many letters as a person mistypes. */
+/** The maximum edit distance that counts as a typo. */
 const MISTYPED = 2;
 
-/** The name that was meant: one with a few other letters, or a longer one that begins so; undefined: none is near. */
+/**
+ * Guesses the intended name: one within a small edit distance, or one with `name` as its prefix. Otherwise undefined.
+ */
 export function meantName(name: string, names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;
   const nearest = closest(name, names);
   return distance(name, nearest) <= MISTYPED ? nearest : names.find((one) => one.startsWith(name));
 }
 
-/** The names that are nearest to a mistyped one, the nearest first; none where no name is near. */
+/** Returns the names that are similar to a mistyped one, closest first. The result may be empty. */
 export function nearNames(name: string, names: Iterable<string>, most: number): readonly string[] {
   const wanted = name.toLowerCase();
   const farthest = Math.ceil(name.length / 3);
@@ -52,7 +54,7 @@ export function nearNames(name: string, names: Iterable<string>, most: number): 
     .map(({ one }) => one);
 }
 
-/** "unknown key …, the nearest known key is …", or what to do with a key that Kafka has. */
+/** Describes an unknown key, with the closest known key or, for a Kafka key, advice on replacing it. */
 export function unknownKey(key: string, known: Iterable<string>, where?: string): ConfigProblem {
   const names = [...known];
   const nearest = names.length === 0 ? undefined : closest(key, names);
@@ -67,7 +69,7 @@ export function unknownKey(key: string, known: Iterable<string>, where?: string)
   };
 }
 
-/** Lays layers over one another by precedence and refuses keys that are not known. */
+/** Merges layers by precedence and rejects unknown keys. */
 export function assignLayers(layers: readonly ConfigLayer[], known: ReadonlySet<string>): Assignments {
   const problems: ConfigProblem[] = [];
   const assignments = new Map<string, Assignment>();
@@ -91,8 +93,8 @@ export function environmentName(key: string): string {
 }
 
 /**
- * What Kubernetes puts into every container for a Service whose name begins with "barnabas":
- * `BARNABAS_GATEWAY_SERVICE_HOST`, `BARNABAS_GATEWAY_PORT_7600_TCP_ADDR`, … It is not meant for us.
+ * Detects the variables that Kubernetes injects into every container for a Service whose name starts with "barnabas",
+ * such as `BARNABAS_GATEWAY_SERVICE_HOST` and `BARNABAS_GATEWAY_PORT_7600_TCP_ADDR`. They are not configuration.
  */
 function isServiceLink(name: string, value: string): boolean {
   if (/_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$/.test(name)) return true;
@@ -101,9 +103,8 @@ function isServiceLink(name: string, value: string): boolean {
 }
 
 /**
- * The layer of `BARNABAS_…` variables. A variable finds its key among the known ones, since an
- * underscore may stand for a dot. `reserved` names variables that are no keys, for example
- * BARNABAS_BOOTSTRAP.
+ * Builds the layer of `BARNABAS_…` variables. Each variable is matched against the known keys, because an underscore
+ * may represent a dot. `reserved` lists variables that are not keys, such as BARNABAS_BOOTSTRAP.
  */
 export function fromEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
@@ -131,7 +132,7 @@ function unknownVariable(name: string, known: Iterable<string>): ConfigProblem {
   return { key: name, allowed, where: 'environment', text: `Unknown environment variable ${name}: ${allowed}` };
 }
 
-/** The layer of `key=value` flags (`--set log.retention.ms=1000`). The last one of a key wins. */
+/** Builds the layer of `key=value` flags (`--set log.retention.ms=1000`). If a key is repeated, the last value wins. */
 export function fromAssignments(assignments: readonly string[], flag = '--set'): ConfigLayer {
   const values: Record<string, string> = {};
   const problems: ConfigProblem[] = [];
@@ -147,7 +148,7 @@ export function fromAssignments(assignments: readonly string[], flag = '--set'):
   return { source: 'flag', values, where: () => flag };
 }
 
-/** Dotted keys from a tree: `{log: {retention: {ms: 1}}, 'log.dir': 'x'}` has log.retention.ms and log.dir. */
+/** Flattens a tree to dotted keys: `{log: {retention: {ms: 1}}, 'log.dir': 'x'}` gives log.retention.ms and log.dir. */
 export function flattenKeys(tree: Readonly<Record<string, unknown>>, where: string): Record<string, unknown> {
   const values: Record<string, unknown> = {};
   const problems: ConfigProblem[] = [];

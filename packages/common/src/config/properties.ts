@@ -6,7 +6,7 @@
 export interface Property {
   readonly key: string;
   readonly value: string;
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number;
 }
 
@@ -14,8 +14,8 @@ const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f
 const LEADING_BLANKS = /^[ \t\f]+/;
 
 /**
- * In order, the same key as often as it is there. Takes every text. As java.util.Properties, but that blanks at the end of
- * a value, and double quotes around one, are no part of it.
+ * Returns the properties in order, including duplicate keys. Never throws. Behaves like java.util.Properties, except
+ * that it strips trailing whitespace and enclosing double quotes from values.
  */
 export function parseProperties(text: string): readonly Property[] {
   const lines = text.split(/\r\n|\r|\n/);
@@ -23,7 +23,7 @@ export function parseProperties(text: string): readonly Property[] {
   for (let at = 0; at < lines.length; at++) {
     const line = at + 1;
     let whole = (lines[at] ?? '').replace(LEADING_BLANKS, '');
-    // What follows a lone backslash begins a line of its own, which may be a comment.
+    // The text after a lone backslash starts a new logical line, which may be a comment.
     if (whole === '' || whole === '\\' || whole.startsWith('#') || whole.startsWith('!')) continue;
     while (goesOn(whole) && at + 1 < lines.length) {
       whole = whole.slice(0, -1) + (lines[++at] ?? '').replace(LEADING_BLANKS, '');
@@ -36,7 +36,7 @@ export function parseProperties(text: string): readonly Property[] {
   return properties;
 }
 
-/** An odd number of backslashes at the end: the last one escapes the line end. */
+/** Whether the line ends with an odd number of backslashes, the last of which escapes the line break. */
 function goesOn(line: string): boolean {
   return (/\\+$/.exec(line)?.[0].length ?? 0) % 2 === 1;
 }
@@ -46,7 +46,7 @@ function withoutTrailingBlanks(value: string): string {
   return kept.length < value.length && goesOn(kept) ? value.slice(0, kept.length + 1) : kept;
 }
 
-/** Java keeps quotes around a value, and people who know other files put them there: no value means them. */
+/** Java keeps quotes around a value, but users add them out of habit from other formats, and no value needs them. */
 function withoutQuotes(value: string): string {
   return /^"([^"]*)"$/.exec(value)?.[1] ?? value;
 }
@@ -58,8 +58,8 @@ function unescaped(text: string): string {
 }
 
 /**
- * Whether a text is of this kind and not YAML: its first key is followed by an equals sign. In a file that is named so,
- * also if that is a blank, or a line goes on behind a backslash, neither of which YAML has.
+ * Whether the text is in properties format and not YAML, which is the case if an equals sign follows its first key. In
+ * a `.properties` file, a whitespace separator or a backslash line continuation also qualifies, as YAML has neither.
  */
 export function looksLikeProperties(text: string, file = ''): boolean {
   const lines = text.split(/\r\n|\r|\n/).filter((line) => !/^\s*(?:[#!].*)?$/.test(line));

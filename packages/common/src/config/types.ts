@@ -14,16 +14,16 @@ export interface ConfigType<T> {
   readonly name: ConfigTypeName;
   /** Completes the sentence "must be …". */
   readonly allowed: string;
-  /** What a read value must satisfy. */
+  /** The constraints on a parsed value. */
   readonly schema: z.ZodType<T>;
-  /** The form that a chart's or an editor's schema checks, where it is not that of `schema`. */
+  /** The schema for a chart or an editor to validate against, if it differs from `schema`. */
   readonly jsonSchema?: z.ZodType;
-  /** Reads text. May throw, or return what `schema` refuses; both mean: not allowed. */
+  /** Parses text. The value is invalid if this throws or if `schema` rejects the result. */
   read(text: string): unknown;
   write(value: T): string;
 }
 
-/** Kafka's "unlimited" for LONG keys, as text and as a JavaScript number prints it. Read as the largest safe integer. */
+/** Kafka's "unlimited" for LONG keys, both exact and as JavaScript prints it. Parsed as the largest safe integer. */
 const LONG_MAX_TEXTS: ReadonlySet<string> = new Set(['9223372036854775807', '9223372036854776000']);
 const INT_MAX = 2 ** 31 - 1;
 
@@ -45,7 +45,7 @@ function readWholeNumber(text: string): unknown {
   return /^[+-]?\d+$/.test(trimmed) ? Number(trimmed) + 0 : undefined;
 }
 
-/** A whole number of 32 bits. */
+/** A 32-bit integer. */
 export function integer(limits: Bounds = {}): ConfigType<number> {
   const min = Math.max(limits.min ?? -INT_MAX - 1, -INT_MAX - 1);
   const max = Math.min(limits.max ?? INT_MAX, INT_MAX);
@@ -58,7 +58,7 @@ export function integer(limits: Bounds = {}): ConfigType<number> {
   };
 }
 
-/** A whole number of 64 bits, kept within JavaScript's safe integers. */
+/** A 64-bit integer, limited to JavaScript's safe integers. */
 export function long(limits: Bounds = {}): ConfigType<number> {
   return {
     name: 'LONG',
@@ -87,7 +87,7 @@ export function double(limits: Bounds = {}): ConfigType<number> {
   };
 }
 
-/** `true` or `false`, and nothing that only looks like it. */
+/** `true` or `false`. No synonyms are accepted. */
 export function boolean(): ConfigType<boolean> {
   const values: ReadonlyMap<string, boolean> = new Map([
     ['true', true],
@@ -102,7 +102,7 @@ export function boolean(): ConfigType<boolean> {
   };
 }
 
-/** Text. `allowed` says what `pattern` means. */
+/** A string. `allowed` describes `pattern` in words. */
 export function string(
   options: { readonly minLength?: number; readonly pattern?: RegExp; readonly allowed?: string } = {},
 ): ConfigType<string> {
@@ -133,7 +133,7 @@ export function enumeration<const V extends string>(values: readonly [V, ...V[]]
   };
 }
 
-/** Values of one type with commas between them; an empty text is an empty list. */
+/** A comma-separated list of values of one type. An empty string is an empty list. */
 export function list<T>(
   item: ConfigType<T>,
   options: { readonly min?: number; readonly unique?: boolean } = {},
@@ -151,7 +151,7 @@ export function list<T>(
   };
 }
 
-/** A type of your own: `read` throws or returns undefined for text that it does not accept. */
+/** A custom type. `read` throws or returns undefined for invalid text. */
 export function custom<T>(options: {
   readonly name?: ConfigTypeName;
   readonly allowed: string;

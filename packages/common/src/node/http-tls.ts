@@ -11,22 +11,25 @@ import { createServer } from 'node:tls';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
 
 export interface HttpTls {
-  /** Of the certificates in use now. */
+  /** Returns the TLS options with the current certificates. */
   readonly context: () => SecureContextOptions;
-  /** Calls back after each renewal. Returns what ends that. */
+  /** Calls the listener after each renewal. Returns a function that unsubscribes it. */
   readonly onChange: (listener: () => void) => () => void;
-  /** `required`: for everything but probes. */
+  /** `required` applies to all requests except probes. */
   readonly clientAuth: 'none' | 'requested' | 'required';
-  /** Answers without TLS too. */
+  /** Whether plaintext requests are also served. */
   readonly acceptsPlaintext: boolean;
 }
 
-/** A handshake, or the first byte, takes no longer. */
+/** The timeout for the first byte, and for the handshake. */
 const HANDSHAKE_MS = 10_000;
-/** The type of a TLS record that begins a handshake (RFC 8446, 5.1). */
+/** The TLS record type of a handshake (RFC 8446, 5.1). */
 const TLS_HANDSHAKE = 22;
 
-/** Call before the server listens. Returns what breaks off connections that are not the server's yet, and ends renewal. */
+/**
+ * Call before the server listens. Returns a function that stops certificate renewal and closes connections that have
+ * not yet been handed to the server.
+ */
 export function secureHttp(server: Server, { context, onChange, clientAuth }: HttpTls): () => void {
   const secure = createServer({
     ...context(),
@@ -69,7 +72,7 @@ export interface HttpRefusal {
   readonly message: string;
 }
 
-/** Why a request over this connection is not answered; undefined: it is. */
+/** Returns the reason to reject a request on this connection, or undefined if it may be served. */
 export function refusalOf(tls: HttpTls, socket: Socket, isProbe: boolean): HttpRefusal | undefined {
   const { encrypted, authorized } = socket as Partial<TLSSocket>;
   if (encrypted !== true) {
@@ -78,7 +81,7 @@ export function refusalOf(tls: HttpTls, socket: Socket, isProbe: boolean): HttpR
       : { status: 400, message: 'This port requires HTTPS. Use an https:// URL.' };
   }
   if (tls.clientAuth !== 'required' || isProbe) return undefined;
-  // A resumed session counts as authorized without a certificate, too.
+  // Node.js reports a resumed session as authorized even if it has no certificate.
   const isKnown = authorized === true && (socket as TLSSocket).getPeerX509Certificate() !== undefined;
   const message = 'This port requires a trusted client certificate (ssl.client.auth is required)';
   return isKnown ? undefined : { status: 403, message };

@@ -11,10 +11,10 @@ import type { Span, SpanOptions, TraceContext, Tracer } from '../tracing.js';
 import { systemClock, systemTimers } from './system.js';
 
 export interface OtlpTracerOptions {
-  /** Base address of a collector: `http://127.0.0.1:4318`. Spans go to `/v1/traces` there. */
+  /** The collector's base URL, such as `http://127.0.0.1:4318`. Spans are sent to its `/v1/traces`. */
   readonly endpoint: string;
   readonly serviceName: string;
-  /** Of traces that begin here, the share that is recorded. Those of a caller are recorded where the caller does. Default 1. */
+  /** The fraction of new traces to sample. Default 1. Traces started by a caller follow its sampling decision. */
   readonly sampleRatio?: number;
   readonly logger?: Logger;
   readonly clock?: Clock;
@@ -31,7 +31,7 @@ const ANSWER_MS = 10_000;
 type Value = { readonly stringValue: string } | { readonly intValue: string } | { readonly doubleValue: number };
 type Attributes = readonly { readonly key: string; readonly value: Value }[];
 
-/** As OTLP has it in JSON. */
+/** A span in OTLP's JSON encoding. */
 interface WireSpan {
   readonly traceId: string;
   readonly spanId: string;
@@ -72,7 +72,7 @@ export class OtlpTracer implements Tracer {
     return new OpenSpan(context, parent?.spanId, options, this.#clock, (span) => this.#add(span));
   }
 
-  /** Sends what waits. Resolves when the collector has answered, or has not in time. */
+  /** Sends the buffered spans. Resolves when the collector responds or the request times out. */
   async close(): Promise<void> {
     this.#timer?.cancel();
     this.#send();
@@ -118,7 +118,7 @@ export class OtlpTracer implements Tracer {
 
 class OpenSpan implements Span {
   readonly #beganMs: number;
-  /** From the monotonic clock to that of the day. */
+  /** The offset from the monotonic clock to the wall clock. */
   readonly #offsetMs: number;
 
   constructor(

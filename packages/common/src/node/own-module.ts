@@ -9,7 +9,7 @@ export type LoadModule = (file: string) => Promise<unknown>;
 
 const importModule: LoadModule = (file) => import(pathToFileURL(file).href);
 
-/** What the module exports under the name, also as a part of its default export. Rejects where it cannot be loaded. */
+/** Returns a module's named export, or that property of its default export. Rejects if the module cannot be loaded. */
 export async function exportOfModule(file: string, name: string, load: LoadModule = importModule): Promise<unknown> {
   const loaded = await load(path.resolve(file));
   return propertyOf(loaded, name) ?? propertyOf(propertyOf(loaded, 'default'), name);

@@ -11,15 +11,15 @@ import type { LogFacts, Logger } from '../logger.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent';
 
-/** Of lines that standard error has not taken. */
+/** The limit for lines that are buffered because standard error has not accepted them. */
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
 
 const SEVERITY = { debug: 0, info: 1, warn: 2, error: 3, silent: 4 } as const satisfies Record<LogLevel, number>;
 
 export interface PinoLoggerOptions {
-  /** A function is asked for each line: the level may change while the process runs. */
+  /** If a function, it is called for each line, so that the level can change at runtime. */
   readonly level: LogLevel | (() => LogLevel);
-  /** Where lines go; standard error by default, because standard output is for a command's product. */
+  /** The destination. Defaults to standard error, because standard output is reserved for a command's results. */
   readonly destination?: DestinationStream;
 }
 

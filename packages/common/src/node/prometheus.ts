@@ -14,7 +14,7 @@ export interface MetricDescription {
   readonly labels: readonly string[];
 }
 
-/** What prom-client keeps beside the values; its types leave that out. */
+/** The metadata that prom-client stores with a metric, which its typings omit. */
 interface StoredMetric {
   readonly name: string;
   readonly type: string;
@@ -26,7 +26,7 @@ export class PrometheusMetrics implements Metrics {
   readonly #registry = new prometheus.Registry();
   readonly #gauges = new Map<string, Series<Labels>>();
 
-  /** `labels`: for every sample, where the page is one of several that are shown together. */
+  /** `labels` are added to every sample, for when several registries are exposed together. */
   constructor(options: { readonly processMetrics: boolean; readonly labels?: Labels }) {
     if (options.labels !== undefined) this.#registry.setDefaultLabels(options.labels);
     if (!options.processMetrics) return;
@@ -77,7 +77,7 @@ export class PrometheusMetrics implements Metrics {
     return this.#registry.metrics();
   }
 
-  /** Every metric, by name. */
+  /** Describes all metrics, sorted by name. */
   describe(): readonly MetricDescription[] {
     const metrics = this.#registry.getMetricsAsArray() as unknown as readonly StoredMetric[];
     return metrics

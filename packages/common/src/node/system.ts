@@ -11,7 +11,7 @@ export const systemClock: Clock = {
   monotonic: () => performance.now(),
 };
 
-/** setTimeout fires at once for delays above 2^31-1 ms; longer ones are cut to it, so callers re-check their deadline. */
+/** setTimeout fires immediately for longer delays. They are capped at this value, so callers must recheck deadlines. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 export const systemTimers: Timers = {

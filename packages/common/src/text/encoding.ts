@@ -33,7 +33,7 @@ const MARKS: readonly (readonly [encoding: UnicodeEncoding | 'utf-32', mark: rea
   ['utf-16le', [0xff, 0xfe]],
   ['utf-16be', [0xfe, 0xff]],
 ];
-/** So many bytes tell every mark, and UTF-16 without one. */
+/** Enough bytes to detect any byte order mark, or UTF-16 without one. */
 const TELLING_BYTES = 4;
 
 /**
@@ -58,13 +58,13 @@ export function detectEncoding(start: Uint8Array, isWhole = false): DetectedEnco
   return { encoding: 'utf-8', markBytes: 0 };
 }
 
-/** Whether the bytes are the start of a mark, or of a character of UTF-16 with a NUL in it. */
+/** Whether the bytes could be the start of a byte order mark, or of a UTF-16 character that contains a NUL byte. */
 function mayTellMore(start: Uint8Array): boolean {
   if (start.length <= 1 || (start[0] === 0) !== (start[1] === 0)) return true;
   return MARKS.some(([, mark]) => start.every((byte, at) => byte === mark[at]));
 }
 
-/** The name of an encoding in the spelling of the Encoding Standard, as `windows-1252` for latin1; undefined if unknown. */
+/** Returns an encoding's name in the Encoding Standard, such as `windows-1252` for latin1, or undefined if unknown. */
 export function encodingNamed(label: string): string | undefined {
   try {
     return new TextDecoder(label).encoding;
@@ -86,7 +86,7 @@ export function decodeText(bytes: Uint8Array, encoding = 'auto'): string {
 export class TextReader {
   #decoder: TextDecoder | undefined;
   #encoding: string | undefined;
-  /** Bytes that the decoder has not had: those that may tell the encoding, or of a character that is not whole. */
+  /** Bytes not yet passed to the decoder: those needed to detect the encoding, or an incomplete character. */
   #rest: Uint8Array = new Uint8Array(0);
   #lines = 0;
 
@@ -129,7 +129,7 @@ export class TextReader {
       }
       this.#begin(detected.encoding);
     }
-    // The decoder says that a chunk is wrong, and not where; so UTF-8 is looked at here, in whole characters.
+    // The decoder does not report the position of an error, so UTF-8 is validated here, in complete characters.
     const whole = this.#encoding === 'utf-8' && !isLast ? bytes.length - cutCharacterBytes(bytes) : bytes.length;
     this.#rest = Uint8Array.from(bytes.subarray(whole));
     bytes = bytes.subarray(0, whole);
@@ -141,7 +141,7 @@ export class TextReader {
 
   #decode(bytes: Uint8Array, isLast: boolean): string {
     try {
-      // Always as a stream: Node 20 decodes a whole text of windows-1252 as ISO 8859-1, without the euro sign.
+      // Always use streaming mode. Otherwise Node.js 20 decodes windows-1252 as ISO 8859-1, which lacks the euro sign.
       const text = this.#decoder?.decode(bytes, { stream: true }) ?? '';
       return isLast ? text + (this.#decoder?.decode() ?? '') : text;
     } catch {
@@ -158,7 +158,7 @@ export class TextReader {
   }
 }
 
-/** How many bytes at the end are the start of a character of UTF-8 whose others are to come. */
+/** Returns the number of trailing bytes that form an incomplete UTF-8 character. */
 function cutCharacterBytes(bytes: Uint8Array): number {
   for (let back = 1; back <= Math.min(3, bytes.length); back++) {
     const byte = bytes[bytes.length - back] ?? 0;
@@ -178,14 +178,14 @@ function lineThatIsNotUtf8(bytes: Uint8Array): number {
   return line;
 }
 
-/** The lines of a text, with the line ends of Unix, Windows or old Macs. A line end at the end begins no further line. */
+/** Splits text at Unix, Windows or classic Mac OS line endings. A final line ending does not add an empty line. */
 export function linesOf(text: string): readonly string[] {
   const lines = text.split(/\r\n|\r|\n/);
   if (lines.at(-1) === '') lines.pop();
   return lines;
 }
 
-/** A text without the line end that its editor has put behind the last line. For passwords and tokens. */
+/** Strips the final line ending that editors add. For passwords and tokens. */
 export function withoutLastLineEnd(text: string): string {
   return text.replace(/(?:\r\n|\r|\n)$/, '');
 }

@@ -3,15 +3,15 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { TextEncodingError, decodeText } from './encoding.js';
 import { MAX_FILE_BYTES, tooLarge } from './limits.js';
 
-/** The message names the file, what is wrong, and where it can be mended how. */
+/** The message gives the file, the problem and, if there is one, the remedy. */
 export class TextFileError extends Error {
   override readonly name = 'TextFileError';
 
   constructor(
     readonly file: string,
-    /** Without the file's name. */
+    /** The problem, without the file name. */
     readonly problem: string,
-    /** Of the system, as ENOENT; undefined if the file was read and is not text. */
+    /** The system error code, such as ENOENT. Undefined if the file was read but is not valid text. */
     readonly code: string | undefined,
   ) {
     super(`${file} cannot be read: ${problem}`);
@@ -51,7 +51,7 @@ function readLimited(file: string | URL): Buffer {
   }
 }
 
-/** From what reading or decoding a file has thrown. */
+/** Converts an error from reading or decoding a file to a TextFileError. */
 export function textFileError(file: string | URL, error: unknown): TextFileError {
   if (error instanceof TextFileError) return error;
   const name = String(file);

@@ -5,19 +5,19 @@
  * caller supplies a rule for it.
  */
 
-/** For messages: what `parseTime` takes. */
+/** Describes the formats that `parseTime` accepts, for messages. */
 export const TIME_FORMS =
   '2026-07-01T12:00:00Z, 2026-07-01 12:00 (UTC if no zone is given), or seconds or ms since 1970';
 
 export interface DateOptions {
-  /** `month`: 01/02/2024 is the 2nd of January, as PostgreSQL has it by default. */
+  /** With `month`, 01/02/2024 means January 2, as in PostgreSQL's default. */
   readonly first?: 'month';
 }
 
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];
 const MONTH = `(${MONTHS.join('|')})[a-z]*\\.?`;
 const WEEKDAY = '(?:(?:sun|mon|tue|wed|thu|fri|sat)[a-z]*\\.?,? +)?';
-/** Each with the places of year, month and day in what it finds. */
+/** Date patterns, each with the indexes of its year, month and day capture groups. */
 const DATES: readonly (readonly [pattern: RegExp, year: number, month: number, day: number])[] = [
   [/^(\d{4})([-/.])(\d{1,2})\2(\d{1,2})(?!\d)/, 1, 3, 4],
   [/^(\d{4})(\d\d)(\d\d)(?!\d)/, 1, 2, 3],
@@ -36,8 +36,8 @@ const HOUR_MS = 3_600_000;
 const MINUTE_MS = 60_000;
 
 /**
- * Milliseconds since 1970 of a date, with or without a time: `2026-07-01T12:00:00.123456Z`, `2026-7-1 9:30 +01`,
- * `2026/07/01`, `1 Jul 2026 12:00 GMT`. Undefined for what is none, or not on the calendar.
+ * Parses a date with an optional time to milliseconds since the Unix epoch: `2026-07-01T12:00:00.123456Z`, `2026-7-1
+ * 9:30 +01`, `2026/07/01`, `1 Jul 2026 12:00 GMT`. Returns undefined for malformed text or a nonexistent date.
  */
 export function parseDate(text: string, { first }: DateOptions = {}): number | undefined {
   const given = text.trim();
@@ -56,17 +56,17 @@ function monthOf(text: string): number {
 }
 
 function dayOf(year: number, month: number, day: number): number | undefined {
-  // Date.UTC takes a year below 100 for one of the 20th century, and the 31st of February for a day of March.
+  // Date.UTC maps years below 100 to the 20th century, and rolls February 31 over into March.
   const date = new Date(0);
   date.setUTCFullYear(year, month - 1, day);
   return date.getUTCMonth() === month - 1 && date.getUTCDate() === day ? date.getTime() : undefined;
 }
 
-/** Milliseconds from the start of the day, of a time with its zone, either alone, or neither. */
+/** Parses an optional time and an optional zone to milliseconds from the start of the day. */
 function clockOf(text: string): number | undefined {
   const clock = CLOCK.exec(text);
   const [whole = '', hourText = '0', minuteText, secondText, fraction, minutes, seconds, ending, half] = clock ?? [];
-  // `2026-01-31-05` is no zone but a mistake, and behind `pm` the systems differ.
+  // In `2026-01-31-05`, the suffix is a mistake and not a zone. Systems disagree about an offset after `pm`.
   const isDoubtful =
     half === undefined ? clock === null && text.startsWith('-') : /^[+-]/.test(text.slice(whole.length));
   const zone = isDoubtful ? undefined : zoneOf(text.slice(whole.length));
@@ -77,7 +77,7 @@ function clockOf(text: string): number | undefined {
     if (hour < 1 || hour > 12) return undefined;
     hour = (hour % 12) + (half.toLowerCase() === 'pm' ? 12 : 0);
   }
-  // The last moment of a day, and the leap second, as ISO 8601 has them.
+  // ISO 8601 allows 24:00:00 for the end of a day, and second 60 for a leap second.
   const isEndOfDay = hour === 24 && minute === 0 && second === 0 && ms === 0;
   if (zone === undefined || (hour > 23 && !isEndOfDay) || minute > 59 || second > 60) return undefined;
   return hour * HOUR_MS + minute * MINUTE_MS + second * 1_000 + ms - zone;
@@ -93,8 +93,9 @@ function zoneOf(text: string): number | undefined {
 }
 
 /**
- * Milliseconds of a number that counts from 1970 in seconds, milliseconds, microseconds or nanoseconds: each has its
- * range, from 1973 to 5138, and the same before 1970. What is less than any of them is milliseconds, as tests have them.
+ * Converts a Unix timestamp in seconds, milliseconds, microseconds or nanoseconds to milliseconds. The unit is inferred
+ * from the magnitude, assuming a year from 1973 to 5138, or the mirrored range before 1970. Smaller values, which are
+ * common in tests, are treated as milliseconds.
  */
 export function fromUnixTime(count: number): number {
   if (count < 0) return -fromUnixTime(-count);
@@ -103,22 +104,22 @@ export function fromUnixTime(count: number): number {
   return Math.trunc(count < 1e14 ? count : count < 1e17 ? count / 1e3 : count / 1e6);
 }
 
-/** `2026-07` and `2026` are the first day, as ISO 8601 has them. */
+/** Parses `2026-07` or `2026` as the first day of that period, as in ISO 8601. */
 function firstDayOf(text: string): number | undefined {
   const [, year, month = '01'] = /^\s*(\d{4})(?:-(\d\d))?\s*$/.exec(text) ?? [];
   return year === undefined ? undefined : parseDate(`${year}-${month}-01`);
 }
 
-/** The same as `parseTime` for what a person types: 2026 is a year, and no moment of the first seconds of 1970. */
+/** Like `parseTime`, but for interactive input: 2026 means a year, not a timestamp in the first seconds of 1970. */
 export function parseTypedTime(text: string): number | undefined {
   return (/^\s*(?:19[7-9]|2\d\d)\d/.test(text) ? firstDayOf(text) : undefined) ?? parseTime(text);
 }
 
-/** Milliseconds since 1970 of a date, a time or a number as above; undefined for anything else, and before 1970. */
+/** Parses a date, time or Unix timestamp to epoch milliseconds. Returns undefined if it is invalid or before 1970. */
 export function parseTime(text: string): number | undefined {
   const given = text.trim();
   const isNumber = /^\d{1,20}(?:\.\d{1,9})?$/.test(given);
-  // 20260131 is a day, and no moment of the first hours of 1970.
+  // 20260131 is a date, not a timestamp in the first hours of 1970.
   const ms = parseDate(given) ?? (isNumber ? fromUnixTime(Number(given)) : undefined);
   return ms === undefined || ms < 0 || !Number.isSafeInteger(ms) ? undefined : ms;
 }

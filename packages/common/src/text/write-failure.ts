@@ -22,7 +22,7 @@ export function writeFailure(target: string, error: unknown): string {
   }
 }
 
-/** What the nearest place that there is says to being written. */
+/** Returns the error code that prevents writing to the path, or undefined if it is writable. */
 function refusalOf(place: string): string | undefined {
   try {
     accessSync(place, constants.W_OK);

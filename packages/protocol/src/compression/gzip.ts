@@ -11,7 +11,7 @@ export function gzipCompress(data: Uint8Array, level: number): Buffer {
   return gzipSync(data, { level });
 }
 
-/** Inflation works in pieces of this size, so that it overshoots the cap by no more. */
+/** Data is inflated in chunks of this size, which bounds how far the output can exceed the limit. */
 const CHUNK_BYTES = 64 * 1024;
 
 interface InflatedWithInfo {
@@ -22,7 +22,7 @@ interface InflatedWithInfo {
 export function gzipDecompress(data: Uint8Array, maxBytes: number): Buffer {
   let inflated: InflatedWithInfo;
   try {
-    // `info` is documented, but missing from the types: it tells how much of the input was used.
+    // `info` is documented but missing from the typings. It reports how much input was consumed.
     const options = { maxOutputLength: Math.max(maxBytes, 1), chunkSize: CHUNK_BYTES, info: true };
     inflated = gunzipSync(data, options) as unknown as InflatedWithInfo;
   } catch (error) {

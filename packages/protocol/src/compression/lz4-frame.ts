@@ -8,7 +8,7 @@
 import { tooLargeWhenDecompressed, undecodable } from './limits.js';
 
 const MAGIC = 0x184d2204;
-/** Bytes of a block by the number in the frame's block descriptor. */
+/** The maximum block size in bytes, indexed by the code in the frame's block descriptor. */
 const BLOCK_MAX_BYTES: readonly (number | undefined)[] = [
   undefined,
   undefined,
@@ -81,7 +81,7 @@ function readHeader(frame: Buffer): Lz4FrameHeader {
   };
 }
 
-/** What the sequences between `start` and `end` decompress to. */
+/** Returns the decompressed size of the sequences between `start` and `end`. */
 function blockContentSize(frame: Uint8Array, start: number, end: number): number {
   let at = start;
   let size = 0;

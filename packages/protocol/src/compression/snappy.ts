@@ -14,9 +14,9 @@ const snappy = onDemand('snappy', () => require('snappy') as typeof Snappy);
 /** 0x82 "SNAPPY" 0x00, version 1, compatible version 1. */
 const XERIAL_HEADER = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0, 0, 0, 0, 1, 0, 0, 0, 1]);
 const XERIAL_MAGIC_BYTES = 8;
-/** What Java's SnappyOutputStream puts into one block. */
+/** The block size of Java's SnappyOutputStream. */
 const XERIAL_BLOCK_BYTES = 32 * 1024;
-/** The densest element, a copy with a two-byte offset, makes 64 bytes out of 3. */
+/** The densest element, a copy with a two-byte offset, expands 3 bytes to 64. */
 const MAX_EXPANSION = 64 / 3;
 
 export function snappyCompress(data: Uint8Array): Buffer {
@@ -63,7 +63,7 @@ function xerialBlocks(data: Uint8Array): Uint8Array[] {
   return blocks;
 }
 
-/** The varint in front of a block: an unsigned 32-bit number. */
+/** Reads the unsigned 32-bit varint at the start of a block. */
 function declaredSize(block: Uint8Array): number {
   let size = 0;
   for (let index = 0; index < 5; index++) {

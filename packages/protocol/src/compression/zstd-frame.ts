@@ -9,7 +9,7 @@ import { tooLargeWhenDecompressed, undecodable } from './limits.js';
 
 const MAGIC = 0xfd2fb528;
 const BLOCK_MAX_BYTES = 128 * 1024;
-/** What zstd itself allows without being told otherwise (--long=27). */
+/** zstd's own default window limit (--long=27). */
 const WINDOW_MAX_BYTES = 128 * 1024 * 1024;
 const CONTENT_SIZE_BYTES: readonly number[] = [0, 2, 4, 8];
 

@@ -10,7 +10,7 @@ import { createRequire } from 'node:module';
 import { tooLargeWhenDecompressed, undecodable } from './limits.js';
 import type { ZstdFrame } from './zstd-frame.js';
 
-/** Node has it; the types of Node 20 leave it to the browser's. */
+/** Node.js provides this global, but the Node.js 20 typings leave it to the DOM library. */
 declare const WebAssembly: {
   readonly Module: new (bytes: Uint8Array) => object;
   readonly Instance: new (module: object, imports: object) => object;
@@ -20,7 +20,7 @@ declare const WebAssembly: {
 interface ZstdModule {
   instantiateWasm?: (imports: object, receive: (instance: object) => unknown) => unknown;
   init(bytes: Uint8Array): void;
-  /** Replaced when memory grows: never keep it over a call. */
+  /** Replaced when the memory grows, so never hold a reference across a call. */
   HEAPU8: Uint8Array;
   _malloc(size: number): number;
   _free(address: number): void;
@@ -37,7 +37,7 @@ let loaded: ZstdModule | undefined;
 
 function zstd(): ZstdModule {
   if (loaded !== undefined) return loaded;
-  // The package exports only its wrapper; the module lies beside it.
+  // The package exports only its wrapper. The module is in the same directory.
   const requireBeside = createRequire(require.resolve('@bokuweb/zstd-wasm'));
   const { Module: module } = requireBeside('./zstd.js') as { Module: ZstdModule };
   const bytes = readFileSync(requireBeside.resolve('./zstd.wasm'));
@@ -63,12 +63,12 @@ export function zstdDecompressByWasm(data: Uint8Array, frame: ZstdFrame, maxByte
     module._ZSTD_decompress(target, capacity, source, data.length),
   );
   if (content !== undefined) return content;
-  // The buffer is as large as the frame can fill or as the cap, so only the cap can have been too small.
+  // The buffer size is the frame's maximum content size or the limit, so this error means the limit was exceeded.
   if (-result >>> 0 === TARGET_TOO_SMALL) throw tooLargeWhenDecompressed('zstd', maxBytes);
   throw undecodable('zstd', `code ${-result >>> 0}`);
 }
 
-/** Copies `data` in, calls `work`, copies what it wrote out, and gives the memory back whatever happens. */
+/** Copies `data` in, calls `work` and copies its output out. The memory is freed even on failure. */
 function run(
   data: Uint8Array,
   capacity: number,

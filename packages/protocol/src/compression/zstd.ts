@@ -10,7 +10,7 @@ export const ZSTD_LEVELS = { lowest: 1, highest: 22, default: 3 };
 const COMPRESSION_LEVEL = 100;
 const CHUNK_BYTES = 64 * 1024;
 
-/** What node:zlib gained in 22.15; the types of Node 20 do not know it. */
+/** The functions added to node:zlib in 22.15, which the Node.js 20 typings lack. */
 interface ZlibWithZstd {
   zstdCompressSync(data: Uint8Array, options: { params: { [parameter: number]: number } }): Buffer;
   zstdDecompressSync(data: Uint8Array, options: { maxOutputLength: number; chunkSize: number }): Buffer;

@@ -31,7 +31,7 @@ function readMessage(reader: protobuf.Reader, end: number, shape: Shape): Member
     const values = (members[name] ??= []) as unknown[];
     if ((tag & 7) === wireType) values.push(readValue(reader, field));
     else {
-      // Numbers in one run.
+      // A packed repeated field.
       const last = reader.uint32() + reader.pos;
       while (reader.pos < last) values.push(readValue(reader, field));
     }
@@ -66,7 +66,7 @@ function readValue(reader: protobuf.Reader, { type }: Field): unknown {
     case 'uint64':
     case 'fixed64':
     case 'sfixed64':
-      // A Long, of which a text has all digits.
+      // A Long, whose string form preserves all digits.
       return String(reader[type]());
     case 'double': {
       const value = reader.double();

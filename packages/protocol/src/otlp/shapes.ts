@@ -63,7 +63,7 @@ export function shapeOf(message: string): Shape {
   const known = shapes.get(message);
   if (known !== undefined) return known;
   const shape = { byNumber: new Map<number, Field>(), byName: new Map<string, Field>() };
-  // Before its fields: values are made of values.
+  // Register the shape before resolving its fields, because message types can be recursive.
   shapes.set(message, shape);
   for (const [key, [name, kind, isRepeated = false]] of Object.entries(OTLP_FIELDS[message] ?? {})) {
     const isMessage = kind in OTLP_FIELDS;

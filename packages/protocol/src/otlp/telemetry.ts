@@ -18,13 +18,13 @@ export interface TelemetryItem {
 
 const RESOURCE = 1;
 const ATTRIBUTES = 1;
-/** Of a resource its scopes, of a scope its items. */
+/** The field that holds a resource's scopes, or a scope's items. */
 const INNER = 2;
 const TRACE_ID = 1;
-/** Of a Metric: gauge, sum, histogram, exponential histogram and summary, each with its points in field 1. */
+/** The Metric fields gauge, sum, histogram, exponential histogram and summary. Each holds its points in field 1. */
 const POINTS: ReadonlySet<number> = new Set([5, 7, 9, 10, 11]);
 
-/** Every field with its number and its encoding; `content` where it has a length. */
+/** Yields each field's number and raw encoding. `content` is set for length-delimited fields. */
 function* fieldsOf(bytes: Uint8Array): Generator<{ number: number; raw: Uint8Array; content: Uint8Array | undefined }> {
   const reader = protobuf.Reader.create(bytes);
   while (reader.pos < reader.len) {
@@ -97,7 +97,7 @@ function runs(
   return found;
 }
 
-/** Resources as one LogsData, MetricsData or TracesData, which is also the request that exports them. */
+/** Encodes resources as one LogsData, MetricsData or TracesData message, which is also a valid export request. */
 export function encodeResources(resources: readonly Uint8Array[]): Buffer {
   return Buffer.concat(resources.flatMap((resource) => delimited(RESOURCE, resource)));
 }

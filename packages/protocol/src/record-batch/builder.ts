@@ -47,9 +47,9 @@ export interface BatchFields extends ProducerState {
 }
 
 const INITIAL_BYTES = 4096;
-/** Any two timestamps up to this one, and -1, differ by a safe integer. */
+/** The difference between any two timestamps from -1 to this value is a safe integer. */
 const MAX_TIMESTAMP = Number.MAX_SAFE_INTEGER - 1;
-/** Below this a loop is faster than TypedArray.set. */
+/** Below this many bytes, a loop is faster than TypedArray.set. */
 const COPY_BY_LOOP_BELOW = 24;
 
 /**
@@ -76,13 +76,13 @@ export class BatchBuilder {
   #recordCount = 0;
   #baseTimestamp = -1;
   #maxTimestamp = -1;
-  /** Of the records that wait for their time. */
+  /** The latest time until which a delayed record must be retained. */
   #keptUntilMs = -1;
   #isBuilt = false;
 
   constructor(options: BatchBuilderOptions) {
     const { compression = 'none', maxBytes, maxBatchBytes = DEFAULT_MAX_BATCH_BYTES } = options;
-    // Both throw now what would otherwise be thrown when the batch is sent.
+    // Validates the codec and level now, instead of failing when the batch is sent.
     compressionLevel(compression, options.compressionLevel);
     this.#compression = compression;
     this.#level = options.compressionLevel;
@@ -165,7 +165,7 @@ export class BatchBuilder {
     return batch;
   }
 
-  /** A record beyond maxBytes is taken when it is the first; one that fits nowhere is an error at once. */
+  /** Accepts a record that exceeds maxBytes only if it is the first. Throws if it cannot fit in any batch. */
   #acceptsAnyway(recordBytes: number): boolean {
     const alone = layout.RECORDS_AT + recordBytes;
     if (alone > this.#maxBatchBytes) {

@@ -25,7 +25,7 @@ export interface EncodedSource {
 
 /** The framing around the field in its enclosing message. */
 export interface EncodeFrame {
-  /** The field's tag: its number shifted by three, plus 2. Below 128. */
+  /** The field's tag, `(number << 3) | 2`. Must be less than 128. */
   readonly tag: number;
   readonly headBytes: number;
   readonly tailBytes: number;
@@ -53,10 +53,10 @@ export interface EncodedRecords {
 }
 
 const CHUNK_BYTES = 256 * 1024;
-/** Tags, lengths and numbers of a record without its bytes: more than they ever take. */
+/** An upper bound on the size of a record's tags, lengths and numeric fields. */
 const RECORD_OVERHEAD_BYTES = 48;
 const HEADER_OVERHEAD_BYTES = 24;
-/** What a record takes more than in its batch, about. */
+/** Approximately how much larger a record is in Protobuf than in its batch. */
 const GROWTH_BYTES = 16;
 
 const OFFSET_TAG = (3 << 3) | 0;
@@ -78,12 +78,12 @@ export class ConsumedRecordsEncoder {
     valueLength: -1,
     headers: [],
   };
-  /** Where the next batch begins. */
+  /** The position of the next batch. */
   #at = 0;
   #reader: RecordReader | undefined;
   #position: number;
   #leaderEpoch = -1;
-  /** A record that was read and not given, for there was no room. */
+  /** Whether a record has been read but not yet returned. */
   #isPending = false;
   #refusal: { readonly error: unknown } | undefined;
 
@@ -139,7 +139,7 @@ export class ConsumedRecordsEncoder {
     return (this.#reader as RecordReader).content;
   }
 
-  /** Reads on to the next record that is wanted. */
+  /** Advances to the next record to return. */
   #settle(): void {
     try {
       while (!this.#isPending) {
@@ -160,7 +160,7 @@ export class ConsumedRecordsEncoder {
     }
   }
 
-  /** The next batch with records; undefined at the end. */
+  /** Opens the next batch that has records. Returns undefined at the end. */
   #open(): RecordReader | undefined {
     const { batches } = this.#source;
     while (this.#at < batches.length) {
@@ -179,8 +179,8 @@ export class ConsumedRecordsEncoder {
   }
 
   /**
-   * About what is left, but no more than a message may have: one that has to grow is copied. The record that
-   * reaches `maxBytes` is taken to be as large as the first.
+   * Estimates the buffer size for the remaining records, capped at the message limit, because growing a buffer requires
+   * a copy. The record that reaches `maxBytes` is assumed to be as large as the first.
    */
   #roomFor({ maxBytes, maxRecords }: EncodeLimits): number {
     const reader = this.#reader;
@@ -274,7 +274,7 @@ function writeBytes(buffer: Buffer, at: number, tag: number, from: Buffer, start
 }
 
 const INT32_BOUND = 2 ** 31;
-/** A negative int64, of which -1 is the only one here, takes ten bytes. */
+/** A negative int64 takes ten bytes. The only one that occurs here is -1. */
 const NEGATIVE_BYTES = 10;
 
 /** Returns the size in bytes of a Protobuf varint. The value must be a safe integer of at least -1. */

@@ -7,10 +7,10 @@ import { readBatchHeader, validateBatch } from './header.js';
 import { RecordReader } from './records.js';
 import type { StoredRecord } from './types.js';
 
-/** Key, value and header bytes gathered into one message. */
+/** The number of key, value and header bytes to collect in one message. */
 const CHUNK_BYTES = 256 * 1024;
 const CHUNK_RECORDS = 5_000;
-/** What a record weighs beside its bytes. */
+/** The size counted for a record in addition to its key, value and headers. */
 const RECORD_OVERHEAD_BYTES = 24;
 
 /** The partition and offset range to decode. */

@@ -76,7 +76,7 @@ export function readControlRecord(record: Pick<Record, 'key' | 'value'>): Contro
   return { kind: type === COMMIT ? 'commit' : 'abort', coordinatorEpoch: value.readInt32BE(2) };
 }
 
-/** A later version may append fields, so more bytes than are read are no error. */
+/** A later version may append fields, so trailing bytes are allowed. */
 function view(bytes: Uint8Array | null, atLeast: number, field: string): Buffer {
   if (bytes === null || bytes.length < atLeast) throw malformed(`its ${field} is truncated`);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -10,7 +10,7 @@ import { computeCrc } from './header.js';
 import * as layout from './layout.js';
 import type { Record } from './types.js';
 
-/** A valid batch, and its records before compression, so that damage can be done below it. */
+/** A valid batch and its uncompressed records, which allows corrupting them before compression. */
 interface Seed {
   readonly batch: Buffer;
   readonly records: Buffer;
@@ -71,20 +71,20 @@ export function makeInput(random: Random, corpus: readonly Seed[]): Buffer {
   return input;
 }
 
-/** Damage to the batch as it is sent. */
+/** Corrupts the encoded batch. */
 function damaged(random: Random, batch: Buffer): Buffer {
   const mutated = mutate(batch, random);
   return random.below(2) === 0 ? mutated : repaired(mutated, random.below(4) !== 0);
 }
 
-/** Damage to the records below the compression, in a batch that is otherwise right. */
+/** Corrupts the records before compression, in an otherwise valid batch. */
 function damagedBelow(random: Random, seed: Seed): Buffer {
   const type = COMPRESSION_TYPES[seed.batch.readUInt16BE(layout.ATTRIBUTES_AT) & layout.COMPRESSION_MASK] ?? 'none';
   const records = compress(type, mutate(seed.records, random));
   return repaired(Buffer.concat([seed.batch.subarray(0, layout.RECORDS_AT), records]), true);
 }
 
-/** Makes the CRC right again, and the length too. */
+/** Recomputes the CRC and the length. */
 function repaired(batch: Buffer, repairLength: boolean): Buffer {
   if (batch.length < layout.RECORDS_AT) return batch;
   const copy = Buffer.from(batch);

@@ -63,7 +63,7 @@ export function fuzz(options: FuzzOptions): FuzzReport {
   return { inputs, outcomes, slowestMillis };
 }
 
-/** Reads one input twice, in two surroundings, and compares. */
+/** Reads an input twice, surrounded by different bytes, and compares the results. */
 function check(input: Buffer, random: Random, describe: () => string): string {
   try {
     const first = read(surrounded(input, 0x00));
@@ -76,14 +76,14 @@ function check(input: Buffer, random: Random, describe: () => string): string {
   }
 }
 
-/** The input as a view in the middle of poison. */
+/** Returns the input as a view into a buffer of poison bytes. */
 function surrounded(input: Buffer, poison: number): Buffer {
   const whole = Buffer.alloc(input.length + 2 * POISON_BYTES, poison);
   input.copy(whole, POISON_BYTES);
   return whole.subarray(POISON_BYTES, POISON_BYTES + input.length);
 }
 
-/** The outcome of reading, as text: what was accepted, or which error with which words. */
+/** Describes the result of reading: the accepted content, or the error's name and message. */
 function read(input: Buffer): string {
   try {
     let digest = 'accepted';
@@ -129,7 +129,7 @@ function readControls(records: readonly StoredRecord[]): string {
   }
 }
 
-/** The bytes of a record's parts; each must be a view of the input where nothing was decompressed. */
+/** Returns the total size of a record's fields. In an uncompressed batch, each must be a view of the input. */
 function sizeOf(record: StoredRecord, header: BatchHeader, input: Buffer): number {
   const parts = [record.key, record.value, ...record.headers.map((each) => each.value)];
   let size = 0;
@@ -144,7 +144,7 @@ function sizeOf(record: StoredRecord, header: BatchHeader, input: Buffer): numbe
   return size;
 }
 
-/** What a leader does to a valid batch leaves it valid. */
+/** A valid batch must remain valid after a leader has patched it. */
 function patchIfValid(input: Buffer, random: Random): void {
   try {
     validateBatch(input);

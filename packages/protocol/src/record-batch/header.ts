@@ -182,7 +182,7 @@ export function computeCrc(buffer: Buffer, at: number, sizeInBytes: number): num
   return crc32c(buffer.subarray(at + layout.ATTRIBUTES_AT, at + sizeInBytes));
 }
 
-/** Magic and length: nothing else of a batch may be read before these are known to be right. */
+/** Validates the magic byte and the length, which must happen before any other field is read. */
 function readSize(buffer: Buffer, at: number): number {
   const available = buffer.length - at;
   if (available > layout.MAGIC_AT) {
@@ -220,7 +220,7 @@ function checkFrom(lowest: number, value: number, field: string, at: number): vo
   }
 }
 
-/** A count that the bytes cannot hold is refused before anyone makes an array of that length. */
+/** Rejects a record count that cannot fit in the batch, before an array of that length is allocated. */
 function checkCount(header: BatchHeader, at: number): void {
   const { recordCount, lastOffsetDelta, compression } = header;
   const payloadBytes = header.sizeInBytes - layout.RECORDS_AT;

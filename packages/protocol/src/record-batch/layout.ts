@@ -32,7 +32,7 @@ export const CONTROL_BIT = 0x20;
 export const DELETE_HORIZON_BIT = 0x40;
 export const KNOWN_ATTRIBUTES = 0x7f;
 
-/** Length, attributes, two deltas, two lengths and a header count of one byte each. */
+/** One byte each for the length, the attributes, two deltas, two lengths and the header count. */
 export const SMALLEST_RECORD_BYTES = 7;
 
 /** Reads a big-endian int64. Values beyond 2^53 are rounded and are not safe integers. */

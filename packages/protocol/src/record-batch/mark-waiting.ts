@@ -44,13 +44,13 @@ export function markCompressed(batch: Buffer): Buffer {
   return isCompressed ? markWaiting(batch, { decompresses: true }) : batch;
 }
 
-/** -1: no record of it waits. */
+/** Returns the latest time until which a record in the batch must be retained, or -1 if none is delayed. */
 function latestIn({ header, bytes }: BatchSlice, decompresses: boolean): number {
   const { isControl, compression, recordCount } = header;
   if (isControl || recordCount === 0 || (compression !== 'none' && !decompresses)) return -1;
   const content = compression === 'none' ? bytes : new RecordReader(bytes).content;
   if (!content.includes(NAME)) return -1;
-  // A new checksum would hide that the bytes have changed on their way.
+  // Recomputing the checksum would otherwise hide corruption that occurred in transit.
   validateBatch(bytes);
   let latest = -1;
   for (const record of iterateRecords(bytes)) latest = Math.max(latest, keptUntilMs(record));

@@ -35,7 +35,7 @@ export interface RecordSpan {
 }
 
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([]);
-/** A name and a value, each with a length of one byte. */
+/** One byte each for the lengths of the name and the value. */
 const SMALLEST_HEADER_BYTES = 2;
 
 /** Decodes all records of the batch at position `at`. */
@@ -156,7 +156,7 @@ export class RecordReader {
     return this.header.baseOffset + delta;
   }
 
-  /** Where the record ends whose length comes next. */
+  /** Reads the next record's length and returns its end position. */
   #recordEnd(): number {
     const varints = this.#varints;
     if (this.#remaining <= 0) throw invalid('the batch has no more records', varints.position);
@@ -181,7 +181,7 @@ export class RecordReader {
     return this.#bytes.subarray(position - length, position);
   }
 
-  /** Passes bytes over, and says how many there were; -1: null. */
+  /** Skips a length-prefixed field and returns its length, or -1 for null. */
   #skipNullableBytes(end: number): number {
     const varints = this.#varints;
     const length = varints.readVarint();

@@ -1,6 +1,6 @@
 /**
- * For this package's own tests: one service with a method of each kind, both transports behind one
- * face, and streams whose events can be awaited. Not exported from the package.
+ * Helpers for this package's own tests: a service with one method of each kind, a common interface to both transports,
+ * and streams whose events can be awaited. Not exported from the package.
  */
 import { deferred } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
@@ -46,7 +46,7 @@ export interface Pair {
   readonly client: TestClient;
   readonly connector: Connector;
   readonly address: string;
-  /** What a crash of the server's process looks like. */
+  /** Simulates a crash of the server process. */
   kill(): Promise<void>;
   close(): Promise<void>;
 }
@@ -95,7 +95,7 @@ export const overLocal: Connect = async (side, connectorOptions) => {
   };
 };
 
-/** Collects what one end of a stream is told. */
+/** Collects the events that one end of a stream receives. */
 export class Ear<In, Out> {
   readonly messages: In[] = [];
   readonly events: string[] = [];
@@ -129,7 +129,7 @@ export class Ear<In, Out> {
     });
   }
 
-  /** Resolves with what onClose was told. */
+  /** Resolves with the argument of onClose. */
   get closed(): Promise<BarnabasError | undefined> {
     return this.#closed.promise;
   }
@@ -144,7 +144,7 @@ export class Ear<In, Out> {
   }
 }
 
-/** Resolves when the event loop has gone round a few times: what was on its way in this process has arrived. */
+/** Resolves after several event loop iterations, by which time in-process messages have been delivered. */
 export async function settled(): Promise<void> {
   for (let turn = 0; turn < 20; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,4 +1,4 @@
-/** What a coordinator counts, in Prometheus style; Kafka's names for it in brackets. */
+/** Group coordinator metrics, named in Prometheus style. The help texts give Kafka's names in parentheses. */
 import type { Counter, Histogram, Metrics } from '@barnabas/common';
 import type { GroupRecord, GroupState } from './core/index.js';
 
@@ -46,7 +46,7 @@ export class GroupMetrics {
     });
   }
 
-  /** Records that are in the log. */
+  /** Counts records that were appended to the log. */
   wrote(records: readonly GroupRecord[]): void {
     let commits = 0;
     let deletions = 0;

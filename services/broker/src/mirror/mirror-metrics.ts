@@ -1,4 +1,4 @@
-/** What a broker counts of the mirror partitions that it leads, in Prometheus style. */
+/** Metrics for the mirror partitions that a broker leads, named in Prometheus style. */
 import type { Counter, Metrics } from '@barnabas/common';
 import type { v1 } from '@barnabas/protocol';
 

@@ -91,7 +91,7 @@ export class SharePositions {
   }
 }
 
-/** A release without share groups has none. */
+/** Returns an empty list if the cluster's release does not support share groups. */
 async function listShareGroups(admin: Pick<Admin, 'shareGroups'>): Promise<readonly string[]> {
   try {
     return (await admin.shareGroups().list()).map(({ groupId }) => groupId);

@@ -337,7 +337,7 @@ export class BrokerLifecycle {
     return { timeoutMs: Math.max(MIN_CALL_TIMEOUT_MS, ms), signal: this.#abort.signal };
   }
 
-  /** Resolves after the time, or at once when #wake() is called. */
+  /** Resolves after `ms`, or as soon as #wake() is called. */
   #wait(ms: number): Promise<void> {
     if (this.#over) return Promise.resolve();
     const done = deferred<void>();

@@ -1,4 +1,4 @@
-/** A topic's configuration as its logs want it. */
+/** Converts a topic's configuration to the form that its logs use. */
 import type { LogConfig } from '@barnabas/log';
 import type { TopicConfig } from '@barnabas/metadata';
 

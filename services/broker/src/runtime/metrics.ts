@@ -1,4 +1,4 @@
-/** What the broker counts, under Kafka's names in Prometheus style. Once a batch or a request, never once a record. */
+/** Broker metrics, with Kafka's names in Prometheus style. They are updated per batch or request, never per record. */
 import type { Counter, Histogram, Metrics } from '@barnabas/common';
 import type { ErrorName } from '@barnabas/protocol';
 
@@ -58,7 +58,7 @@ export interface TopicTraffic {
   fetched(topic: string, bytes: number): void;
 }
 
-/** Keeps what has passed in the last hours. */
+/** Records the traffic of the last few hours. */
 export interface TrafficHistory {
   appended(topic: string, records: number, bytes: number): void;
   fetched(topic: string, records: number, bytes: number): void;
@@ -84,7 +84,7 @@ export class BrokerMetrics {
 
   constructor(
     private readonly metrics: Metrics,
-    /** Told of what is appended and fetched, too. */
+    /** Also notified of appends and fetches. */
     private readonly traffic?: TopicTraffic,
     private readonly history?: TrafficHistory,
   ) {
@@ -180,7 +180,7 @@ export class BrokerMetrics {
     this.#produceRequests.add(1, { topic });
   }
 
-  /** See ProduceMetrics of log-service. A name that a client made up does not become a metric of its own. */
+  /** See ProduceMetrics in log-service. A nonexistent topic named by a client does not get its own series. */
   recordEntryResponse(topic: string, error: ErrorName | undefined, bytes: number): void {
     if (error === undefined) return;
     const isUnknown = error === 'UNKNOWN_TOPIC_OR_PARTITION' || error === 'INVALID_TOPIC_EXCEPTION';
@@ -207,7 +207,7 @@ export class BrokerMetrics {
     this.#requestSeconds.observe(ms / 1000, { request });
   }
 
-  /** See ProduceMetrics of log-service. */
+  /** See ProduceMetrics in log-service. */
   recordEntryTime(localMs: number, remoteMs: number): void {
     this.#localSeconds.observe(localMs / 1000, { request: 'Produce' });
     this.#remoteSeconds.observe(remoteMs / 1000, { request: 'Produce' });

@@ -1,4 +1,4 @@
-/** What a coordinator of share groups counts, in Prometheus style. */
+/** Share group coordinator metrics, named in Prometheus style. */
 import type { Counter, Metrics } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 

@@ -1,4 +1,4 @@
-/** What a transaction coordinator counts, in Prometheus style. */
+/** Transaction coordinator metrics, named in Prometheus style. */
 import type { Counter, Metrics } from '@barnabas/common';
 import { internal } from '@barnabas/protocol';
 import type { TransactionRecord } from './core/index.js';

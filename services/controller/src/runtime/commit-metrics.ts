@@ -1,10 +1,10 @@
-/** What the active controller counts as it comes about: how long its decisions take, and whom it has fenced. */
+/** Metrics that the active controller updates as events occur: commit latency and the number of fenced brokers. */
 import type { Metrics } from '@barnabas/common';
 
 export interface CommitMetrics {
-  /** A batch of this controller's own has been committed, so long after it was decided. */
+  /** Records that one of this controller's batches was committed `elapsedMs` after the decision. */
   committed(elapsedMs: number): void;
-  /** Brokers that have been silent for too long. */
+  /** Counts brokers that were fenced because their sessions expired. */
   fenced(brokers: number): void;
 }
 

@@ -3,7 +3,7 @@ import type { Metrics } from '@barnabas/common';
 import type { ElectionCounts } from '../core/index.js';
 
 export interface ElectionMetrics {
-  /** A batch of this controller's own has been committed, so long after it was decided. */
+  /** Records that one of this controller's batches was committed `elapsedMs` after the decision. */
   elected(counts: ElectionCounts, elapsedMs: number): void;
 }
 

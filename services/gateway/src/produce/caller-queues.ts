@@ -1,11 +1,11 @@
 /**
- * The records of one caller on their way to leaders, with one level of acks: a queue of batches for each partition.
- * A partition's batch keeps taking records while its previous batch is unsettled, unless it is full. That makes batches
- * larger under load, and adds no delay when the partition is idle.
+ * Holds one caller's pending records at one acks level, in a queue of batches per partition. Until it is full, a
+ * partition's batch keeps accepting records while the previous batch is unsettled. This makes batches larger under
+ * load, and adds no delay when the partition is idle.
  *
- * A caller keeps its queues while anything is unsettled in them: records in other queues could overtake those.
- * With acks ALL batches carry a producer id and sequences, so that retries write nothing twice. Queues outlive their
- * caller's records: the next caller goes on with the id (see record-queues.ts).
+ * A caller keeps its queues while they hold unsettled batches, because records in other queues could overtake them.
+ * With acks ALL, batches carry a producer id and sequence numbers, so that retries create no duplicates. Queues outlive
+ * their caller's records, and the next caller reuses the producer id (see record-queues.ts).
  */
 import { partitionForKey } from '@barnabas/client';
 import { isBehindOthers, lastRefusalOf, ProducerIds, ProducerPartition } from '@barnabas/client/internals';
@@ -19,7 +19,7 @@ import type { RecordOutcomes } from './record-outcomes.js';
 import type { RecordRules } from './record-rules.js';
 import type { StickyTopic, StickyTopics } from './sticky-topics.js';
 
-/** Of batches that are made of records. */
+/** Settings for batches that the gateway builds from individual records. */
 export interface BatchSettings {
   readonly lingerMs: number;
   readonly batchSize: number;
@@ -39,9 +39,9 @@ export interface CallerQueuesParts {
   readonly linger: LingerQueue<RecordBatch>;
   /** Shared by all callers. */
   readonly sticky: StickyTopics;
-  /** Batches that are not settled, of all callers. */
+  /** The unsettled batches of all callers. */
   readonly unsettled: Set<RecordBatch>;
-  /** Nothing of the caller is on its way any more. */
+  /** Called when the caller has no more pending batches. */
   readonly onIdle: (queues: CallerQueues) => void;
 }
 
@@ -52,10 +52,10 @@ class RecordQueue extends ProducerPartition<RecordBatch> {
   lastBatchBytes = 0;
   /** Its batches that are not settled, including the open one. */
   unsettled = 0;
-  /** The leader has refused this batch for want of replicas, while it held an earlier one. */
+  /** The batch that the leader rejected with NOT_ENOUGH_REPLICAS while an earlier batch was still in flight. */
   blocked: { readonly batch: RecordBatch; readonly error: BarnabasError } | undefined;
 
-  /** Nothing can be sent before the earlier batch comes back: until then new records get the same answer at once. */
+  /** Nothing can be sent until the earlier batch completes, so new records fail immediately with the same error. */
   get refusal(): BarnabasError | undefined {
     if (this.blocked !== undefined && !isBehindOthers(this.lane, this.blocked.batch)) this.blocked = undefined;
     return this.blocked?.error;
@@ -80,17 +80,19 @@ export class CallerQueues {
     this.#ids = parts.isIdempotent ? this.#producerIds() : undefined;
   }
 
-  /** Partitions that have had records. */
+  /** The number of partitions that have received records. */
   get size(): number {
     return this.#queueCount;
   }
 
-  /** A batch has been given up that may still be on its way: the next caller must not wait behind it. */
+  /**
+   * Whether an abandoned batch may still be in flight. If so, the queues are not reused, as it could block a caller.
+   */
   get isStuck(): boolean {
     return this.#isStuck;
   }
 
-  /** Runs `add`, which may call `append`; the queues are not given away in between. */
+  /** Runs `add`, which may call `append`. The queues are not released to another caller while it runs. */
   keepWhile(add: () => void): void {
     this.#unsettled += 1;
     add();
@@ -98,8 +100,8 @@ export class CallerQueues {
   }
 
   /**
-   * Takes the record. Throws MESSAGE_TOO_LARGE or INVALID_TIMESTAMP for one that fits into no batch, and
-   * NOT_ENOUGH_REPLICAS while its partition is held up. `requested` is the partition that its client names.
+   * Queues the record. Throws MESSAGE_TOO_LARGE or INVALID_TIMESTAMP if no batch can hold it, and NOT_ENOUGH_REPLICAS
+   * while its partition is blocked. `requested` is the partition that the client specified.
    */
   append(
     topic: TopicMetadata,
@@ -249,7 +251,7 @@ export class CallerQueues {
   }
 }
 
-/** A batch has waited for long enough. */
+/** Marks the queue's open batch as ready to send. */
 export function makeDue(queue: ProducerPartition<RecordBatch>, dispatcher: ProduceDispatcher): void {
   const { open } = queue;
   if (open === undefined) return;

@@ -1,11 +1,11 @@
 /**
- * What the produce handler writes through at a gateway: finished batches go to the leaders of their partitions through
- * senders that keep their order; records go to the queues of their caller, which choose partitions and make batches.
- * One writer serves one call or stream.
+ * The gateway's write port for the produce handler. Complete batches are forwarded to their partition leaders in order.
+ * Individual records go to the caller's queues, which choose partitions and build batches. Each writer serves one call
+ * or stream.
  *
  * Errors: INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST (a batch without a partition),
- * CORRUPT_MESSAGE, UNKNOWN_LEADER_EPOCH, REQUEST_TIMED_OUT (not acknowledged in time), and whatever the leader
- * says that trying again does not mend.
+ * CORRUPT_MESSAGE, UNKNOWN_LEADER_EPOCH, REQUEST_TIMED_OUT (not acknowledged in time), and any non-retriable error from
+ * the leader.
  */
 import { partitionForKey } from '@barnabas/client';
 import { callLeaders, ConditionalAppends } from '@barnabas/client/internals';
@@ -28,7 +28,7 @@ export interface LeaderWriterParts {
   readonly clock: Clock;
 }
 
-/** The port of a gateway. */
+/** Creates a gateway's write port. */
 export function leaderWriters(given: LeaderWriterParts): WritePort {
   const conditional = new ConditionalAppends(given.router, given.forwarder.dispatcher(v1.Acks.ALL));
   const parts = { ...given, conditional };
@@ -37,14 +37,14 @@ export function leaderWriters(given: LeaderWriterParts): WritePort {
 
 type Parts = LeaderWriterParts & { readonly conditional: ConditionalAppends };
 
-/** Leaders refuse what is larger than max.message.bytes; this is what a message may have. */
+/** The largest batch that fits in an RPC message. Leaders enforce max.message.bytes. */
 const MAX_BATCH_BYTES = 15 * 1024 * 1024;
 
 class LeaderWriter implements Writer {
   readonly #parts: Parts;
   readonly #caller: Caller;
   readonly #senders = new Map<string, PartitionForwarder>();
-  /** Topics that are being created: what comes for them waits its turn. */
+  /** Topics that are being created. Entries for these topics wait in arrival order. */
   readonly #turns = new Map<string, Promise<void>>();
   #gaps: SequenceGaps | undefined;
 
@@ -78,7 +78,7 @@ class LeaderWriter implements Writer {
     });
   }
 
-  /** A leader has to hear whose transaction it is: such entries share no request with those of others. */
+  /** The request must carry the transactional id, so a transactional entry is sent in a request of its own. */
   #appendInTransaction(
     entry: v1.ProduceEntry & { readonly partition: number },
     { acks, transactionalId, registersPartitions, deadlineMs }: WriteTerms,
@@ -122,7 +122,7 @@ class LeaderWriter implements Writer {
     });
   }
 
-  /** Such records share no batch with others. */
+  /** The records of a conditional append get a batch of their own. */
   #appendOnCondition(
     { name: topic, partitions }: TopicMetadata,
     requested: number | undefined,
@@ -153,7 +153,9 @@ class LeaderWriter implements Writer {
       );
   }
 
-  /** Runs at once where the topic is known; else after it has been created, behind what came before. */
+  /**
+   * Runs immediately if the topic is known. Otherwise, runs after the topic is created and earlier entries have run.
+   */
   #inTurn(topic: string, terms: WriteTerms, receipt: Receipt, run: (topic: TopicMetadata) => void): void {
     const { view, clock } = this.#parts;
     const known = view.topic(topic);

@@ -1,6 +1,6 @@
 /**
- * A batch of records of thin clients, from its first record to its outcome. It keeps two array slots for each
- * record: who waits for it, and its place there.
+ * Tracks a batch of thin clients' records from its first record to its outcome. For each record, it stores the
+ * RecordOutcomes that is waiting for it and the record's index there.
  */
 import { sequenceAfter } from '@barnabas/client/internals';
 import type { AppendResult, BuiltBatch } from '@barnabas/client/internals';
@@ -14,7 +14,7 @@ import type { StickyTopic } from './sticky-topics.js';
 
 export interface RecordBatchParts {
   readonly partition: number;
-  /** The partitions of its topic, among which it counts. */
+  /** The topic's sticky partitioner, which counts this batch in its partition's queue length. */
   readonly sticky: StickyTopic;
   readonly compression: CompressionType;
   /** batch.size. */
@@ -29,7 +29,7 @@ export interface RecordBatchParts {
   readonly isIdempotent: boolean;
   readonly createdMs: number;
   readonly deadlineMs: number;
-  /** Called once, before the requests whose records the batch holds are answered. */
+  /** Called once, before responses are sent for the requests whose records are in the batch. */
   readonly onSettled: (batch: RecordBatch, outcome: AppendResult | BarnabasError) => void;
 }
 
@@ -48,10 +48,10 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
   isUncertain = false;
   isSettled = false;
   isDue = false;
-  /** Of the first request that is traced. */
+  /** The trace context of the first traced request. */
   traceparent: string | undefined;
 
-  /** The buffer starts with room for `expectedBytes`, and grows as needed. */
+  /** The buffer has an initial capacity of `expectedBytes`, and grows as needed. */
   constructor(parts: RecordBatchParts, expectedBytes: number) {
     const { compression, maxBytes, rules, buffers } = parts;
     const { maxBatchBytes, limitName } = rules;
@@ -95,7 +95,7 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
     return this.#builder?.sizeInBytes ?? this.bytes.length;
   }
 
-  /** Takes the record, or returns false where the batch is full. Throws where it fits no batch. */
+  /** Appends the record, or returns false if the batch is full. Throws if the record cannot fit in any batch. */
   tryAppend(record: BatchRecord, outcomes: RecordOutcomes, index: number): boolean {
     if (this.#builder === undefined || !this.#builder.tryAppend(record)) return false;
     this.traceparent ??= outcomes.traceparent;
@@ -157,7 +157,7 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
     this.#forget();
   }
 
-  /** A batch that was given up stays in its sender until it comes back: without what it held. */
+  /** Releases the waiting requests, because an abandoned batch stays in its sender until its request completes. */
   #forget(): void {
     this.#waiting = [];
   }

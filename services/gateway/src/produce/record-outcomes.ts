@@ -1,6 +1,6 @@
 /**
- * What becomes of the records of one entry, which may go to several partitions, in batches with others: gathers
- * their fates, and answers when all are known, or with what is known when the client's time is over.
+ * Collects the outcomes of one entry's records, which may be spread over several partitions and share batches with
+ * other records. It responds when all outcomes are known, or with those known so far when the client's timeout expires.
  */
 import type { Timer, Timers } from '@barnabas/common';
 import type { AppendResult } from '@barnabas/client/internals';
@@ -17,43 +17,43 @@ export class RecordOutcomes {
   readonly #recordCount: number;
   readonly #receipt: Receipt;
   readonly #timer: Timer;
-  /** By partition, and failures by their error. */
+  /** Successes are keyed by partition, and failures by error name. */
   readonly #parts = new Map<number | string, Part>();
   #settled = 0;
   #hasResponded = false;
-  /** Of the leader of the first record: what a time-out is really about. */
+  /** Returns the last error from the first record's leader, which explains a timeout. */
   lastRefusal: (() => BarnabasError | undefined) | undefined;
 
-  /** `requested`: the partition that the entry names, or -1. */
+  /** `requested` is the partition that the entry specifies, or -1. */
   constructor(
     count: number,
     requested: number,
     receipt: Receipt,
     timers: Timers,
     timeoutMs: number,
-    /** Of the request, where it is traced. */
+    /** The request's trace context, if it is traced. */
     readonly traceparent: string | undefined,
   ) {
     this.#count = count;
     this.#recordCount = requested;
     this.#receipt = receipt;
     this.#timer = timers.after(Math.max(0, timeoutMs), () => this.#timeOut(timeoutMs));
-    // A batch keeps trying for delivery.timeout.ms, whatever its client has been told.
+    // A batch is retried for delivery.timeout.ms, regardless of the response that its client has received.
     receipt.appended();
   }
 
-  /** The record at `index` is the one at `position` of an appended batch. */
+  /** Reports that the record at `index` was appended at `position` within its batch. */
   appended(index: number, partition: number, result: AppendResult, position: number): void {
     const known = this.#parts.get(partition);
     const first = known?.recordIndexes[0] ?? this.#count;
     if (known === undefined || index < first) {
       const baseOffset = result.baseOffset < 0 ? -1 : result.baseOffset + position;
-      // The log start is of another time than the answer to all of the records.
+      // The log start offset is omitted, because it may be stale by the time all records have an outcome.
       const { logAppendTimeMs } = result;
       const outcome = { kind: 'appended', baseOffset, logAppendTimeMs, logStartOffset: -1 } as const;
       if (known === undefined) this.#parts.set(partition, { partition, outcome, recordIndexes: [index] });
       else {
-        // Two batches may be answered in another order than they were appended.
+        // Responses for two batches may arrive in a different order than the batches were appended.
         known.outcome = outcome;
         known.recordIndexes.unshift(index);
       }
@@ -111,7 +111,7 @@ export class RecordOutcomes {
 const ascending = (one: number, other: number): number => one - other;
 const byFirstRecord = (one: Part, other: Part): number => (one.recordIndexes[0] ?? 0) - (other.recordIndexes[0] ?? 0);
 
-/** All records went one way, which needs no list of them. */
+/** All records had the same outcome, so their indexes can be omitted. */
 function whole({ partition, outcome }: Part): WrittenPart {
   return { partition, outcome, recordIndexes: [] };
 }

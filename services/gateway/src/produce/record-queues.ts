@@ -1,11 +1,11 @@
 /**
- * Records of thin clients on their way to leaders. Each caller has queues and batches of its own, so that what becomes
- * of them is its business alone; batches of many callers share the requests to a leader (BatchForwarder).
+ * Queues thin clients' records for delivery to leaders. Each caller has its own queues and batches, so that its
+ * failures do not affect other callers. Batches from different callers share requests to a leader (BatchForwarder).
  *
- * Records of a caller for one partition are appended in the order in which they came. Which partition: the one that
- * the entry names, else the key's by Kafka's hash, else a sticky one. Queues go from one caller to the next when
- * nothing is left in them: brokers see no more producer ids than there are callers at once.
- * What the records take in memory is bounded on arrival (write-budget.ts of log-service).
+ * A caller's records for one partition are appended in arrival order. A record goes to the partition that its entry
+ * specifies, or else to the one given by Kafka's hash of its key, or else to a sticky partition. Empty queues are
+ * reused for the next caller, so brokers see no more producer ids than there are concurrent callers. Memory use is
+ * bounded when records arrive (write-budget.ts in log-service).
  */
 import { LingerQueue } from '@barnabas/client/internals';
 import type { BatchForwarder, ClusterRouter, TopicMetadata } from '@barnabas/client/internals';
@@ -26,21 +26,21 @@ import { StickyTopics } from './sticky-topics.js';
 export interface RecordQueuesParts {
   readonly router: ClusterRouter;
   readonly forwarder: BatchForwarder;
-  /** What is set on the topic itself. */
+  /** Returns the topic-level configuration overrides. */
   readonly configOf: (topic: string) => ReadonlyMap<string, string>;
   readonly settings: BatchSettings;
   /** message.max.bytes. */
   readonly messageMaxBytes: number;
 }
 
-/** Records of one topic, for the partition that their client names, or for those that they choose. */
+/** Records for one topic. If the client specifies no partition, one is chosen for each record. */
 export interface RecordsToAppend {
   readonly topic: TopicMetadata;
   readonly partition: number | undefined;
   readonly records: readonly v1.Record[];
 }
 
-/** Partitions for which queues are kept that no caller uses, with each level of acks. */
+/** The maximum number of partitions in idle queues, per acks level. */
 const MAX_IDLE_PARTITIONS = 10_000;
 
 export class RecordQueues {
@@ -56,7 +56,9 @@ export class RecordQueues {
     this.#sticky = new StickyTopics(router.environment.random, settings.batchSize);
   }
 
-  /** Takes all records now. The receipt is answered when each has its outcome, or when the client's time is over. */
+  /**
+   * Queues all records immediately. Responds when every record has an outcome, or when the client's timeout expires.
+   */
   append(caller: Caller, { topic, partition, records }: RecordsToAppend, terms: WriteTerms, receipt: Receipt): void {
     const { router, configOf, messageMaxBytes } = this.#parts;
     const { clock, timers } = router.environment;
@@ -80,7 +82,7 @@ export class RecordQueues {
     });
   }
 
-  /** Everything that is not acknowledged fails. */
+  /** Fails all unacknowledged batches. */
   close(error: BarnabasError): void {
     for (const batch of [...this.#unsettled]) batch.settle(error);
   }
@@ -115,7 +117,7 @@ class QueuePool {
   readonly #make: (onIdle: (queues: CallerQueues) => void) => CallerQueues;
   readonly #byCaller = new Map<Caller, CallerQueues>();
   readonly #callers = new Map<CallerQueues, Caller>();
-  /** The ones used last at the end: they are used first, so that few are in use. */
+  /** A stack: the most recently used queues are reused first, which keeps the working set small. */
   readonly #idle: CallerQueues[] = [];
   #idlePartitions = 0;
 

@@ -1,27 +1,27 @@
 /**
- * What a topic says of its records, as far as a gateway surely knows it: what is set on the topic itself. A
- * broker's own defaults are known to that broker alone; it refuses what breaks those, and record-queues.ts finds
- * the record.
+ * Validates records against topic-level configuration, which is all that a gateway knows for certain. Broker defaults
+ * are known only to the broker. It rejects batches that violate them, and record-queues.ts then finds the offending
+ * record.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Record as BatchRecord } from '@barnabas/protocol';
 
-/** Nodes send each other no larger messages; a batch travels with a little beside it. */
+/** The limit for messages between nodes, less a margin for the rest of the request. */
 const MAX_BATCH_BYTES = 15 * 1024 * 1024;
 
 export interface RecordRules {
-  /** No batch is larger, and so no record. */
+  /** The maximum size of a batch, and therefore of a record. */
   readonly maxBatchBytes: number;
-  /** Whose limit that is, for messages. */
+  /** The name of that limit, for error messages. */
   readonly limitName: string;
-  /** Why the topic does not take the record. */
+  /** Returns the error to reject the record with, or undefined if the topic accepts it. */
   refusal(record: BatchRecord, now: number): BarnabasError | undefined;
 }
 
-/** `own` is the topic's own configuration; `messageMaxBytes` the gateway's message.max.bytes. */
+/** `own` holds the topic-level overrides, and `messageMaxBytes` is the gateway's message.max.bytes. */
 export function recordRules(topic: string, own: ReadonlyMap<string, string>, messageMaxBytes: number): RecordRules {
   const needsKey = own.get('cleanup.policy')?.split(',').includes('compact') === true;
-  // Elsewhere the limits may not hold: the topic may have LogAppendTime by its broker's default.
+  // Without this override the limits may not apply, because the broker's default may be LogAppendTime.
   const isTimed = own.get('message.timestamp.type') === 'CreateTime';
   const timestampError = isTimed ? timeLimits(topic, own) : undefined;
   const { maxBatchBytes, limitName } = sizeLimit(topic, own.get('max.message.bytes'), messageMaxBytes);

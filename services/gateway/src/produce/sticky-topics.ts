@@ -1,6 +1,6 @@
 /**
- * Where records without a key go, the same for all callers: to one partition for a while, so that batches fill, and
- * seldom to one behind which many batches wait.
+ * Chooses partitions for records without a key, with state shared by all callers. It sticks to one partition for a
+ * while so that batches fill, and rarely picks a partition that has many batches waiting.
  */
 import { StickyPartitions } from '@barnabas/client/internals';
 import type { PartitionerTopic } from '@barnabas/client';
@@ -8,7 +8,7 @@ import type { TopicMetadata } from '@barnabas/client/internals';
 import type { Random } from '@barnabas/common';
 
 export class StickyTopics {
-  /** A topic's metadata is another object when its partitions or leaders change. */
+  /** A topic's metadata object is replaced whenever its partitions or leaders change. */
   readonly #topics = new WeakMap<TopicMetadata, StickyTopic>();
 
   constructor(
@@ -40,7 +40,7 @@ export class StickyTopic extends StickyPartitions {
     this.#waiting = waiting;
   }
 
-  /** A batch for the partition is on its way. */
+  /** Counts a new pending batch for the partition. */
   began(partition: number): void {
     this.#waiting[partition] = (this.#waiting[partition] ?? 0) + 1;
   }
