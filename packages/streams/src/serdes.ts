@@ -152,11 +152,11 @@ function sessionWindowed<K>(inner: Serde<K>): Serde<Windowed<K>> {
   });
 }
 
-/** What a serde that was chosen by default does elsewhere. */
+/** Variants of a default serde. */
 interface Default {
-  /** For topics that others read. */
+  /** The serde for topics that other applications read. */
   readonly outside: object;
-  /** The bytes of a key as earlier releases wrote them, where they differ. */
+  /** Returns a key in the encoding of earlier releases, if that differs. */
   readonly former: (bytes: Buffer) => Buffer | undefined;
 }
 
@@ -212,7 +212,7 @@ export const Serdes = {
   sessionWindowed,
 };
 
-/** For output topics without a serde: text and bytes as they are, everything else as JSON. */
+/** The default for output topics: strings and bytes unchanged, other values as JSON. */
 export const plainSerde: Serde<unknown> = {
   serialize(value) {
     if (typeof value === 'string') return string.serialize(value);
@@ -221,10 +221,10 @@ export const plainSerde: Serde<unknown> = {
   deserialize: (value) => json().deserialize(value),
 };
 
-/** What earlier releases wrote to internal topics and stores without a serde. It still decides the partitions there. */
+/** The default encoding of earlier releases for internal topics and stores. It still determines their partitioning. */
 export const formerSerde: Serde<unknown> = json();
 
-/** Texts that JSON would read as something else. */
+/** Matches strings that may parse as JSON. */
 const LIKE_JSON = /^\s*(?:["{[\-\d]|(?:true|false|null)\s*$)/;
 
 function fromJson(text: string): { readonly value: unknown } | undefined {
@@ -236,12 +236,12 @@ function fromJson(text: string): { readonly value: unknown } | undefined {
   }
 }
 
-/** UTF-8 has no place for half of a surrogate pair, and a store none for an empty key. */
+/** UTF-8 cannot encode a lone surrogate, and a store cannot hold an empty key. */
 const isPlain = (text: string): boolean => text !== '' && fromJson(text) === undefined && !/\p{Surrogate}/u.test(text);
 
 /**
- * For internal topics and stores without a serde: text as it is, everything else as JSON. It gives back what it was given, so
- * a text that reads as JSON is JSON too.
+ * The default for internal topics and stores: strings unchanged, other values as JSON. A string that parses as JSON is
+ * itself JSON-encoded, so that every value round-trips.
  */
 export const internalSerde: Serde<unknown> = {
   serialize: (value) =>
@@ -262,11 +262,11 @@ defaults.set(internalSerde, {
 
 const asBytes = (text: string): Buffer => Buffer.from(text, 'utf8');
 
-/** The serde for a topic that others read, where this one is for what the application keeps for itself. */
+/** Converts an internal serde to its counterpart for topics that other applications read. */
 export const outsideSerde = <T>(serde: Serde<T> | undefined): Serde<T> | undefined =>
   serde && ((defaults.get(serde)?.outside as Serde<T> | undefined) ?? serde);
 
-/** A key's bytes as earlier releases wrote them to stores; undefined: as today. */
+/** Returns a store key in the encoding of earlier releases, or undefined if it is the same. */
 export const formerBytes = (serde: object, bytes: Buffer): Buffer | undefined => defaults.get(serde)?.former(bytes);
 
 function describe(value: unknown): string {

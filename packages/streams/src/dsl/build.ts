@@ -23,23 +23,23 @@ import type { Materialized, SerdePair } from './options.js';
 export type AnySerde = Serde<unknown>;
 export type AnyMaterialized = Materialized<unknown, unknown>;
 
-/** Where a stream stands in the graph. Serdes are those of its current types, where they are known. */
+/** A stream's position in the graph, with the serdes of its current types if they are known. */
 export interface StreamState {
   readonly node: string;
   readonly key: AnySerde | undefined;
   readonly value: AnySerde | undefined;
-  /** The key has changed since the records were read: an operator by key moves them to the right partition first. */
+  /** The key has changed since the records were read, so key-based operators must repartition first. */
   readonly isRekeyed: boolean;
-  /** Where the key has changed last; undefined if that is not known, as behind a merge. */
+  /** The last key-changing operation. Undefined if it is unknown, such as after a merge. */
   readonly keyChange?: KeyChange | undefined;
-  /** Topics that the records come from, of which a task must get the same partition. */
+  /** The source topics of the records, which must be co-partitioned. */
   readonly topics: readonly string[];
 }
 
-/** Parts of a window that a record may fall into at once: how finely windowed state is cut. */
+/** Number of time spans per retention period, which sets the granularity of windowed state. */
 const SPANS_OF_A_RETENTION = 16;
 
-/** What a builder may change of a topology to save topics; see `StreamsBuilderOptions`. */
+/** Topology optimizations that reduce the number of topics. See `StreamsBuilderOptions`. */
 export type Optimization =
   | 'reuse.ktable.source.topics'
   | 'merge.repartition.topics'
@@ -48,10 +48,10 @@ export type Optimization =
 
 export class Build {
   readonly topology = new Topology();
-  /** Repartition topics that later operators may read too. */
+  /** Repartition topics that later operators may reuse. */
   readonly #repartitioned: { readonly from: StreamState; readonly to: StreamState }[] = [];
   #index = 0;
-  /** Runs before the topology is handed out: what depends on operators that were built later. */
+  /** Steps that run just before the topology is returned, because they depend on operators added later. */
   readonly #last: (() => void)[] = [];
   /** Sources of repartition topics. */
   readonly #nullKeysWanted = new Set<string>();
@@ -65,7 +65,7 @@ export class Build {
     return this.optimizations.includes(optimization);
   }
 
-  /** Kafka's form: a prefix and a number of ten digits. */
+  /** Generates a name in Kafka's format: a prefix and a ten-digit number. */
   next(prefix: string): string {
     const name = `${prefix}${String(this.#index++).padStart(10, '0')}`;
     this.topology.addGeneratedName(name);
@@ -120,7 +120,7 @@ export class Build {
     return { name, make, key, ...loggingOf(of), isVersioned: isVersioned(of) };
   }
 
-  /** Updates that a processor makes of a table may wait for the next commit, unless the table has a history. */
+  /** Lets a processor's table updates be cached until the next commit, unless the table is versioned. */
   cacheUpdates(node: string, of: AnyMaterialized | undefined, key: AnySerde | undefined): void {
     if (of?.caching !== false && !isVersioned(of)) this.topology.cacheUpdates(node, key ?? internalSerde);
   }
@@ -157,12 +157,12 @@ export class Build {
     return { name, make, key, ...loggingOf(of), retentionMs };
   }
 
-  /** Left joins take records without a key: a repartition topic right before one must not drop them. */
+  /** Left joins accept records with a null key, so a repartition topic directly before one must not drop them. */
   keepNullKeys(source: string): void {
     this.#nullKeysWanted.add(source);
   }
 
-  /** For operators that need each key in one partition: the topic may be that of an earlier one on the same stream. */
+  /** Repartitions for a key-based operator. May reuse the topic of an earlier operator on the same stream. */
   partitionByKey(from: StreamState, name: string, keepsNullKeys = false): StreamState {
     const isMerged = this.isOn('merge.repartition.topics') || this.isOn('merge.repartition.topics.across.steps');
     const known = this.#repartitioned.find(
@@ -194,13 +194,13 @@ export class Build {
     });
   }
 
-  /** The topic of a table has all that a changelog of its store would have. That of a history may be compacted too early. */
+  /** Uses a table's source topic as its changelog. Not for versioned tables, whose topic may be compacted too early. */
   reuseTopic({ name, logged, isVersioned }: StoreSpec, topic: string, source: string, node: string): void {
     if (!this.isOn('reuse.ktable.source.topics') || !logged || isVersioned === true) return;
     this.topology.fillFromSource(name, { topic, nodes: [source, node], isReadOnly: false });
   }
 
-  /** Sends records through a topic of their own, so that each key is in one partition again. */
+  /** Sends records through a repartition topic, so that each key is in one partition again. */
   repartition(
     from: StreamState,
     name: string,
@@ -225,7 +225,7 @@ export class Build {
     return { node: source, key: from.key, value: from.value, isRekeyed: false, topics: [topic] };
   }
 
-  /** Undefined for a topic with serdes. What one without is joined with shows when the topology is whole. */
+  /** Returns undefined for a topic with serdes. Otherwise the serde depends on the joins in the finished topology. */
   partitionerFor(key: AnySerde | undefined): SinkOptions['partitioner'] {
     if (key !== undefined && key !== internalSerde) return undefined;
     let serde: AnySerde | undefined;
@@ -288,8 +288,8 @@ export function derivedTraits(parent: TableTraits, hasStore: boolean): TableTrai
 }
 
 /**
- * The store of a table that is made of a topic or a stream. Only operators that look keys up, or need old values, call
- * for one; which there are shows at the end.
+ * The store of a table created from a topic or stream. It is needed only by operators that look up keys or need old
+ * values, and those are known only once the topology is complete.
  */
 export function storeOnDemand(build: Build, node: string, spec: StoreSpec, of: AnyMaterialized | undefined) {
   let isStored = of?.name !== undefined || spec.isVersioned === true;

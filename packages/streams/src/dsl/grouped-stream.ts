@@ -24,26 +24,26 @@ type Reducer<V> = (aggregate: V, value: V) => V;
 const COUNT: Aggregation = { initializer: () => 0, aggregator: (_key, _value, count) => (count as number) + 1 };
 const counted = <K>(given: Materialized<K, number>): Materialized<K, number> => ({ value: Serdes.long, ...given });
 
-/** A grouped stream, and what it adds to the aggregate. `name` is that of its repartition topic. */
+/** A grouped stream and its aggregation. `name` is the name of its repartition topic. */
 interface Group {
   readonly state: StreamState;
   readonly name: string | undefined;
   readonly aggregation: Aggregation;
 }
 
-/** Adds an aggregation with its store, behind a repartition topic where the key has changed. */
+/** Adds an aggregation and its store, after a repartition topic if the key has changed. */
 function addAggregation<K, V>(
   build: Build,
   groups: readonly Group[],
   of: {
     readonly materialized: AnyMaterialized;
     readonly store: (name: string, state: StreamState) => StoreSpec;
-    /** `operator` tells apart the processors that share the store. */
+    /** `operator` distinguishes the processors that share the store. */
     readonly supply: (store: string, aggregation: Aggregation, traits: TableTraits, operator: number) => AnyProcessor;
     readonly view: (store: string) => TableView;
     readonly key: (inner: AnySerde) => AnySerde;
     readonly windowGraceMs?: number;
-    /** Final results have waited already. */
+    /** The results are final, so they have already waited for their window to close. */
     readonly isFinal?: boolean;
   },
 ): KTable<K, V> {

@@ -13,26 +13,26 @@ import type { Topology } from '../topology/graph.js';
 
 type AnySerde = Serde<unknown>;
 
-/** Where a stream got its key. */
+/** The operation that last changed a stream's key. */
 export interface KeyChange {
   readonly node: string;
-  /** Of the values there, if it is known. */
+  /** The value serde at that node, if known. */
   readonly value: AnySerde | undefined;
-  /** No step since then has made other values. */
+  /** No later step has changed the values. */
   readonly keepsValues: boolean;
 }
 
-/** A repartition topic, as it was added for an operator. */
+/** A repartition topic as originally added for an operator. */
 export interface Repartition {
   readonly topic: string;
-  /** What writes to it. */
+  /** The node that writes to the topic. */
   readonly from: string;
   readonly change: KeyChange | undefined;
   readonly key: AnySerde | undefined;
   readonly value: AnySerde | undefined;
 }
 
-/** `add` makes the topic that takes the place of those given, behind the node, and returns what reads it. */
+/** `add` creates the merged topic after `node`, replacing `topics`, and returns the node that reads it. */
 export function mergeRepartitions(
   topology: Topology,
   all: readonly Repartition[],
@@ -41,7 +41,7 @@ export function mergeRepartitions(
   const groups: Repartition[][] = [];
   for (const one of all) {
     if (one.change === undefined || firstStep(topology, one) === undefined) continue;
-    // The bytes of a key choose its partition.
+    // The serialized key determines the partition, so the key serdes must match.
     const group = groups.find(([first]) => first?.change?.node === one.change?.node && first?.key === one.key);
     if (group === undefined) groups.push([one]);
     else group.push(one);
@@ -51,7 +51,7 @@ export function mergeRepartitions(
     if (first?.change === undefined || group.length < 2) continue;
     const { node, value } = first.change;
     const known = value ?? group.find(({ change, value: own }) => change?.keepsValues === true && own)?.value;
-    // Values that only their own steps could write are not written before these steps.
+    // Do not move the topic ahead of steps that change the values if there is no serde for the original values.
     if (known === undefined && group.some(({ change }) => change?.keepsValues !== true)) continue;
     const steps = new Set<string>();
     for (const one of group) {
@@ -70,7 +70,9 @@ export function mergeRepartitions(
   topology.sortNodes();
 }
 
-/** The step behind the change of the key that leads to the topic; '' if the topic is right behind it, undefined if it cannot move. */
+/**
+ * Returns the first step between the key change and the topic: '' if there is none, undefined if the topic cannot move.
+ */
 function firstStep(topology: Topology, { from, change }: Repartition): string | undefined {
   let step = '';
   for (let name = from; name !== change?.node; ) {

@@ -127,7 +127,7 @@ export class KTable<K, V> {
       TimeOrderedBuffer.spec(store, (name) => formerBytes(key, name)),
       node,
     );
-    // Whoever looks a key up while an update waits is told the value before it.
+    // While an update is suppressed, lookups of its key return the previous value.
     this.traits.enableOldValues(true);
     const traits = derivedTraits(this.traits, false);
     const view = suppressedView(this.view, store, key, value);
@@ -199,7 +199,7 @@ export class KTable<K, V> {
 
   /** @internal The table for lookups: a source gets a store if it has none. */
   materialized(): TableView {
-    // Asking for a view is what makes a source keep its table (see StreamsBuilder.table).
+    // Requesting the view's stores makes a source materialize its table (see StreamsBuilder.table).
     this.view.stores();
     return this.view;
   }
@@ -214,15 +214,15 @@ export class KTable<K, V> {
     const node = this.build.next(prefix);
     const store = materialized?.name;
     const traits = derivedTraits(this.traits, store !== undefined);
-    // A filter that knows old values leaves out tombstones of keys that were not in its result. With a history, they
-    // may end an earlier value.
+    // A filter with old values drops tombstones for keys that were not in its result. A versioned table keeps them,
+    // because they may end the validity of an earlier value.
     const drops = dropsNeedless && this.view.isVersioned !== true;
     if (dropsNeedless) traits.sendsOldValues = this.traits.enableOldValues(false);
     const supply = () => steps.tableMap(compute, store, traits, drops);
     return this.#derived(node, supply, traits, computedView(this.view, compute), materialized, value);
   }
 
-  /** A table that is made of this one, row by row: `view` is read where it has no store. */
+  /** Derives a table from this one, row by row. Lookups use `view` if the new table has no store. */
   #derived<V2>(
     node: string,
     supply: () => AnyProcessor,
@@ -277,7 +277,7 @@ export class KTable<K, V> {
     const merge = build.next('KTABLE-MERGE-');
     const [left, right] = [build.next(names[0]), build.next(names[1])];
     const store = materialized?.name;
-    // A join that keeps unmatched values must know what it has to take back.
+    // Left and outer joins need old values to retract earlier results.
     if (kind !== 'inner') this.traits.enableOldValues(true);
     if (kind === 'outer') other.traits.enableOldValues(true);
     const [thisView, otherView] = [this.materialized(), other.materialized()];
@@ -309,7 +309,7 @@ export class KTable<K, V> {
   }
 }
 
-/** A join without a store of its own, computed when it is asked. */
+/** The view of an unmaterialized join, computed on each lookup. */
 function joinedView(left: TableView, right: TableView, joiner: steps.Joiner, kind: steps.JoinKind): TableView {
   return {
     stores: () => [...left.stores(), ...right.stores()],
@@ -395,7 +395,10 @@ export class KGroupedTable<K, V> {
   }
 }
 
-/** Both values of an update, for the way through a repartition topic: a byte for what is there, the old value's length, old, new. */
+/**
+ * Serializes an update for a repartition topic: a byte of presence flags, the old value's length, the old value and the
+ * new value.
+ */
 function changeSerde(inner: AnySerde): Serde<unknown> {
   return {
     serialize(value) {

@@ -17,15 +17,15 @@ import type { AnyProcessor } from '../topology/processor.js';
 import { processor } from './table-steps.js';
 import type { TableView } from './table-view.js';
 
-/** What the right side does with a subscription. The order is that of the codes in the registration topic. */
+/** How the right side handles a subscription. The index is the code used in the registration topic. */
 const INSTRUCTIONS = [
-  /** Ends it; a new one answers. */
+  /** Unsubscribe. A new subscription produces the response. */
   'end',
-  /** Ends it, and the join's result with it. */
+  /** Unsubscribe and delete the join result. */
   'end-result',
-  /** Begins, or goes on, and answers in any case. */
+  /** Subscribe or renew, and always respond. */
   'answer',
-  /** Begins, or goes on, and answers if the right row is there. */
+  /** Subscribe or renew, and respond only if the right row exists. */
   'answer-match',
 ] as const;
 type Instruction = (typeof INSTRUCTIONS)[number];
@@ -33,7 +33,7 @@ type Instruction = (typeof INSTRUCTIONS)[number];
 /** A left row's message to the right table. */
 interface Request {
   readonly instruction: Instruction;
-  /** The left task's, which gets the response. */
+  /** The partition of the left task, which receives the response. */
   readonly partition: number;
   readonly hash: Buffer;
   readonly primaryKey: Buffer;
@@ -81,7 +81,7 @@ export const subscribe = ({ foreignKeyOf, isLeftJoin, key, value, foreignKey }: 
       };
       if (isLeftJoin) {
         if (before !== null && !isSame(before, after)) send(before, 'end');
-        // A row without a foreign key gets its response too: the result is the row alone.
+        // A row without a foreign key also gets a response: its result is the row without a match.
         send(after, 'answer');
       } else if (after === null) {
         if (before !== null) send(before, 'end-result');
@@ -178,7 +178,10 @@ export const requestSerde: Serde<unknown> = {
   },
 };
 
-/** Responses in their topic: partition (4), whether the right row is there (1), length of the hash (1), hash, value. */
+/**
+ * Responses in the response topic: partition (4), whether the right row exists (1), length of the hash (1), hash,
+ * value.
+ */
 export const responseSerde: Serde<unknown> = {
   serialize(value) {
     const { partition, hash, found } = value as Response;

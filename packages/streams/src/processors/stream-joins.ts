@@ -12,7 +12,7 @@ import type { TableView } from './table-view.js';
 
 const isNothing = (value: unknown): value is null | undefined => value === null || value === undefined;
 
-/** Keeps each record of one stream for the records of the other that are still to come. */
+/** Stores each record of one stream so that later records of the other stream can join with it. */
 export const rememberForJoin = (store: string): AnyProcessor =>
   processor<unknown, unknown>((context) => {
     const own = context.getStateStore<WindowStore<unknown, unknown>>(store);
@@ -23,22 +23,25 @@ export const rememberForJoin = (store: string): AnyProcessor =>
     };
   });
 
-/** The highest time that either stream of a join has had. One for each task: made when its first side begins. */
+/** The highest timestamp seen on either side of a join. One per task, created when the first side is initialized. */
 export interface JoinTime {
   streamTime: number;
-  /** Of the records that wait, as far as Kafka knows it: where its last look ended, or an earlier one since; undefined: not looked yet. */
+  /**
+   * The earliest timestamp of unmatched records, tracked as Kafka does: where the last scan ended, or an earlier one
+   * added since. Undefined before the first scan.
+   */
   earliestWaiting?: number;
 }
 
 export interface StreamJoin {
   readonly side: 'left' | 'right';
   readonly otherStore: string;
-  /** Seen from this side: the other record may lie within [time - before, time + after]. */
+  /** From this side's perspective: a matching record must be within [time - before, time + after]. */
   readonly windows: JoinWindows;
   readonly joiner: (key: unknown, left: unknown, right: unknown) => unknown;
-  /** This side's records come out without a partner too. */
+  /** Whether this side's records are also emitted without a match. */
   readonly keepsUnjoined: boolean;
-  /** Records of either side that wait for a partner; undefined in an inner join. */
+  /** The store of both sides' unmatched records. Undefined in an inner join. */
   readonly unjoined: string | undefined;
   readonly key: Serde<unknown>;
   readonly leftValue: Serde<unknown>;
@@ -57,14 +60,16 @@ export const joinStreams = (join: StreamJoin): AnyProcessor =>
 
     const nameOf = (of: 'left' | 'right', key: unknown): Buffer =>
       Buffer.concat([Buffer.from([of === 'left' ? 1 : 0]), join.key.serialize(key)]);
-    /** How long a record of a side may still find a partner: as far as the other side may be later. */
+    /**
+     * How long a record of each side can still find a match, which is how much later the other side's record may be.
+     */
     const reach = {
       left: side === 'left' ? windows.afterMs : windows.beforeMs,
       right: side === 'left' ? windows.beforeMs : windows.afterMs,
     };
 
     const emitUnjoined = (record: StreamRecord<unknown, unknown>): void => {
-      // Kafka looks only when a record that waits could have missed the last partner on this side.
+      // As in Kafka, scan only when an unmatched record can no longer find a match on this side.
       if (unjoined === undefined) return;
       const earliest = time.earliestWaiting ?? unjoined.earliest;
       if (earliest >= time.streamTime - windows.afterMs - windows.graceMs) return;
@@ -134,7 +139,7 @@ export const joinStreams = (join: StreamJoin): AnyProcessor =>
     };
   });
 
-/** An inner join of a stream with itself. Gives what two stores would, in the same order. */
+/** An inner self-join with a single store. Produces the same results, in the same order, as two stores would. */
 export const joinWithItself = (
   store: string,
   windows: JoinWindows,
@@ -151,7 +156,7 @@ export const joinWithItself = (
           context.forward(record.withValue(joined).withTimestamp(Math.max(timestamp, partner.start)));
         }
       };
-      // On the left the record meets those before it, on the right also itself.
+      // As the left side, the record joins with earlier records. As the right side, it also joins with itself.
       join(windows.beforeMs, windows.afterMs, (partner) => joiner(key, value, partner));
       all.put(key, value, timestamp, timestamp);
       join(windows.afterMs, windows.beforeMs, (partner) => joiner(key, partner, value));
@@ -159,8 +164,8 @@ export const joinWithItself = (
   });
 
 /**
- * Meets the table's value of the moment, or, if it waits first, that of the record's time. `keyOf` finds the table's key:
- * the record's own, or one that is computed.
+ * Joins with the table's current value or, if the record is buffered first, the value as of its timestamp. `keyOf`
+ * returns the table key, which is the record's key or a computed one.
  */
 export const joinTable = (
   table: TableView,

@@ -13,27 +13,27 @@ import type { AnyProcessor } from '../topology/processor.js';
 import { processor } from './table-steps.js';
 import type { TableView } from './table-view.js';
 
-/** What happens when more waits than is allowed. */
+/** The limits of a suppression buffer, and the action to take when they are exceeded. */
 export interface BufferLimit {
   readonly maxRecords?: number | undefined;
   readonly maxBytes?: number | undefined;
-  /** 'emit-early' lets the oldest updates out, 'shut-down' ends the application. */
+  /** 'emit-early' emits the oldest updates. 'shut-down' stops the application. */
   readonly whenFull: 'emit-early' | 'shut-down';
 }
 
 export interface Suppression {
   readonly kind: 'window-closes' | 'time-limit';
-  /** The grace of the windows, or the time limit. */
+  /** The windows' grace period, or the time limit. */
   readonly waitMs: number;
   readonly limit: BufferLimit;
-  /** Names the store of what waits, so that it stays when the topology changes around it. */
+  /** Names the buffer's store, so that the name is stable when the topology changes. */
   readonly name?: string | undefined;
 }
 
 interface Held {
   readonly timestamp: number;
   readonly newValue: Uint8Array | null;
-  /** What has been let out before; null also where an earlier release has written the entry. */
+  /** The previously emitted value. Also null if an earlier release wrote the entry. */
   readonly priorValue: Uint8Array | null;
 }
 
@@ -56,7 +56,7 @@ export const suppress = (
       const { key, timestamp, value: change } = record;
       streamTime = Math.max(streamTime, timestamp);
       const name = Buffer.from(keySerde.serialize(key));
-      // A later update of a key takes the place of the one that waits.
+      // A later update of a key replaces the buffered one.
       const waitsAt = buffer.timeOf(name);
       const due = waitsAt ?? (kind === 'window-closes' ? (key as Windowed<unknown>).window.end : timestamp);
       const waiting = waitsAt === undefined ? undefined : buffer.get(waitsAt, name);
@@ -86,7 +86,7 @@ export const suppress = (
     };
   });
 
-/** The table as it was let out. `parent` is the one that is held back. */
+/** The view of the table as emitted. `parent` is the table being suppressed. */
 export const suppressedView = (
   parent: TableView,
   store: string,
@@ -111,7 +111,7 @@ export const suppressedView = (
 const read = (serde: Serde<unknown>, bytes: Uint8Array | null): unknown =>
   bytes === null ? null : serde.deserialize(Buffer.from(bytes));
 
-/** What is there, after the timestamp: a new value, a prior value, whose length then follows. */
+/** Flags after the timestamp: a new value is present; a prior value is present, and its length follows. */
 const [HAS_NEW, HAS_PRIOR] = [1, 2];
 const HEAD_BYTES = 9;
 

@@ -9,7 +9,7 @@ type Context = ProcessorContext<unknown, unknown>;
 type Update = StreamRecord<unknown, Change<unknown>>;
 export type Values = TableStore & StateStore;
 
-/** Makes a processor of a function that gets the context and returns what handles a record. */
+/** Creates a processor from a function that receives the context and returns a record handler. */
 export function processor<KIn, VIn>(
   begin: (context: Context) => (record: StreamRecord<KIn, VIn>) => void,
 ): AnyProcessor {
@@ -27,7 +27,7 @@ const isNothing = (value: unknown): value is null | undefined => value === null 
 const later = (record: { timestamp: number }, other: { timestamp: number } | undefined): number =>
   Math.max(record.timestamp, other?.timestamp ?? -1);
 
-/** Puts a new value into the table's store, if it has one, and passes the update on, unless its time is over there. */
+/** Writes a new value to the table's store, if any, and forwards the update unless the store reports it as expired. */
 export function putAndForward(context: Context, values: Values | undefined, update: Update): void {
   const { newValue, oldValue, isLate } = update.value;
   const placement = values?.put(update.key, newValue, update.timestamp);
@@ -36,7 +36,10 @@ export function putAndForward(context: Context, values: Values | undefined, upda
   context.forward(isBehind ? update.withValue({ newValue, oldValue, isLate: true }) : update);
 }
 
-/** A topic, or a stream, as a table: the newest value of each key. `store` is asked late: operators built later may need one. */
+/**
+ * Turns a topic or stream into a table of each key's latest value. `store` is lazy because operators added later may
+ * need one.
+ */
 export const tableSource = (store: () => string | undefined, traits: TableTraits): AnyProcessor =>
   processor<unknown, unknown>((context) => {
     const name = store();
@@ -49,7 +52,7 @@ export const tableSource = (store: () => string | undefined, traits: TableTraits
     };
   });
 
-/** filter, filterNot, mapValues and transformations of a table; null of `compute` means: not in the result. */
+/** Implements a table's filter, filterNot, mapValues and transformations. A null from `compute` omits the row. */
 export const tableMap = (
   compute: (key: unknown, value: unknown) => unknown,
   store: string | undefined,
@@ -64,13 +67,13 @@ export const tableMap = (
       const newValue = of(key, change.newValue);
       let oldValue: unknown = null;
       if (traits.sendsOldValues) oldValue = values === undefined ? of(key, change.oldValue) : values.get(key);
-      // Without an old value, later processors have nothing to take back.
+      // Without an old value, downstream processors have nothing to retract.
       if (dropsNeedless && traits.sendsOldValues && newValue === null && oldValue === null) return;
       putAndForward(context, values, record.withValue({ ...change, newValue, oldValue }));
     };
   });
 
-/** transformValues: unlike `tableMap`, it is also asked about rows that are deleted. */
+/** Implements transformValues. Unlike in `tableMap`, the function is also called for deleted rows. */
 export const transformTable = (
   supply: TransformerSupplier,
   store: string | undefined,
@@ -93,7 +96,7 @@ export const toStream = (): AnyProcessor =>
     (context) => (record) => context.forward(record.withValue(record.value.newValue)),
   );
 
-/** Gives a table's updates to the keys that they count for after a groupBy: the old value to the old key first. */
+/** Routes a table's updates to their new keys after a groupBy. The old value goes to the old key first. */
 export const regroup = (
   mapper: (key: unknown, value: unknown) => readonly [unknown, unknown],
   isSameKey: (a: unknown, b: unknown) => boolean,
@@ -143,7 +146,7 @@ export const aggregateTable = (
     };
   });
 
-/** The first value of a key is its aggregate. */
+/** A key's first value becomes its initial aggregate. */
 export const reduceTable = (
   store: string,
   adder: (aggregate: unknown, value: unknown) => unknown,
@@ -181,8 +184,8 @@ export type JoinKind = 'inner' | 'left' | 'outer';
 export type Joiner = (left: unknown, right: unknown) => unknown;
 
 /**
- * One side of a join of two tables: updates of this side meet the other side's current value. `side` says which one
- * this is; a left join keeps a left value without a right one, an outer join each without the other.
+ * One side of a table-table join: joins updates from `side` with the other side's current value. A left join keeps
+ * unmatched left values, and an outer join keeps unmatched values of both sides.
  */
 export const joinTables = (
   other: TableView,
@@ -210,7 +213,7 @@ export const joinTables = (
     };
   });
 
-/** Keeps a result of a join in a store where one was asked for. */
+/** Writes a join result to a store if the join is materialized. */
 export const storeTable = (store: string | undefined, traits: TableTraits): AnyProcessor =>
   processor<unknown, Change<unknown>>((context) => {
     if (store === undefined) return (record) => context.forward(record);

@@ -9,18 +9,18 @@ import type { StateStore, TableStore, WindowStore } from '../state/stores.js';
 import type { Windowed } from '../record.js';
 import type { ProcessorContext } from '../topology/processor.js';
 
-/** With a time, a table with a history gives the value of that time. */
+/** Given a timestamp, a versioned table returns the value as of that time. */
 export type TableGetter = (key: unknown, asOfTimestamp?: number) => ValueAndTimestamp<unknown> | undefined;
 
 export interface TableView {
   /** Stores that a processor which reads the view must be connected to. */
   stores(): readonly string[];
   getter(context: ProcessorContext<unknown, unknown>): TableGetter;
-  /** The table has a history. */
+  /** Whether the table is versioned. */
   readonly isVersioned?: boolean;
 }
 
-/** What the operators of one table agree on while the topology is built. */
+/** Properties that a table's operators negotiate while the topology is built. */
 export interface TableTraits {
   sendsOldValues: boolean;
   /** Makes updates carry old values. With `force`, a source without a store gets one. Returns whether they will. */
@@ -90,7 +90,7 @@ export function computedView(parent: TableView, compute: (key: unknown, value: u
   };
 }
 
-/** The same of a table whose values are transformed with the help of `stores`. */
+/** Like `computedView`, for a table whose values are transformed with access to `stores`. */
 export function transformedView(parent: TableView, supply: TransformerSupplier, stores: readonly string[]): TableView {
   return {
     isVersioned: parent.isVersioned === true,

@@ -19,13 +19,13 @@ interface Parts {
   readonly stateDir: string;
   readonly stores: StoreFactory;
   readonly processingGuarantee?: StreamsOptions['processingGuarantee'];
-  /** Decides about records that cannot be read. */
+  /** Handles records that cannot be deserialized. */
   readonly onFailure: FailureHandler;
-  /** A table cannot go on. */
+  /** Called when a table fails permanently. */
   readonly onEnd: (error: unknown) => void;
 }
 
-/** Entries are committed after so many records, and when a topic has been read to its end. */
+/** Entries are committed after this many records, and on reaching the end of a topic. */
 const RECORDS_A_COMMIT = 10_000;
 const POLL_MS = 20;
 
@@ -39,7 +39,7 @@ class GlobalTable {
     private readonly onEnd: (error: unknown) => void,
   ) {}
 
-  /** Resolves when the table has everything that the topic had at the beginning; goes on reading. */
+  /** Resolves once the table has reached the topic's initial end offsets. Reading continues afterwards. */
   async begin(topic: string, partitions: number): Promise<void> {
     const all = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
     await this.consumer.assign(all.map((partition) => ({ ...partition, position: 'earliest' })));
@@ -55,7 +55,7 @@ class GlobalTable {
         reject(error instanceof Error ? error : new Error(String(error)));
         this.onEnd(error);
       });
-      // The last offsets may be markers of transactions, which bring no batch.
+      // The last offsets may be transaction markers, which produce no batch.
       looking = setInterval(tell, POLL_MS);
       tell();
     });
@@ -101,7 +101,7 @@ export class GlobalStores {
     private readonly parts: Parts,
   ) {}
 
-  /** Resolves when every table is current. After a failure `close` ends what has been opened. */
+  /** Resolves when all tables have caught up. After a failure, call `close` to release those already opened. */
   async open(): Promise<void> {
     const topics: (readonly [GlobalTable, string, number])[] = [];
     for (const subTopology of this.topology.subTopologies().filter(({ isGlobal }) => isGlobal)) {
@@ -127,7 +127,7 @@ export class GlobalStores {
     for (const { name } of subTopology.stores) {
       const state = await DiskState.open(await stores.open(`${stateDir}/${applicationId}/global/${name}`));
       states.set(name, state);
-      // The topic is read from its beginning: what was deleted there meanwhile must not stay here.
+      // The topic is read from the start, so clear the store of keys that were deleted in the meantime.
       await state.reset();
     }
     const state = (name: string) => {

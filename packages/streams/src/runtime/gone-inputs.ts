@@ -14,7 +14,7 @@ export class GoneInputs {
     private readonly notices: Notices,
   ) {}
 
-  /** `topics`: what this instance reads. A cluster that does not answer is asked the next time. */
+  /** Checks this instance's input `topics`. If the cluster does not respond, the next call retries. */
   async look(topics: readonly string[]): Promise<void> {
     const all = await this.list().catch(() => undefined);
     if (all === undefined) return;

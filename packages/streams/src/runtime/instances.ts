@@ -7,7 +7,7 @@ import { expectedPartitions } from './standbys.js';
 
 const SEPARATOR = '@';
 
-/** The client id of an instance that answers queries at `server`. */
+/** The client id of an instance that serves queries at `server`. */
 export const clientIdOf = (name: string, server: string): string => `${name}${SEPARATOR}${server}`;
 
 const serverIn = (clientId: string): string | undefined => {
@@ -24,15 +24,15 @@ interface Place {
 
 export interface GroupView {
   readonly epoch: number;
-  /** Static members by their instance ids, others by their member ids, in the order in which they get partitions. */
+  /** Instance ids of static members and member ids of the others, in assignment order. */
   readonly members: readonly string[];
-  /** Partitions that the member has, or is about to get: see `partitionName`. */
+  /** The member's target assignment. See `partitionName`. */
   readonly target: ReadonlySet<string>;
 }
 
 export const partitionName = (topic: string, partition: number): string => `${topic}-${partition}`;
 
-/** An answer of the group is used for so long. */
+/** How long a group description is cached. */
 const REFRESH_MS = 1_000;
 
 export class Instances {
@@ -45,20 +45,23 @@ export class Instances {
     private readonly now: () => number,
   ) {}
 
-  /** The address of the instance that has a partition; undefined while it moves, or if the instance has none. */
+  /**
+   * The address of the instance that owns a partition. Undefined while the partition moves, or if the instance has no
+   * address.
+   */
   async serverOf(topic: string, partition: number): Promise<string | undefined> {
     const isIt = (one: Place): boolean => one.topic === topic && one.partition === partition;
     return (await this.all()).find(({ partitions }) => partitions.some(isIt))?.server;
   }
 
-  /** All instances, with what they read. */
+  /** All instances and their assigned partitions. */
   async all(): Promise<readonly { readonly server: string | undefined; readonly partitions: readonly Place[] }[]> {
     return ((await this.group())?.members ?? []).map(({ clientId, assignment: partitions }) => {
       return { server: serverIn(clientId), partitions };
     });
   }
 
-  /** Addresses of the members that copy the task of a partition, one of `partitions`, which they do not have. */
+  /** Addresses of the members that hold standby replicas of a partition's task. `partitions` is the partition count. */
   async standbyServersOf(topic: string, partition: number, partitions: number, copies: number): Promise<string[]> {
     if (copies === 0) return [];
     const members = (await this.group())?.members ?? [];
@@ -71,7 +74,7 @@ export class Instances {
     return others.flatMap(({ clientId }) => serverIn(clientId) ?? []);
   }
 
-  /** The group as the member of this name sees it. */
+  /** The group from the perspective of the named member. */
   async seenBy(name: string): Promise<GroupView> {
     const { epoch = -1, members = [] } = (await this.group()) ?? {};
     const target = members.find((member) => nameOf(member) === name)?.target ?? [];
@@ -82,7 +85,7 @@ export class Instances {
     };
   }
 
-  /** As the group was within the last second. */
+  /** Returns the group description, which is at most one second old. */
   group(): Promise<GroupDescription | undefined> {
     if (this.#asked === undefined || this.now() - this.#askedAt >= REFRESH_MS) {
       this.#askedAt = this.now();

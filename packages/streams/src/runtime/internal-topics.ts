@@ -13,20 +13,20 @@ const DELETE_RETENTION = 'delete.retention.ms';
 
 export const changelogName = (applicationId: string, store: string): string => `${applicationId}-${store}-changelog`;
 
-/** What a task must know of a changelog before it restores from it. */
+/** Fetches the changelog metadata that a task needs before restoration. */
 export async function changelogFacts(admin: Admin, { topic, partition }: TopicPartition): Promise<ChangelogFacts> {
   const resource = { type: 'topic', name: topic } as const;
   const [[end], [described], configs] = await Promise.all([
     admin.listOffsets([{ topic, partition, spec: 'latest' }]),
     admin.describeTopics([topic]),
-    // Without the right to see it, the application goes by the default.
+    // If the application is not authorized to describe the configuration, assume the default.
     admin.describeConfigs([resource], { keys: [DELETE_RETENTION] }).catch(() => []),
   ]);
   const deleteRetentionMs = Number(configs[0]?.entries.find(({ key }) => key === DELETE_RETENTION)?.value ?? DAY_MS);
   return { topicId: described?.topicId ?? '', endOffset: end?.offset ?? 0, deleteRetentionMs };
 }
 
-/** The topics of a topology as the cluster names them, and back. */
+/** Translates between topic names in the topology and in the cluster. */
 export class TopicNames {
   readonly #internal: ReadonlySet<string>;
 
@@ -37,7 +37,7 @@ export class TopicNames {
     this.#internal = new Set(topology.internalTopics.map(({ name }) => name));
   }
 
-  /** Topics that the application reads and writes by itself have its id before their name. */
+  /** Internal topics are prefixed with the application id. */
   onCluster(topic: string): string {
     return this.#internal.has(topic) ? `${this.applicationId}-${topic}` : topic;
   }
@@ -47,7 +47,7 @@ export class TopicNames {
     return this.#internal.has(own) ? own : topic;
   }
 
-  /** A topic on the cluster that the application has made. */
+  /** Whether a cluster topic is one of this application's internal topics. */
   isOwn(topic: string): boolean {
     return topic.startsWith(`${this.applicationId}-`) && /-(changelog|repartition)$/.test(topic);
   }
@@ -57,7 +57,7 @@ export class TopicNames {
   }
 }
 
-/** Partitions of every topic of the topology, by its name in the topology. */
+/** The partition count of each topic, by its name in the topology. */
 export type PartitionCounts = ReadonlyMap<string, number>;
 
 export async function prepareTopics(
@@ -86,7 +86,7 @@ export async function prepareTopics(
     name: names.onCluster(name),
     partitions: counts.get(name) ?? 1,
     ...replicas,
-    // Records are deleted once they are committed; time must not take those that wait.
+    // Records are purged once committed. Time-based retention must not delete unprocessed records.
     configs: { ...topicConfigs, 'cleanup.policy': 'delete', 'retention.ms': '-1' },
   }));
   const changelogs: NewTopic[] = subTopologies.flatMap((sub) =>
@@ -109,7 +109,7 @@ export async function prepareTopics(
   return counts;
 }
 
-/** Finds topics for sources with a pattern. Returns whether there are new ones. */
+/** Finds the topics that match pattern sources. Returns whether any are new. */
 export async function discover(topology: Topology, names: TopicNames, admin: Admin): Promise<boolean> {
   const topics = (await admin.listTopics()).map(({ name }) => name).filter((name) => !names.isOwn(name));
   const isNew = topology.discover(topics);
@@ -124,7 +124,7 @@ export async function discover(topology: Topology, names: TopicNames, admin: Adm
   return isNew;
 }
 
-/** Tasks of a sub-topology: one for each partition of its largest topic. */
+/** A sub-topology has one task per partition of its largest source topic. */
 export function taskCount(sub: SubTopology, counts: PartitionCounts): number {
   return Math.max(0, ...sourceTopics(sub).map((topic) => counts.get(topic) ?? 0));
 }
@@ -151,11 +151,13 @@ async function describeAll(admin: Admin, topics: readonly string[]) {
   }
 }
 
-/** A repartition topic has as many partitions as the topics that it is joined with, or else as what feeds it. */
+/**
+ * A repartition topic takes the partition count of the topics that it is joined with, or else of its upstream topics.
+ */
 function countInternal(topology: Topology, subTopologies: readonly SubTopology[], counts: Map<string, number>): void {
   const { internalTopics, copartitionedTopics } = topology;
   for (const { name, partitions } of internalTopics) if (partitions !== undefined) counts.set(name, partitions);
-  /** Topics whose number is given: by the cluster, by the application, or by such a topic that they are joined with. */
+  /** Topics with a fixed partition count, set by the cluster, the application, or a join with such a topic. */
   const given = new Set(counts.keys());
   for (let known = -1; known < given.size; ) {
     known = given.size;
@@ -170,7 +172,7 @@ function countInternal(topology: Topology, subTopologies: readonly SubTopology[]
     }
   }
   const open = internalTopics.map(({ name }) => name).filter((name) => !given.has(name));
-  // Sub-topologies feed each other: each round settles at least one more topic.
+  // Sub-topologies depend on each other. Each round resolves at least one more topic.
   for (let round = 0; round <= open.length; round++) {
     for (const name of open) {
       const feeds = subTopologies.filter(({ nodes }) =>
@@ -203,7 +205,7 @@ async function createMissing(admin: Admin, topics: readonly NewTopic[]): Promise
     try {
       await admin.createTopics([topic]);
     } catch (error) {
-      // Another instance was first.
+      // Another instance may have created the topic first.
       if (!(error instanceof BarnabasError) || error.errorName !== 'TOPIC_ALREADY_EXISTS') throw error;
       const [there] = await admin.describeTopics([topic.name]);
       if (there?.partitions.length === topic.partitions) continue;

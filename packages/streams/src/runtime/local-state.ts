@@ -23,7 +23,7 @@ import type { TaskSet } from './task-set.js';
 import { Warmups } from './warmups.js';
 import type { ComingTask, WarmupSettings } from './warmups.js';
 
-/** How often the disk is compared with the tasks that are here, and those that may come. */
+/** Interval at which on-disk state is reconciled with the current and expected tasks. */
 const UPKEEP_MS = 2_000;
 
 export interface LocalStateParts {
@@ -40,26 +40,26 @@ export interface LocalStateParts {
     readonly onRestore?: (progress: RestoreProgress) => void;
   } & WarmupSettings &
     Pick<StreamsOptions, 'processingGuarantee' | 'defaultTimestampExtractor'>;
-  /** What the application's group has committed of a partition. */
+  /** Returns the group's committed offset for a partition. */
   readonly committed: (partition: TopicPartition) => Promise<number | undefined>;
 }
 
 /** This instance as a member of the group. */
 export interface OwnMember {
   readonly name: () => string;
-  /** Below 1 before it has joined. */
+  /** The member epoch, which is below 1 until the member has joined. */
   readonly epoch: () => number;
-  /** Says for which partitions it is ready. */
+  /** Reports the partitions that the member is ready to take over. */
   readonly takeOver: (partitions: readonly TopicPartition[]) => void;
-  /** The group has nothing for it now. */
+  /** Called when the group currently has no tasks for the member. */
   readonly onIdle: () => void;
 }
 
-/** A task that is to come here. */
+/** A task that is due to move to this instance. */
 type Coming = ComingTask & CopiedTask;
 
 export class LocalState {
-  /** Above the folders of the tasks. */
+  /** The parent of the task directories. */
   readonly directory: string;
   readonly changelogs: Changelogs;
   readonly sources: SourceStores;
@@ -67,7 +67,7 @@ export class LocalState {
   readonly #stateful: readonly SubTopology[];
   readonly #standbys: Standbys;
   readonly #warmups: Warmups;
-  /** As seen last. */
+  /** The group members when last checked. */
   #members: readonly string[] = [];
   #upkeep: NodeJS.Timeout | undefined;
 
@@ -102,25 +102,28 @@ export class LocalState {
     });
   }
 
-  /** Undefined if changes of the store are not logged. */
+  /** Returns undefined if the store has no changelog. */
   changelogOf(store: string): string | undefined {
     const { topology, options } = this.#parts;
     return topology.store(store)?.logged === true ? changelogName(options.applicationId, store) : undefined;
   }
 
-  /** Closes the copy of a task that comes here. */
+  /** Closes the replica of a task that is moving to this instance. */
   release(taskId: string): Promise<void> {
     return this.#standbys.release(taskId);
   }
 
-  /** Partitions of tasks that this instance can work on as it joins: with little state, or with theirs on its disk. */
+  /**
+   * Partitions of the tasks that this instance can run as soon as it joins, because their state is small or already on
+   * disk.
+   */
   async readyAtStart(counts: PartitionCounts): Promise<readonly TopicPartition[]> {
     const all = this.#parts.topology.subTopologies().filter(({ isGlobal }) => !isGlobal);
     const tasks = all.flatMap((sub) => tasksOf(sub, counts));
     const sizes = await this.#sizesOf(tasks);
     const isReady = async (task: CopiedTask): Promise<boolean> =>
       this.#warmups.isReady({ lag: sizes.get(task.taskId) ?? 0 }) ||
-      // One that cannot be opened, such as that of a process that is still ending, is no state yet.
+      // A store that cannot be opened, for example because another process is still exiting, counts as missing.
       this.#warmups.isReady({ lag: await this.#lagOnDisk(task).catch(() => Number.POSITIVE_INFINITY) });
     const are = await Promise.all(tasks.map(isReady));
     const ready = new Set(tasks.filter((_, index) => are[index]).map(({ taskId }) => taskId));
@@ -128,7 +131,10 @@ export class LocalState {
     return this.#inputsOfAll(ready, counts);
   }
 
-  /** Records that the stores on disk lack. Only while no task is here: a store is opened once at a time. */
+  /**
+   * Number of records by which the on-disk stores lag. Call only while no task is running, because a store cannot be
+   * opened twice.
+   */
   async #lagOnDisk({ taskId, subTopology, partition }: CopiedTask): Promise<number> {
     const { stores } = this.#parts.options;
     const there = new Set(await stores.list(`${this.directory}/${taskId}`));
@@ -155,7 +161,7 @@ export class LocalState {
       .flatMap(({ subTopology, partition }) => this.#inputsOf(subTopology, partition, counts));
   }
 
-  /** The copy here of a store of another instance. */
+  /** Returns the local replica of a store that another instance owns. */
   async copyOf(store: string, partition: number): Promise<StateStore | undefined> {
     const sub = this.#stateful.find(({ stores }) => stores.some(({ name }) => name === store));
     if (sub === undefined) return undefined;
@@ -175,12 +181,12 @@ export class LocalState {
       })),
     );
     const moved = new MovedState(states, stores, stateCleanupDelayMs, Date.now());
-    // What fails is done the next time.
+    // Failed work is retried in the next interval.
     const look = () => void this.#look(tasks, counts, me, moved).catch(() => undefined);
     this.#upkeep = setInterval(look, UPKEEP_MS);
   }
 
-  /** Ends the upkeep; `close` follows when the tasks are closed. */
+  /** Stops periodic maintenance. Call `close` once the tasks are closed. */
   stop(): void {
     clearInterval(this.#upkeep);
     this.#upkeep = undefined;
@@ -217,7 +223,7 @@ export class LocalState {
     if (able.size > 0 && this.#upkeep !== undefined) me.takeOver(this.#inputsOfAll(able, counts));
   }
 
-  /** Tasks that would be here if the group divided them by its members alone. */
+  /** Tasks that this instance would own if the assignment depended only on group membership. */
   async #coming(
     { members, target }: GroupView,
     me: string,
@@ -241,7 +247,8 @@ export class LocalState {
         if (isComing) found.push(task);
       }
     }
-    // The group moves tasks of one number together: those are copied first that complete a number.
+    // The group moves tasks with the same partition number together, so replicate one number completely before the
+    // next.
     found.sort((one, other) => one.partition - other.partition);
     const lagOf = async (task: CopiedTask) => (running.includes(task.taskId) ? 0 : this.#standbys.lagOf(task));
     const lags = await Promise.all(found.map(lagOf));
@@ -255,7 +262,7 @@ export class LocalState {
       .map((topic) => ({ topic: this.#parts.names.onCluster(topic), partition }));
   }
 
-  /** Records in the changelogs of each task, as their offsets have it. */
+  /** Number of records in each task's changelogs, estimated from their offsets. */
   async #sizesOf(tasks: readonly CopiedTask[]): Promise<ReadonlyMap<string, number>> {
     const logs = tasks.flatMap(({ taskId, subTopology, partition }) =>
       subTopology.stores.flatMap(({ name, source }) => {

@@ -8,20 +8,20 @@ import { setTimeout } from 'node:timers/promises';
 import type { Consumer, ConsumerGroupMetadata, OffsetAndMetadata, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 
-/** Before the group is asked again: a heartbeat is under way that explains its refusal. */
+/** Delay before retrying a rejected request, so that the in-flight heartbeat can update the member's state. */
 const ASK_AGAIN_MS = 100;
 
-/** Undefined while the instance is no member. */
+/** Identifies the member's current incarnation. Undefined while the instance is not a member. */
 export function lifeOf({ memberId, incarnation = 0 }: ConsumerGroupMetadata): string | undefined {
   return memberId === '' ? undefined : `${memberId} ${incarnation}`;
 }
 
-/** The group refuses the member as it is now: it hears its new epoch next, or that it was dropped. */
+/** Whether the group rejected the member, which then learns either its new epoch or that it was evicted. */
 export function isOfMember(error: unknown): error is BarnabasError {
   return error instanceof BarnabasError && error.action === 'rejoin';
 }
 
-/** What the group has committed of each partition, also if it drops this instance meanwhile. */
+/** Fetches the group's committed offsets, retrying if this instance is evicted in the meantime. */
 export async function committedOffsets(
   consumer: Pick<Consumer, 'committed' | 'groupMetadata'>,
   partitions: readonly TopicPartition[],
@@ -30,10 +30,10 @@ export async function committedOffsets(
     const life = lifeOf(consumer.groupMetadata());
     try {
       const committed = await consumer.committed(partitions);
-      // An answer to the life before: another instance may have committed since.
+      // Discard a response to the previous incarnation, because another instance may have committed since.
       if (lifeOf(consumer.groupMetadata()) === life) return committed;
     } catch (error) {
-      // A transaction that is ending has offsets of them.
+      // A transaction that is completing holds offsets for these partitions.
       const isUnstable = error instanceof BarnabasError && error.errorName === 'UNSTABLE_OFFSET_COMMIT';
       if (!isOfMember(error) && !isUnstable) throw error;
       await setTimeout(ASK_AGAIN_MS);

@@ -3,12 +3,12 @@ import type { StoreFactory } from '@barnabas/store';
 
 export interface TaskState {
   readonly taskId: string;
-  /** Where its stores are. */
+  /** The locations of its stores. */
   readonly locations: readonly string[];
 }
 
 export class MovedState {
-  /** When each task was seen last; one whose state is deleted is missing. */
+  /** When each task was last owned. A task is removed once its state is deleted. */
   readonly #seenAt: Map<string, number>;
 
   constructor(
@@ -20,7 +20,7 @@ export class MovedState {
     this.#seenAt = new Map(tasks.map(({ taskId }) => [taskId, now]));
   }
 
-  /** `owned` are the tasks that this instance has. Must not overlap with their coming and going. */
+  /** `owned` lists this instance's tasks. Must not run while tasks are being added or removed. */
   async clean(owned: ReadonlySet<string>, now: number): Promise<void> {
     for (const { taskId, locations } of this.tasks) {
       if (owned.has(taskId)) this.#seenAt.set(taskId, now);

@@ -8,7 +8,7 @@ import type { GroupDescription } from '@barnabas/client';
 import type { Notices } from './notices.js';
 
 export class OtherPrograms {
-  /** What has been told of, by the topics. */
+  /** Mismatches already reported, keyed by their topics. */
   readonly #told = new Set<string>();
 
   constructor(
@@ -17,7 +17,7 @@ export class OtherPrograms {
     private readonly notices: Notices,
   ) {}
 
-  /** `topics`: what this instance reads. A group that cannot be described is looked at the next time. */
+  /** Compares members with this instance's input `topics`. If the group cannot be described, the next call retries. */
   async look(topics: readonly string[]): Promise<void> {
     const group = await this.describe().catch(() => undefined);
     const own = [...topics].sort();

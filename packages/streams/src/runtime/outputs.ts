@@ -8,16 +8,18 @@ import { BarnabasError } from '@barnabas/protocol';
 
 export type Offsets = readonly (TopicPartition & { readonly offset: number })[];
 
-/** The cluster does not take such a record, however often it is sent. */
+/** Errors that reject one record permanently. */
 const OF_A_RECORD = ['MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE', 'INVALID_RECORD', 'INVALID_TIMESTAMP'];
-/** Nor any other one for its topic. */
+/** Errors that reject every record for a topic. */
 const OF_A_TOPIC = ['INVALID_TOPIC_EXCEPTION', 'TOPIC_AUTHORIZATION_FAILED'];
 
-/** A transaction had records that the cluster does not take. Sent again, they are judged at once, and not sent. */
+/**
+ * The cluster rejected records in a transaction. On retry, they go straight to the failure handler without being sent.
+ */
 export class RecordsRefused extends Error {}
 
 export class Outputs {
-  /** By what identifies a record: why the cluster has refused it in a transaction that was taken back. */
+  /** The error for each record that was rejected in an aborted transaction, by record identity. */
   readonly #refused = new Map<string, Error>();
   #hasRefused = false;
   #producer: Producer;
@@ -33,12 +35,12 @@ export class Outputs {
     this.#producer = makeProducer();
   }
 
-  /** Ends what an earlier life of this instance has left open. */
+  /** Aborts any transaction that an earlier run of this instance left open. */
   async begin(): Promise<void> {
     if (this.isTransactional) await this.#producer.initTransactions();
   }
 
-  /** `onRefused` is asked about a record that the cluster does not take: true leaves it out. */
+  /** `onRefused` is called if the cluster rejects the record. Returning true skips it. */
   send(
     record: ProducerRecord,
     onSent?: (metadata: RecordMetadata) => void,
@@ -68,7 +70,7 @@ export class Outputs {
     );
   }
 
-  /** False: the producer's memory is full; go on after `drained`. */
+  /** False when the producer's buffer is full. Resume after `drained`. */
   get writable(): boolean {
     return this.#producer.writable;
   }
@@ -78,15 +80,15 @@ export class Outputs {
   }
 
   /**
-   * Resolves when everything sent so far is written for good, and with a transaction the positions too. Rejects with
-   * the first failure; then nothing of it counts, or, at least once, nothing of it may be committed. `committer` says
-   * which member commits a transaction, or throws.
+   * Resolves when all records sent so far are durable, together with the offsets if transactional. Rejects with the
+   * first failure, in which case the transaction has no effect or, with at-least-once, the offsets must not be
+   * committed. `committer` returns the member that commits a transaction, or throws.
    */
   async commit(committer: () => ConsumerGroupMetadata, offsets: Offsets): Promise<void> {
-    // Positions come after the records. Otherwise:
-    //   1. A sends positions to its transaction; its changelog records are still on their way.
-    //   2. The group gives the partition to B, which sees the end of the changelog and restores up to there.
-    //   3. The records arrive, the transaction is committed, and B goes on behind records that its state lacks.
+    // Offsets must be sent after the records. Otherwise:
+    // 1. A adds offsets to its transaction while its changelog records are still in flight.
+    // 2. The group assigns the partition to B, which restores up to the current end of the changelog.
+    // 3. The records arrive and the transaction commits. B resumes after records that its state is missing.
     await this.#producer.flush();
     if (this.#underWay > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     if (this.#hasRefused) throw new RecordsRefused('The cluster rejected records in the transaction');
@@ -100,7 +102,7 @@ export class Outputs {
     this.#refused.clear();
   }
 
-  /** Takes back what was sent since the last commit. */
+  /** Aborts everything sent since the last commit. */
   async abort(): Promise<void> {
     if (this.#isOpen) await this.#producer.abortTransaction().catch(() => undefined);
     if (this.#underWay > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -111,14 +113,17 @@ export class Outputs {
       await this.#producer.initTransactions();
     } catch (error) {
       if (!(error instanceof BarnabasError) || error.errorName !== 'PRODUCER_FENCED') throw error;
-      // The cluster has ended a transaction that took too long: that producer is over.
+      // The cluster aborted a transaction that timed out, so this producer is no longer usable.
       await this.#producer.close(0).catch(() => undefined);
       this.#producer = this.makeProducer();
       await this.#producer.initTransactions();
     }
   }
 
-  /** Of a transaction that has failed, each record has the failure of the first one as its cause. */
+  /**
+   * Whether the error concerns this record. Other records of a failed transaction carry the first failure as their
+   * cause.
+   */
   #isOfTheRecord(error: Error): boolean {
     if (!(error instanceof BarnabasError) || error.cause instanceof BarnabasError) return false;
     return OF_A_RECORD.includes(error.errorName) || (!this.isTransactional && OF_A_TOPIC.includes(error.errorName));
@@ -138,7 +143,7 @@ export class Outputs {
   }
 }
 
-/** The same for a record that is made again of the same input. */
+/** Identifies a record, so that it is recognized when it is produced again from the same input. */
 function identityOf({ topic, key, value }: ProducerRecord): string {
   const hash = createHash('sha1');
   for (const part of [topic, key ?? '', value ?? '']) hash.update(`${part.length} `).update(part);

@@ -4,41 +4,46 @@ import { deferred } from '@barnabas/common';
 import { StreamsError } from '../errors.js';
 import type { DiskState, Position } from './disk-state.js';
 
-/** What must be known of a changelog before a store is restored from it. */
+/** Changelog metadata needed to restore a store. */
 export interface ChangelogFacts {
   readonly topicId: string;
-  /** With records of open transactions: the instance before may have committed them and died before the markers. */
+  /**
+   * Includes open transactions, because the previous owner may have committed them and died before the markers were
+   * written.
+   */
   readonly endOffset: number;
-  /** How long compaction keeps tombstones at least (delete.retention.ms). */
+  /** Minimum time for which compaction retains tombstones (delete.retention.ms). */
   readonly deleteRetentionMs: number;
 }
 
 export interface Changelogs {
-  /** A consumer without a group, for one changelog. It sees what is committed. */
+  /** Creates a read-committed consumer without a group, for one changelog. */
   readonly reader: () => Consumer;
   readonly facts: (partition: TopicPartition) => Promise<ChangelogFacts>;
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number;
 }
 
-/** Writes what a store's processor makes of records, with the position behind them. */
+/** Runs records through a store's processor and writes the result, with the position after those records. */
 export type Replay = (records: ConsumerBatch['records'], position: Position) => Promise<void>;
 
 export interface Restoration {
   readonly state: DiskState;
   readonly from: TopicPartition;
   readonly onProgress: (offsets: { startOffset: number; offset: number; endOffset: number }) => void;
-  /** Told of each position that the store has reached, also behind the end. */
+  /** Called with each position that the store reaches, including those past the end offset. */
   readonly onPosition?: (nextOffset: number) => void;
-  /** Ends the restoration, whatever it waits for. It rejects then, unless it was done. */
+  /** Cancels the restoration at any point. It then rejects, unless it had already finished. */
   readonly signal: AbortSignal;
-  /** Goes on behind the end until it is closed. */
+  /** Whether to keep following the changelog past the end offset until closed. */
   readonly isStandby: boolean;
-  /** For a topic that is no changelog: makes entries of its records. What lies behind the end is left out then. */
+  /**
+   * Converts records to store entries if the topic is not a changelog. Records past the end offset are then skipped.
+   */
   readonly replay?: () => Promise<Replay>;
 }
 
-/** A store without changes says so often that it is complete. */
+/** Interval at which an unchanged store records that it is up to date. */
 export const REFRESH_MS = 600_000;
 const POLL_MS = 20;
 
@@ -54,11 +59,12 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
     let { endOffset, deleteRetentionMs } = facts;
     if (!canContinue(state.position, { topicId, endOffset, deleteRetentionMs }, logStart, askedAt)) await state.reset();
     const startOffset = Math.max(state.position.nextOffset, logStart);
-    // Until the end is reached, the store is as old as it was: tombstones that it lacks may go meanwhile.
+    // Keep the old completion time until the end is reached, because tombstones that the store needs may be compacted
+    // meanwhile.
     let completeAt = state.position.nextOffset === 0 ? askedAt : state.position.completeAt;
     const progress = (offset: number) => onProgress({ startOffset, offset, endOffset });
     progress(startOffset);
-    /** Everything below is in the store. */
+    /** All records below this offset are in the store. */
     let done = startOffset;
     let isComplete = false;
     let next: Promise<IteratorResult<ConsumerBatch>> | undefined;
@@ -83,7 +89,7 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
       }
       const read = await Promise.race([next, later(POLL_MS)]);
       if (read === undefined) {
-        // Nothing is handed out: what the position has moved over are markers of transactions, which bring no batch.
+        // No batch arrived. The position may still have advanced past transaction markers.
         done = Math.max(done, positionOf(reader, from));
         continue;
       }
@@ -108,7 +114,7 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
   }
 }
 
-/** 0 while the position is being looked up. */
+/** Returns 0 while the position is being looked up. */
 export function positionOf(reader: Consumer, partition: TopicPartition): number {
   try {
     return reader.position(partition);
@@ -118,8 +124,8 @@ export function positionOf(reader: Consumer, partition: TopicPartition): number 
 }
 
 /**
- * Whether the changelog has all that happened behind a store's position. It has not when it was made again, has dropped
- * records that the store lacks, or may have compacted tombstones of keys that the store still holds.
+ * Whether the changelog has every change after a store's position. It does not if it was recreated, has deleted records
+ * that the store lacks, or may have compacted away tombstones for keys that the store still holds.
  */
 function canContinue(position: Position, changelog: ChangelogFacts, startOffset: number, now: number): boolean {
   const { nextOffset, completeAt, topicId } = position;
@@ -128,7 +134,7 @@ function canContinue(position: Position, changelog: ChangelogFacts, startOffset:
   return isWithin && topicId === changelog.topicId && now - completeAt < changelog.deleteRetentionMs;
 }
 
-/** A cluster that does not answer must not hold up an application that stops. */
+/** Keeps an unresponsive cluster from blocking shutdown. */
 async function orAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   const aborted = deferred<never>();
   const abort = () => aborted.reject(new StreamsError('ILLEGAL_STATE', 'The task was closed during state restoration'));

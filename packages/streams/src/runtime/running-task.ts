@@ -26,15 +26,15 @@ import type { SourceStores } from './source-stores.js';
 export interface RunningTaskParts {
   readonly subTopology: SubTopology;
   readonly partition: number;
-  /** Topics that have this partition: the task reads it of each. */
+  /** The topics that have this partition, all of which the task reads. */
   readonly inputs: readonly string[];
   readonly directory: string;
   readonly stores: StoreFactory;
   readonly outputs: Outputs;
   readonly changelogs: Changelogs;
-  /** Closes the copy of the task's state that was kept here for it. */
+  /** Closes the local standby or warm-up replica of the task's state. */
   readonly release: (taskId: string) => Promise<void>;
-  /** The topic that has a store's changes; undefined if they are not logged. */
+  /** Returns a store's changelog topic, or undefined if it has none. */
   readonly changelogOf: (store: string) => string | undefined;
   readonly sources: SourceStores;
   readonly task: Omit<TaskParts, 'subTopology' | 'partition' | 'state'>;
@@ -44,11 +44,11 @@ export interface RunningTaskParts {
 interface PreparedChanges extends StoreChanges {
   readonly isFromSource: boolean;
   readonly state: DiskState | undefined;
-  /** Where the changelog goes on behind these changes. */
+  /** The changelog offset after these changes. */
   nextOffset: number;
 }
 
-/** Where a store of a task is kept, below the application's directory. */
+/** The path of a task's store under the application's directory. */
 export const storeLocation = (directory: string, taskId: string, store: string): string =>
   `${directory}/${taskId}/${store}`;
 
@@ -57,12 +57,12 @@ export class RunningTask {
   readonly #parts: RunningTaskParts;
   readonly #states = new Map<string, DiskState>();
   readonly #waiting: PartitionGroup<InputRecord>;
-  /** The next offset to read of each input partition, by topic, as far as records have been processed. */
+  /** The offset after the last processed record of each input partition, by topic. */
   readonly #positions = new Map<string, number>();
   #committed = new Map<string, number>();
   #task: StreamTask | undefined;
   #starting: Promise<void> = Promise.resolve();
-  /** What the commit under way has still to store. */
+  /** Changes that the current commit has yet to write. */
   #prepared: readonly PreparedChanges[] = [];
   readonly #closing = new AbortController();
 
@@ -84,7 +84,7 @@ export class RunningTask {
     return this.#task !== undefined;
   }
 
-  /** Opens the stores and restores what they lack. Stores are restored side by side. */
+  /** Opens the stores and restores them concurrently. */
   start(): Promise<void> {
     this.#starting = this.#start();
     return this.#starting;
@@ -94,7 +94,7 @@ export class RunningTask {
     const { subTopology, partition, task } = this.#parts;
     await this.#parts.release(this.id);
     let failure: Error | undefined;
-    // Waits for all of them, whatever happens: `close` must find every store that was opened.
+    // Wait for all stores even if one fails, because `close` must see every store that was opened.
     await Promise.all(
       subTopology.stores.map(async (store) => {
         try {
@@ -147,8 +147,8 @@ export class RunningTask {
   }
 
   /**
-   * Processes up to `limit` records that wait, or until `isPaused`; says how many it were. `isExhausted`: see
-   * PartitionGroup.
+   * Processes up to `limit` buffered records, stopping early if `isPaused`, and returns the count. For `isExhausted`,
+   * see PartitionGroup.
    */
   process(limit: number, isExhausted: (topic: string) => boolean, isPaused = (): boolean => false): number {
     const task = this.#task;
@@ -172,11 +172,11 @@ export class RunningTask {
     return this.#task?.pending ?? 0;
   }
 
-  /** Step 1 of a commit, and the changelog records of step 2. Returns the positions that go with it. */
+  /** Performs step 1 of a commit and sends the changelog records of step 2. Returns the positions to commit. */
   async prepareCommit(): Promise<ReadonlyMap<string, number>> {
     const task = this.#task;
     if (task === undefined) return new Map();
-    // What is forwarded now may start asynchronous steps, and reach others that hold it back.
+    // Flushed records may start asynchronous steps, or reach other processors that buffer them.
     do await task.settled();
     while (task.flush());
     const { outputs, changelogOf, partition, subTopology } = this.#parts;
@@ -201,7 +201,7 @@ export class RunningTask {
     return positions;
   }
 
-  /** Step 3: everything sent is written for good. */
+  /** Step 3, called once all sent records are durable. */
   store(): Promise<void> {
     return this.#write(false);
   }
@@ -215,7 +215,7 @@ export class RunningTask {
       await state.write(changes, { ...state.position, nextOffset, completeAt });
       if (expiredBelow !== undefined) await state.expire(expiredBelow);
     }
-    // Until the last store is written, a commit that fails leaves all changes to the next one.
+    // Until the last store is written, a failed commit leaves all changes to the next commit.
     if (!isFromSource && this.#prepared.some((one) => one.isFromSource)) return;
     this.#prepared = [];
     this.#task?.committed();
@@ -227,7 +227,7 @@ export class RunningTask {
     if (this.#prepared.length > 0) await this.#write(true);
   }
 
-  /** What was not committed is left to the changelog, and to the instance that gets the task next. */
+  /** Discards uncommitted state. The task's next owner recovers from the changelog. */
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#starting.catch(() => undefined);

@@ -17,7 +17,9 @@ import { restore } from './restore.js';
 import type { Changelogs } from './restore.js';
 import type { SourceStores } from './source-stores.js';
 
-/** Partitions of a topic that `me` would have after up to `losses` other members have left. `members` are in the group's order. */
+/**
+ * The partitions that `me` would own after up to `losses` other members leave. `members` must be in assignment order.
+ */
 export function expectedPartitions(
   members: readonly string[],
   me: string,
@@ -39,7 +41,7 @@ export function expectedPartitions(
   return expected;
 }
 
-/** A task whose state may be copied. */
+/** A task whose state can be replicated. */
 export interface CopiedTask {
   readonly taskId: string;
   readonly subTopology: SubTopology;
@@ -57,13 +59,13 @@ export interface StandbysParts {
 
 type RestoreOffsets = Pick<RestoreProgress, 'startOffset' | 'offset' | 'endOffset'>;
 
-/** How often the copy of a store without a changelog catches up with its task. */
+/** Interval at which the replica of a store without a changelog catches up with its task. */
 const FOLLOW_MS = 5_000;
 
 interface Copy {
   readonly closing: AbortController;
   readonly states: Map<string, DiskState>;
-  /** How far each store is. */
+  /** The position of each store. */
   readonly reached: Map<
     string,
     { readonly from: TopicPartition; readonly topics: Changelogs; readonly offset: number }
@@ -80,7 +82,7 @@ export class Standbys {
     return [...this.#copies.keys()];
   }
 
-  /** Begins copies that are missing, and ends those that are not wanted any more. Must not meet tasks that come or go. */
+  /** Starts missing replicas and closes unwanted ones. Must not run while tasks are being added or removed. */
   async update(wanted: readonly CopiedTask[]): Promise<void> {
     const ids = new Set(wanted.map(({ taskId }) => taskId));
     await Promise.all(this.taskIds.filter((id) => !ids.has(id)).map((id) => this.release(id)));
@@ -93,19 +95,19 @@ export class Standbys {
         ended: Promise.resolve(),
       };
       this.#copies.set(task.taskId, copy);
-      // One that fails begins again with the next update.
+      // A failed replica is restarted by the next update.
       copy.ended = this.#copy(task, copy).catch(() => this.#copies.delete(task.taskId));
     }
   }
 
-  /** Records that a copy lacks; undefined if there is none, or it has just begun. */
+  /** A replica's lag in records. Undefined if there is no replica or it has only just started. */
   async lagOf({ taskId, subTopology }: CopiedTask): Promise<number | undefined> {
     const positions = await this.positions(taskId);
     if (positions.length === 0 || positions.length < this.#copied(subTopology).length) return undefined;
     return positions.reduce((sum, { offset, endOffset }) => sum + endOffset - offset, 0);
   }
 
-  /** A store as far as its copy has it; undefined if there is no copy, or it has just begun. */
+  /** A view of a store's replica. Undefined if there is no replica or it has only just started. */
   async storeOf({ taskId, subTopology }: CopiedTask, store: string): Promise<StateStore | undefined> {
     const spec = subTopology.stores.find(({ name }) => name === store);
     const copy = this.#copies.get(taskId);
@@ -113,7 +115,7 @@ export class Standbys {
     return spec === undefined || state === undefined ? undefined : viewOf(spec, state);
   }
 
-  /** How far the copy of each store is. */
+  /** The position of each store's replica. */
   async positions(taskId: string): Promise<readonly CopyPosition[]> {
     const reached = [...(this.#copies.get(taskId)?.reached ?? [])];
     return Promise.all(
@@ -124,12 +126,12 @@ export class Standbys {
     );
   }
 
-  /** Stores of which there can be a copy. */
+  /** The stores that can be replicated. */
   #copied({ stores }: SubTopology): SubTopology['stores'] {
     return stores.filter(({ name, source }) => (source?.topic ?? this.parts.changelogOf(name)) !== undefined);
   }
 
-  /** Closes a copy, so that the task itself can open its stores. */
+  /** Closes a replica so that the active task can open its stores. */
   async release(taskId: string): Promise<void> {
     const copy = this.#copies.get(taskId);
     if (copy === undefined) return;
@@ -162,7 +164,7 @@ export class Standbys {
       };
       try {
         if (source === undefined) await restore(topics, { ...restoration, isStandby: true });
-        // The copy must not run ahead of what the application has committed.
+        // The replica must not get ahead of the application's committed offsets.
         else {
           const replay = () => sources.replay(state, subTopology, spec, partition);
           while (!signal.aborted) {
@@ -184,8 +186,8 @@ const SPAN_BYTES = 8;
 const BEHIND_SPANS = Buffer.alloc(SPAN_BYTES, 0xff);
 
 /**
- * A store over a state that a copy goes on changing, good for one query. Stores with windows must know the newest time,
- * which is in the last span of time (see TimeBlocks).
+ * A view of a replica's changing state, valid for one query. Window stores need the latest timestamp, which is in the
+ * last time span (see TimeBlocks).
  */
 async function viewOf(spec: StoreSpec, state: DiskState): Promise<StateStore> {
   const view = spec.make(new StateBuffer(state));

@@ -61,13 +61,13 @@ const DEFAULTS = {
   metadataMaxAgeMs: 300_000,
 };
 const COMMIT_INTERVAL_MS = { at_least_once: 30_000, exactly_once_v2: 100 };
-/** An instance that has died holds up readers of its transaction for so long. */
+/** How long a dead instance's open transaction can block consumers. */
 const TRANSACTION_TIMEOUT_MS = 10_000;
-/** How often the wall clock is looked at. */
+/** Interval between checks of the wall clock. */
 const TICK_MS = 50;
-/** Transactions that may fail one after the other before the application stops. */
+/** Maximum consecutive transaction failures before the application stops. */
 const REVIVALS = 5;
-/** The same for records that the cluster refuses: each time at least one more of them is known. */
+/** The limit if the failures are due to rejected records. Each attempt identifies at least one more such record. */
 const REVIVALS_OF_REFUSED = 200;
 
 /**
@@ -100,7 +100,7 @@ export class Streams {
   readonly #notices: Notices;
   readonly #others: OtherPrograms;
   readonly #gone: GoneInputs;
-  /** The application asks for its failure, and decides what follows. */
+  /** Whether the application has read `failed`, and so handles the failure itself. */
   #isWatched = false;
   readonly #listeners = new Set<(state: StreamsState) => void>();
   readonly #isExactlyOnce: boolean;
@@ -339,7 +339,7 @@ export class Streams {
     const consumer = this.#client.consumer({
       groupId: applicationId,
       ...(groupInstanceId === undefined ? {} : { groupInstanceId }),
-      // Partitions of the same number, of topics that meet in a task, go to the same member.
+      // Assigns the same partition number of all of a task's topics to the same member.
       groupRemoteAssignor: 'range',
       enableAutoCommit: false,
       autoOffsetReset,
@@ -401,19 +401,19 @@ export class Streams {
     return topics.map((topic) => this.#names.onCluster(topic));
   }
 
-  /** Topics of a pattern may go. */
+  /** Skipped for pattern subscriptions, whose topics may be deleted. */
   #lookForInputs(): void {
     if (!this.#topology.hasPatterns && this.#closing === undefined) void this.#gone.look(this.#inputTopics());
   }
 
-  /** Instances find topics for a pattern at different times. */
+  /** Skipped for pattern subscriptions, because instances discover matching topics at different times. */
   async #lookForOthers(): Promise<void> {
     if (!this.#topology.hasPatterns) await this.#others.look(this.#inputTopics());
   }
 
   async #lookForTopics(subscribe: () => void): Promise<void> {
     const admin = this.#client.admin();
-    // A cluster that does not answer is asked again the next time.
+    // If the cluster does not respond, retry in the next interval.
     if (!(await discover(this.#topology, this.#names, admin).catch(() => false)) || this.#closing !== undefined) return;
     const { applicationId, replicationFactor, topicConfigs } = this.#options;
     const counts = await prepareTopics(this.#topology, { applicationId, replicationFactor, topicConfigs, admin });
@@ -421,14 +421,14 @@ export class Streams {
     if (this.#closing === undefined) subscribe();
   }
 
-  /** Runs a round of processing as soon as nothing else is under way. */
+  /** Schedules a round of processing after any operation in progress. */
   #schedule(): void {
     const tasks = this.#tasks;
     if (this.#isScheduled || this.#closing !== undefined || tasks === undefined) return;
     this.#isScheduled = true;
     tasks
       .inTurn(async () => {
-        // The event loop has its turn between two rounds: heartbeats and new batches come in.
+        // Yield to the event loop between rounds, for heartbeats and new batches.
         await new Promise(setImmediate);
         this.#isScheduled = false;
         if (this.#closing !== undefined) return;
@@ -437,7 +437,8 @@ export class Streams {
         if (this.#isCommitAsked || Date.now() - this.#lastCommitMs >= this.#commitIntervalMs(tasks.isBusy)) {
           this.#isCommitAsked = false;
           await this.#commit(tasks);
-          // From its end: a commit that takes longer than the interval would leave no time to process between two.
+          // Measure from the end of the commit. Otherwise a commit longer than the interval would leave no time for
+          // processing.
           this.#lastCommitMs = Date.now();
         }
         if (processed > 0) this.#schedule();
@@ -461,8 +462,8 @@ export class Streams {
   }
 
   /**
-   * A transaction that the cluster refused, or that took too long, is taken back, and its records are processed again. That
-   * may fail as well, while the cluster is in trouble, and is tried again.
+   * Aborts a transaction that was rejected or timed out, and reprocesses its records. Recovery is retried, because it
+   * can also fail while the cluster is unhealthy.
    */
   async #orRevive(tasks: TaskSet, work: () => Promise<void>): Promise<void> {
     for (let step = work; ; step = () => tasks.revive()) {
@@ -470,26 +471,27 @@ export class Streams {
         await step();
         return;
       } catch (error) {
-        // The group has given the partitions away, and the consumer is about to say so: others go on from the last commit.
+        // The group has reassigned the partitions, which the consumer is about to report. Their new owners resume from
+        // the last commit.
         if (!this.#isExactlyOnce && isOfMember(error)) return;
         this.#mayRevive(error);
       }
     }
   }
 
-  /** Throws what ends the application. */
+  /** Rethrows the error if it is fatal to the application. */
   #mayRevive(error: unknown): void {
-    // Also when the producer is fenced: no other instance has its id, so the cluster has ended a transaction that took
-    // too long, such as that of a process that was suspended.
+    // A fenced producer is also recoverable. No other instance has its id, so the cluster must have aborted a
+    // transaction that timed out, for example while the process was suspended.
     const isRefused = error instanceof RecordsRefused;
     const mayGoOn = this.#isExactlyOnce && (isRefused || error instanceof BarnabasError);
-    // That the group has dropped this instance is no fault of the transaction.
+    // Eviction from the group does not count as a transaction failure.
     if (!isOfMember(error)) this.#failedCommits += 1;
     const most = isRefused ? REVIVALS_OF_REFUSED : REVIVALS;
     if (!mayGoOn || this.#failedCommits > most || this.#closing !== undefined) throw error;
   }
 
-  /** Deletes what this application has read of its repartition topics: no other application reads them. */
+  /** Deletes consumed records from the repartition topics, which no other application reads. */
   async #purge(offsets: Offsets): Promise<void> {
     const done = offsets.filter(({ topic }) => this.#names.isInternal(this.#names.inTopology(topic)));
     if (done.length === 0) return;
@@ -560,7 +562,7 @@ export class Streams {
     for (const listener of this.#listeners) listener(state);
   }
 
-  /** `isThrown`: the caller hears of it. */
+  /** `isThrown` is true if the error is also thrown to the caller. */
   async #fail(error: unknown, isThrown = false): Promise<void> {
     if (this.#state === 'ERROR' || this.#closing !== undefined) return;
     this.#become('ERROR');
@@ -585,14 +587,14 @@ export class Streams {
     const outcome = await Promise.race([leaving, late]);
     clearTimeout(timer);
     await this.#client.close(0);
-    // What still waits for the cluster is given up; the stores are closed in any case.
+    // Abandon pending cluster requests, but always close the stores.
     if (outcome === 'late') await Promise.all([this.#tasks?.close(), this.#localState.close(), this.#globals?.close()]);
     if (!isFailed) this.#become('NOT_RUNNING');
   }
 
   async #leave(timeoutMs: number, isFailed: boolean, leavesGroup: boolean): Promise<void> {
     const tasks = this.#tasks;
-    // After a failure nothing more is committed: what was not is processed again.
+    // After a failure, commit nothing more. Uncommitted records are reprocessed.
     if (isFailed) await tasks?.inTurn(() => tasks.close());
     // Leaving the group revokes every partition, which commits and closes the tasks.
     await this.#consumer?.close(timeoutMs);
@@ -600,7 +602,7 @@ export class Streams {
     await tasks?.inTurn(() => tasks.close());
     const { applicationId, groupInstanceId: instanceId } = this.#options;
     if (leavesGroup && instanceId !== undefined && this.#consumer !== undefined) {
-      // If the group does not hear of it, the session ends by itself.
+      // If this request fails, the session times out instead.
       const admin = this.#client.admin();
       await admin.removeGroupMembers(applicationId, [{ instanceId }]).catch(() => undefined);
     }

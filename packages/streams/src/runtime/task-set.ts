@@ -13,7 +13,7 @@ import type { Offsets, Outputs } from './outputs.js';
 import type { RunningTask } from './running-task.js';
 import { heldBy } from './start-offsets.js';
 
-/** Records that a task processes before the next one has its turn, and then the event loop. */
+/** Records that a task processes before yielding to the next task, and then to the event loop. */
 const RECORDS_A_TURN = 500;
 
 export interface TaskSetParts {
@@ -24,10 +24,10 @@ export interface TaskSetParts {
   readonly idleInputs: IdleInputs;
   readonly bufferedRecords: number;
   readonly makeTask: (subTopology: SubTopology, partition: number) => RunningTask;
-  /** A task has been restored, or all partitions were taken away. */
+  /** Called when a task has been restored, or all partitions have been revoked. */
   readonly onProgress: () => void;
   readonly onFailure: (error: unknown) => void;
-  /** Deletes records that no instance needs again. */
+  /** Deletes records that no instance needs any longer. */
   readonly purge: (offsets: Offsets) => Promise<void>;
 }
 
@@ -35,9 +35,9 @@ export class TaskSet {
   readonly #parts: TaskSetParts;
   readonly #tasks = new Map<string, RunningTask>();
   readonly #paused = new Set<string>();
-  /** The first offset that was read of each partition since it came. */
+  /** The first offset read from each partition since it was assigned. */
   readonly #firstRead = new Map<string, number>();
-  /** Of this instance in its group, for which the tasks were made. */
+  /** The member incarnation that the tasks belong to. */
   #life: string | undefined;
   #turn: Promise<unknown> = Promise.resolve();
 
@@ -53,7 +53,7 @@ export class TaskSet {
     return this.all.every(({ isReady }) => isReady);
   }
 
-  /** More records wait than a task takes at once: it is behind. */
+  /** Whether a task is lagging, with more records than it can buffer. */
   get isBusy(): boolean {
     return this.#paused.size > 0;
   }
@@ -64,7 +64,7 @@ export class TaskSet {
     return done;
   }
 
-  /** Reads for ever, and calls back when there is something to process. */
+  /** Consumes until closed, and calls `onRecords` when there are records to process. */
   async read(onRecords: () => void): Promise<void> {
     const { consumer, names, bufferedRecords, idleInputs } = this.#parts;
     for await (const batch of consumer.batches()) {
@@ -72,7 +72,7 @@ export class TaskSet {
       const { partition } = batch;
       const name = `${batch.topic}-${partition}`;
       const task = this.#tasks.get(this.#idOf({ topic: batch.topic, partition }));
-      // Its partition has just been taken away.
+      // The partition has just been revoked.
       if (task === undefined) continue;
       const [first] = batch.records;
       if (first !== undefined && !this.#firstRead.has(name)) this.#firstRead.set(name, first.offset);
@@ -88,7 +88,7 @@ export class TaskSet {
     }
   }
 
-  /** Processes some of what waits; says how many records it were. Ends early when the application is paused meanwhile. */
+  /** Processes some buffered records and returns the count. Stops early if the application is paused. */
   async process(isPaused: () => boolean): Promise<number> {
     const { outputs, idleInputs, names } = this.#parts;
     let processed = 0;
@@ -104,7 +104,7 @@ export class TaskSet {
     return processed;
   }
 
-  /** Commits what all tasks have done; see RunningTask for the steps. */
+  /** Commits all tasks. See RunningTask for the steps. */
   async commit(): Promise<void> {
     const { outputs, consumer, names, purge } = this.#parts;
     const ready = this.all.filter(({ isReady }) => isReady);
@@ -120,10 +120,10 @@ export class TaskSet {
   }
 
   /**
-   * The member that commits a transaction. Otherwise:
-   *   1. The group drops this instance, and gives a partition to B, which commits offset 20 and dies.
-   *   2. This instance joins again and gets the partition, while a commit of its task is under way: up to offset 10.
-   *   3. In the name of the new life the group would take it, and records 10 to 19 be processed twice.
+   * Returns the member that commits a transaction, which must be the incarnation that owns the tasks. Otherwise:
+   * 1. The group evicts this instance and assigns a partition to B, which commits offset 20 and dies.
+   * 2. This instance rejoins and regains the partition while its old task is committing offset 10.
+   * 3. The group accepts the commit from the new incarnation, and records 10 to 19 are processed twice.
    */
   #committer(): ConsumerGroupMetadata {
     const member = this.#parts.consumer.groupMetadata();
@@ -150,7 +150,8 @@ export class TaskSet {
       const task = makeTask(sub, first.partition);
       this.#tasks.set(id, task);
       consumer.pause(this.#held(of));
-      // Restoring may take long: the group is told that the application is there, and other tasks go on.
+      // Restoration can be slow. Run it in the background, so that the member stays responsive and other tasks
+      // continue.
       task.start().then(
         () => {
           if (this.#tasks.get(id) !== task) return;
@@ -163,28 +164,28 @@ export class TaskSet {
     this.#parts.onProgress();
   }
 
-  /** Partitions that the group has taken away, after a commit. */
+  /** Closes the tasks of revoked partitions, after a commit. */
   released(partitions: readonly TopicPartition[]): Promise<void> {
     return this.#close(partitions);
   }
 
-  /** Partitions are another's already. What was sent for them in a transaction is taken back, with the rest of it. */
+  /** Handles partitions that already have a new owner. Any open transaction is aborted as a whole. */
   async lost(partitions: readonly TopicPartition[]): Promise<void> {
     await this.#close(partitions);
     if (this.#parts.outputs.isTransactional) await this.revive();
   }
 
-  /** After a transaction that failed: takes it back, and all tasks go on from what is committed. */
+  /** Aborts a failed transaction and restarts all tasks from their committed offsets. */
   async revive(): Promise<void> {
     const { outputs, consumer } = this.#parts;
     const partitions = consumer.assignment();
     consumer.pause(partitions);
-    // A batch on its way to `read` still finds its old task, and never a new one.
+    // Let any batch in flight to `read` reach its old task, never a new one.
     await new Promise(setImmediate);
-    // Also tasks of partitions that the consumer has lost, and whose listener has not heard of it. Otherwise:
-    //   1. The transaction is taken back, and with it what such a task has sent.
-    //   2. The member has joined again and owns the partition. Before `lost` has its turn, the next commit begins.
-    //   3. It commits the task's position and state, and the output is missing.
+    // Also close the tasks of lost partitions whose listener has not run yet. Otherwise:
+    // 1. The transaction is aborted, including the output of such a task.
+    // 2. The member has rejoined and owns the partition again. The next commit begins before `lost` runs.
+    // 3. It commits the task's position and state, but the output is missing.
     await this.close();
     this.#paused.clear();
     await outputs.abort();
@@ -199,12 +200,13 @@ export class TaskSet {
 
   async close(): Promise<void> {
     const tasks = this.all;
-    // First: the start of a task that is closed while it is restored rejects, which is a failure of those that are here.
+    // Clear first. Closing a task during restoration rejects its start, which counts as a failure if the task is still
+    // registered.
     this.#tasks.clear();
     await Promise.all(tasks.map((task) => task.close()));
   }
 
-  /** Those that the group has not taken away meanwhile: `lost` or `released` comes for the others in its turn. */
+  /** Filters out partitions that have been revoked in the meantime. `lost` or `released` handles those later. */
   #held(partitions: readonly TopicPartition[]): readonly TopicPartition[] {
     return heldBy(this.#parts.consumer, partitions);
   }
@@ -221,7 +223,7 @@ export class TaskSet {
     }
   }
 
-  /** Partitions whose records have been worked off are read again. */
+  /** Resumes fetching from partitions whose buffers have drained. */
   #resume(): void {
     if (this.#paused.size === 0) return;
     const { consumer, names, bufferedRecords } = this.#parts;

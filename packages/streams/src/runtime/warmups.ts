@@ -11,10 +11,10 @@ export interface WarmupSettings {
   readonly probingRebalanceIntervalMs: number;
 }
 
-/** A task that is this instance's share, and that another one has. */
+/** A task that is due to move to this instance from another. */
 export interface ComingTask {
   readonly taskId: string;
-  /** Records of its changelogs that are not here; 0 without state. */
+  /** Changelog records not yet replicated here. 0 for a stateless task. */
   readonly lag: number;
 }
 
@@ -25,7 +25,7 @@ const LEAST: Readonly<Record<keyof WarmupSettings, number>> = {
 };
 
 export class Warmups {
-  /** The newest epoch of the group whose members were looked at. */
+  /** The latest group epoch whose members were checked. */
   #seenEpoch = -1;
   #seenAt = 0;
   #isWaiting = false;
@@ -45,24 +45,24 @@ export class Warmups {
     return lag <= this.settings.acceptableRecoveryLag;
   }
 
-  /** Whether the group's members must be looked at: they may have changed, or a task is on its way here. */
+  /** Whether to check the group's members, because they may have changed or a task is moving here. */
   isDue(memberEpoch: number, now: number): boolean {
     const isLate = now - this.#seenAt >= this.settings.probingRebalanceIntervalMs;
     return this.#isWaiting || memberEpoch > this.#seenEpoch || isLate;
   }
 
-  /** Takes what was seen in an epoch. Returns the tasks to be copied. */
+  /** Records the state observed in an epoch. Returns the tasks to replicate. */
   seen(epoch: number, coming: readonly ComingTask[], now: number): ReadonlySet<string> {
     this.#seenEpoch = epoch;
     this.#seenAt = now;
     this.#isWaiting = coming.length > 0;
     const cold = coming.filter((task) => !this.isReady(task)).slice(0, this.settings.maxWarmupReplicas);
-    // A copy that has caught up follows until the task is here.
+    // A replica that has caught up keeps following until the task moves here.
     const warm = coming.filter((task) => task.lag > 0 && this.isReady(task));
     return new Set([...cold, ...warm].map(({ taskId }) => taskId));
   }
 
-  /** The group has been told that the instance has what it needs for these tasks. */
+  /** Records that the instance has reported these tasks to the group as ready. */
   said(tasks: Iterable<string>, members: readonly string[], now: number): void {
     this.#said = new Set(tasks);
     this.#saidTo = members.join();
@@ -70,9 +70,9 @@ export class Warmups {
   }
 
   /**
-   * The tasks that the group is to be told of: those that run here, and those that can be taken over. None if it knows. It
-   * is told again of the latter after the interval, and when its members have changed: it may have divided the tasks
-   * otherwise when it heard.
+   * Returns the tasks to report to the group: running tasks and those ready for takeover, or none if the group is up to
+   * date. Ready tasks are reported again after the probing interval and after membership changes, because the group may
+   * have had a different assignment at the time of the last report.
    */
   toSay(
     running: readonly string[],

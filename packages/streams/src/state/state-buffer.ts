@@ -7,14 +7,14 @@
  *   SB2  a change is removed from memory only after `committed`
  */
 
-/** Stored state as processors read it. Reads answer at once: LevelDB offers that for single keys. */
+/** Read access to stored state. Point reads are synchronous, as LevelDB allows. */
 export interface StateReader {
   get(key: Uint8Array): Buffer | undefined;
-  /** Entries in the order of their keys, or from the highest one down; `from` inclusive, `to` exclusive. */
+  /** Entries in ascending or descending key order. `from` is inclusive and `to` is exclusive. */
   read(from?: Uint8Array, to?: Uint8Array, isReverse?: boolean): AsyncIterable<readonly [key: Buffer, value: Buffer]>;
 }
 
-/** What a commit writes to the store and to its changelog; null deletes. */
+/** A change that a commit writes to the store and its changelog. A null value deletes the key. */
 export interface StateChange {
   readonly key: Buffer;
   readonly value: Buffer | null;
@@ -22,7 +22,7 @@ export interface StateChange {
 
 /** A value that is kept decoded until the commit. */
 export interface Encodable {
-  /** Null when nothing is left to store. */
+  /** Returns null if there is nothing left to store. */
   encode(): Buffer | null;
 }
 
@@ -37,7 +37,10 @@ export class StateBuffer {
 
   constructor(private readonly stored: StateReader) {}
 
-  /** Bytes, an object given to `put` since the last commit, or undefined. `isStored` false: the store has no such key. */
+  /**
+   * Returns bytes, an object passed to `put` since the last commit, or undefined. Pass `isStored` false if the key is
+   * known not to be on disk.
+   */
   get(key: Buffer, isStored = true): Buffer | Encodable | undefined {
     const name = key.toString('latin1');
     const found = this.#pending.get(name) ?? this.#committing.get(name);
@@ -53,8 +56,8 @@ export class StateBuffer {
   }
 
   /**
-   * Forgets what was written first, up to the first key that is not below: what expires before it is committed need not
-   * be written anywhere.
+   * Drops pending writes, oldest first, until a key is not less than `below`. Entries that expire before they are
+   * committed need not be written.
    */
   expire(below: Buffer): void {
     for (const [name, { key }] of this.#pending) {
@@ -63,7 +66,7 @@ export class StateBuffer {
     }
   }
 
-  /** Everything written since the last call, but what has expired. `committed` follows once it is stored. */
+  /** Returns the unexpired changes since the last call. Call `committed` once they are stored. */
   take(expiredBelow?: Buffer): StateChange[] {
     for (const [name, entry] of this.#pending) {
       if (expiredBelow !== undefined && entry.key.compare(expiredBelow) < 0) continue;
@@ -77,7 +80,7 @@ export class StateBuffer {
     this.#committing = new Map();
   }
 
-  /** All entries in the order of their keys, or from the highest one down, as they stand when the iteration begins. */
+  /** Iterates over the entries as of the start of the iteration, in ascending or descending key order. */
   async *read(
     from?: Buffer,
     to?: Buffer,

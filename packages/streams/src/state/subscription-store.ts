@@ -12,18 +12,18 @@
 import type { Encodable, StateBuffer } from './state-buffer.js';
 import type { StateStore } from './stores.js';
 
-/** One row of the left table that waits for changes of the right one. */
+/** A left table row's subscription to changes in the right table. */
 export interface Subscription {
   readonly primaryKey: Buffer;
-  /** The row's value when it subscribed; empty for none. */
+  /** The hash of the row's value when it subscribed. Empty if there is none. */
   readonly hash: Buffer;
-  /** The left task's, which is told. */
+  /** The partition of the left task to notify. */
   readonly partition: number;
 }
 
 const HEAD = 0xffffffff;
 const ENTRY_HEAD_BYTES = 9;
-/** Subscriptions of a bucket on average, before one more is opened. */
+/** Average subscriptions per bucket at which another bucket is added. */
 const FULL = 32;
 
 class Bucket implements Encodable {
@@ -105,7 +105,7 @@ export class SubscriptionStore implements StateStore {
     this.buffer.committed();
   }
 
-  /** Opens bucket `opened` with those of its parent that belong there now. */
+  /** Creates bucket `opened` and moves into it the subscriptions of its parent that now hash to it. */
   #split(foreignKey: Buffer, opened: number): void {
     const moved = new Map<string, Subscription>();
     this.#change(foreignKey, parentOf(opened), (entries) => {

@@ -14,9 +14,9 @@ import { firstNotBefore } from '@barnabas/common';
 import type { Encodable, StateBuffer } from './state-buffer.js';
 
 export interface TimedEntry {
-  /** What the entry is found by. */
+  /** The timestamp by which the entry is indexed. */
   readonly time: number;
-  /** A number that belongs to the entry, such as the start of a session that is found by its end. */
+  /** An additional number, such as the start of a session that is indexed by its end. */
   readonly second: number;
   readonly value: Buffer;
 }
@@ -25,7 +25,7 @@ const ENTRY_HEAD_BYTES = 20;
 const BEHIND_BLOCKS = Buffer.alloc(8, 0xff);
 const isTime = (key: Buffer): boolean => key.compare(BEHIND_BLOCKS) >= 0;
 
-/** The stream time of an operator. It is kept with the state: a record that is too late stays so after a restart. */
+/** An operator's stream time. It is persisted with the state, so that a late record is still late after a restart. */
 export interface OperatorTime {
   seen: number;
 }
@@ -61,20 +61,20 @@ class Block implements Encodable {
     return bytes;
   }
 
-  /** Where an entry of this time is, or belongs: before the first later one. */
+  /** The insertion index for a timestamp, which is before the first later entry. */
   placeAfter(time: number): number {
     return firstNotBefore(this.entries, (entry) => entry.time <= time);
   }
 }
 
 export class TimeBlocks {
-  /** The highest time written: what is older than it by the retention has expired. */
+  /** The highest timestamp written. Entries expire once they are one retention period older. */
   #newest = -1;
   /** Blocks of later spans are in memory only. */
   #storedSpan = -1;
   /** Blocks of earlier spans have expired. */
   #firstSpan = 0;
-  /** By the number of the operator. */
+  /** Stream times by operator number. */
   readonly #times = new Map<number, OperatorTime & { stored: number }>();
 
   constructor(
@@ -82,9 +82,12 @@ export class TimeBlocks {
     private readonly spanMs: number,
     private readonly retentionMs: number,
     private readonly options: {
-      /** Keeps the blocks of a key in so many places, more than the retention has spans: for stores without `expiredBelow`. */
+      /**
+       * Stores each key's blocks in this many slots, more than the spans in the retention period. For stores without
+       * `expiredBelow`.
+       */
       readonly places?: number;
-      /** A key as earlier releases wrote it, where that differs. */
+      /** Returns a key in the encoding of earlier releases, if that differs. */
       readonly former?: (key: Buffer) => Buffer | undefined;
     } = {},
   ) {}
@@ -95,13 +98,13 @@ export class TimeBlocks {
 
   /** Several operators may share a store; each has a number. */
   timeOf(operator: number): OperatorTime {
-    // Stores of earlier versions have none.
+    // Stores written by earlier versions have no operator time.
     const time = this.#times.get(operator) ?? { seen: this.#newest, stored: -1 };
     this.#times.set(operator, time);
     return time;
   }
 
-  /** Before each commit. */
+  /** Persists the operators' stream times. Call before each commit. */
   keepTimes(): void {
     this.#storedSpan = this.#span(this.#newest);
     for (const [operator, time] of this.#times) {
@@ -116,7 +119,10 @@ export class TimeBlocks {
     }
   }
 
-  /** Entries of a key with a time in [from, to] that have not expired, or expire just now, earliest first. */
+  /**
+   * A key's entries with timestamps in [from, to], earliest first. Expired entries are omitted, but `isLast` includes
+   * those that are just expiring.
+   */
   find(key: Buffer, from: number, to: number, isLast = false): TimedEntry[] {
     const found: TimedEntry[] = [];
     const first = Math.max(from, this.#newest - this.retentionMs + (isLast ? 0 : 1), 0);
@@ -129,13 +135,13 @@ export class TimeBlocks {
     return found;
   }
 
-  /** Adds an entry beside those of the same time. One that has expired already is dropped. */
+  /** Adds an entry alongside any with the same timestamp. An entry that has already expired is dropped. */
   add(key: Buffer, entry: TimedEntry): void {
     if (!this.#observe(entry.time)) return;
     this.#change(key, entry.time, (block) => block.entries.splice(block.placeAfter(entry.time), 0, entry));
   }
 
-  /** Puts an entry in the place of one with the same time (and, if `bySecond`, the same second number). */
+  /** Replaces the entry with the same timestamp (and, if `bySecond`, the same second number). */
   set(key: Buffer, entry: TimedEntry, bySecond = false): void {
     if (!this.#observe(entry.time)) return;
     this.#change(key, entry.time, ({ entries }) => {
@@ -157,18 +163,18 @@ export class TimeBlocks {
     return time <= this.#newest - this.retentionMs;
   }
 
-  /** Keys below this one belong to blocks that have expired as a whole. */
+  /** Keys below this one belong to fully expired blocks. */
   get expiredBelow(): Buffer {
     return this.blockKey(Buffer.alloc(0), this.#span(this.#newest - this.retentionMs));
   }
 
-  /** The first key of a block with entries of these times, and the first one behind them. */
+  /** The key range, with an exclusive end, of the blocks that cover this time range. */
   keysOf(from: number, to: number): readonly [first: Buffer, end: Buffer] {
     const none = Buffer.alloc(0);
     return [this.blockKey(none, this.#span(from)), this.blockKey(none, this.#span(to) + 1)];
   }
 
-  /** Reads one block as the store keeps it: for reads from outside. */
+  /** Decodes a stored block, for external queries. */
   static entries(key: Buffer, value: Buffer): readonly TimedEntry[] {
     return isTime(key) ? [] : Block.decode(value).entries;
   }
@@ -183,13 +189,13 @@ export class TimeBlocks {
     return bytes;
   }
 
-  /** Tells of a time that restored state holds. */
+  /** Registers a timestamp found in restored state. */
   restored(time: number): void {
     this.#newest = Math.max(this.#newest, time);
     this.#storedSpan = this.#span(this.#newest);
   }
 
-  /** Tells of restored state; returns what the block holds. */
+  /** Registers a restored block and returns its entries. */
   restoredBlock(key: Buffer, value: Buffer): readonly TimedEntry[] {
     if (isTime(key)) {
       const seen = value.readDoubleBE();
@@ -227,7 +233,7 @@ export class TimeBlocks {
     return this.buffer.get(place, this.options.places !== undefined || span <= this.#storedSpan);
   }
 
-  /** A block of an earlier release stays where it is. */
+  /** A block written by an earlier release keeps its old key. */
   #placeOf(key: Buffer, span: number): Buffer {
     const place = this.blockKey(key, span);
     const former = this.options.former?.(key);

@@ -23,14 +23,14 @@ export class TimeOrderedBuffer implements StateStore {
   /** Ascending by time, then by name. */
   #waiting: Kept[] = [];
   readonly #byId = new Map<string, Kept>();
-  /** The newest time under each name. */
+  /** The latest timestamp for each name. */
   readonly #times = new Map<string, number>();
   #bytes = 0;
 
   constructor(
     readonly name: string,
     private readonly buffer: StateBuffer,
-    /** A name as earlier releases wrote it, where that differs. */
+    /** Returns a name in the encoding of earlier releases, if that differs. */
     private readonly former: (name: Buffer) => Buffer | undefined = () => undefined,
   ) {}
 
@@ -42,12 +42,12 @@ export class TimeOrderedBuffer implements StateStore {
     return this.#waiting.length;
   }
 
-  /** Bytes of names and values that wait. */
+  /** The total size of the buffered names and values. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** The time of the first entry; infinite when nothing waits. */
+  /** The timestamp of the first entry, or infinity if the buffer is empty. */
   get earliest(): number {
     return this.#waiting[0]?.time ?? Number.POSITIVE_INFINITY;
   }
@@ -56,13 +56,13 @@ export class TimeOrderedBuffer implements StateStore {
     return this.#find(time, name)?.value;
   }
 
-  /** The newest time for which an entry of this name waits. */
+  /** The latest timestamp of a buffered entry with this name. */
   timeOf(name: Buffer): number | undefined {
     const former = this.former(name);
     return this.#times.get(textOf(name)) ?? (former && this.#times.get(textOf(former)));
   }
 
-  /** An entry with the same time and name keeps its place and gets the new value. */
+  /** An existing entry with the same time and name is updated in place. */
   put(time: number, name: Buffer, value: Buffer): void {
     const known = this.#find(time, name)?.name ?? name;
     this.buffer.put(storedKey(time, known), value);
@@ -76,7 +76,7 @@ export class TimeOrderedBuffer implements StateStore {
     this.#forget(kept);
   }
 
-  /** Takes out every entry whose time is at most `time`, in order. */
+  /** Removes and returns, in order, all entries with timestamps up to and including `time`. */
   takeUntil(time: number): Waiting[] {
     let count = 0;
     while ((this.#waiting[count]?.time ?? Number.POSITIVE_INFINITY) <= time) count += 1;
@@ -133,7 +133,7 @@ export class TimeOrderedBuffer implements StateStore {
     this.buffer.put(storedKey(time, name), null);
   }
 
-  /** Where an entry is, or belongs. */
+  /** An entry's index or insertion point. */
   #placeOf(time: number, name: Buffer): number {
     return firstNotBefore(
       this.#waiting,

@@ -10,11 +10,14 @@ import type { FailedRecord, FailureResponse, InputRecord, OutputRecord } from '.
 
 export interface Judged {
   readonly decision: 'continue' | 'fail';
-  /** Without a partition: by their keys. */
+  /** They have no explicit partition, so they are partitioned by key. */
   readonly deadLetters: readonly OutputRecord[];
 }
 
-/** `topic`: takes the input record where the handler names no dead letters of its own. `sourceOf`: what reads a topic. */
+/**
+ * `topic` receives the input record unless the handler returns its own dead letters. `sourceOf` returns a topic's
+ * source node.
+ */
 export function judge(
   failed: FailedRecord,
   handler: ((failed: FailedRecord) => FailureResponse) | undefined,
@@ -24,7 +27,7 @@ export function judge(
   const response = handler?.(failed) ?? 'fail';
   const { decision, deadLetters } =
     typeof response === 'string' ? { decision: response, deadLetters: undefined } : response;
-  // A record at which the application stops is read again: it is no dead letter yet.
+  // A record that stops the application is read again after a restart, so it is not a dead letter yet.
   if (decision !== 'continue') return { decision, deadLetters: [] };
   const given = deadLetters?.map(
     (letter): OutputRecord => ({
@@ -43,7 +46,7 @@ export function judge(
   return { decision, deadLetters: given ?? byDefault };
 }
 
-/** Of a topic that the application keeps for itself, without serdes, a text may be in quotation marks. */
+/** Re-encodes a record for external consumers. In an internal topic without serdes, strings may be JSON-quoted. */
 function asOthersRead(input: InputRecord, source: SourceNode | undefined): InputRecord {
   if (source?.options.isInternal !== true) return input;
   const { key, value } = source.options;
@@ -56,7 +59,7 @@ function outside(bytes: Buffer | null, serde: Serde<unknown> | undefined): Buffe
   try {
     return Buffer.from(others.serialize(serde.deserialize(bytes)));
   } catch {
-    // Perhaps it is a dead letter for that.
+    // The deserialization failure may be the reason for the dead letter.
     return bytes;
   }
 }

@@ -59,7 +59,7 @@ function target(
   return topic(typeof node.topic === 'string' ? node.topic : 'chosen for each record');
 }
 
-/** Nodes with more behind them come first, then by name. */
+/** Sorts nodes by their number of downstream nodes, highest first, and then by name. */
 function ordered(nodes: readonly GraphNode[]): GraphNode[] {
   const byName = new Map(nodes.map((node) => [node.name, node]));
   const sizes = new Map<string, number>();

@@ -3,7 +3,7 @@
  * unordered.
  */
 export class KeyOrder {
-  /** Keys with a step under way, and what waits behind it. */
+  /** Keys with a step in progress, and the work queued for each. */
   readonly #queues = new Map<unknown, (() => void)[]>();
 
   isFree(key: unknown): boolean {
@@ -18,7 +18,7 @@ export class KeyOrder {
     if (key !== null && key !== undefined && this.isFree(key)) this.#queues.set(identity(key), []);
   }
 
-  /** The step has ended: those behind it run until one of them begins a step itself. */
+  /** Releases a key when its step ends. Queued work runs until one item starts another step. */
   give(key: unknown): void {
     if (key === null || key === undefined) return;
     const name = identity(key);
@@ -34,7 +34,7 @@ export class KeyOrder {
   }
 }
 
-/** Keys are equal when their values are: objects and bytes are compared by what they hold. */
+/** Keys are compared by value, including objects and bytes. */
 function identity(key: unknown): unknown {
   if (typeof key !== 'object' || key === null) return key;
   return key instanceof Uint8Array ? `bytes:${Buffer.from(key).toString('latin1')}` : JSON.stringify(key);

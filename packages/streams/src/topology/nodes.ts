@@ -66,11 +66,11 @@ interface NodeBase {
 
 export interface SourceNode extends NodeBase {
   readonly kind: 'source';
-  /** With a pattern, those that have been found so far. */
+  /** For a pattern source, the topics discovered so far. */
   readonly topics: string[];
-  /** Whole names of topics match it. */
+  /** Must match the entire topic name. */
   readonly pattern: RegExp | undefined;
-  /** Of a source without topics of its own: the source whose records it reads too, with its own options. */
+  /** For a source without its own topics, the source whose records it also reads, using its own options. */
   readonly shares?: string;
   readonly options: SourceOptions;
 }
@@ -79,7 +79,9 @@ export interface ProcessorNode extends NodeBase {
   readonly kind: 'processor';
   readonly supply: () => AnyProcessor;
   readonly stores: Set<string>;
-  /** Of the keys of a table whose updates may wait for the next commit; undefined if each one leaves at once. */
+  /**
+   * The key serde if the table's updates are cached until the next commit. Undefined if they are forwarded immediately.
+   */
   cachedBy: Serde<unknown> | undefined;
 }
 
@@ -93,13 +95,13 @@ export type GraphNode = SourceNode | ProcessorNode | SinkNode;
 
 export interface InternalTopic {
   readonly name: string;
-  /** Undefined: as many as the largest topic that the records come from. */
+  /** If undefined, the partition count of the largest upstream topic. */
   readonly partitions: number | undefined;
 }
 
 export interface SubTopology {
   readonly id: number;
-  /** In the order in which they were added, which is an order in which parents come first. */
+  /** In insertion order, so parents come before their children. */
   readonly nodes: readonly GraphNode[];
   readonly stores: readonly StoreSpec[];
   readonly isGlobal: boolean;

@@ -84,17 +84,17 @@ export interface TaskParts {
   readonly state: (store: string) => StateReader;
   /** Global stores, which belong to the instance. */
   readonly globalStore: (name: string) => StateStore | undefined;
-  /** `onRefused`: the cluster does not take the record. Returns whether the task goes on without it. */
+  /** `onRefused` is called if the cluster rejects the record, and returns whether the task skips it and continues. */
   readonly output: (record: OutputRecord, onRefused: (error: Error) => boolean) => void;
   readonly partitionsOf: (topic: string) => number;
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number;
   readonly onFailure: (failed: FailedRecord) => 'continue' | 'fail';
-  /** Of sources without one of their own. What the application has written to internal topics keeps its time. */
+  /** For sources without their own extractor. Records in internal topics keep their timestamps. */
   readonly defaultTimestampExtractor?: TimestampExtractor | undefined;
-  /** Holds back updates of tables until the next commit; undefined: none. */
+  /** Memory for caching table updates until the next commit. Undefined disables caching. */
   readonly cache?: CacheMemory | undefined;
-  /** A processor asks for a commit. */
+  /** Called when a processor requests a commit. */
   readonly onCommitAsked?: () => void;
 }
 
@@ -105,7 +105,7 @@ export interface StoreChanges {
   readonly expiredBelow: Buffer | undefined;
 }
 
-/** A node at work. */
+/** A node's runtime instance. */
 interface Running {
   readonly node: GraphNode;
   readonly children: Running[];
@@ -127,7 +127,7 @@ export class StreamTask {
   readonly #partitionTimes = new Map<string, number>();
   readonly #punctuations = new Punctuations();
   #streamTime = -1;
-  /** Asynchronous steps under way. */
+  /** Asynchronous steps in progress. */
   #pending = 0;
   #idle: (() => void)[] = [];
   #failure: Error | undefined;
@@ -149,7 +149,7 @@ export class StreamTask {
     return this.#sourcesOf(topic) !== undefined;
   }
 
-  /** Asynchronous steps that have not ended. */
+  /** The number of asynchronous steps in progress. */
   get pending(): number {
     return this.#pending;
   }
@@ -158,12 +158,12 @@ export class StreamTask {
     return this.#streamTime;
   }
 
-  /** Calls `init` of every processor. Stores have been restored before. */
+  /** Calls `init` on every processor. The stores must already be restored. */
   init(): void {
     for (const running of this.#running.values()) if (running instanceof RunningProcessor) running.init();
   }
 
-  /** Takes a record through the sub-topology. Throws when a failure ends the task. */
+  /** Runs a record through the sub-topology. Throws if a failure stops the task. */
   process(input: InputRecord): void {
     this.#throwFailure();
     const sources = this.#sourcesOf(input.topic);
@@ -187,13 +187,13 @@ export class StreamTask {
     return ran;
   }
 
-  /** Resolves when no asynchronous step is under way; rejects if one of them ended the task. */
+  /** Resolves when no asynchronous step is in progress. Rejects if one of them stopped the task. */
   async settled(): Promise<void> {
     if (this.#pending > 0) await new Promise<void>((resolve) => this.#idle.push(resolve));
     this.#throwFailure();
   }
 
-  /** Before a commit: lets processors forward what they have held back. Returns whether there was any. */
+  /** Makes processors forward their buffered records before a commit. Returns whether there were any. */
   flush(): boolean {
     let hasAny = false;
     for (const running of this.#running.values())
@@ -202,7 +202,7 @@ export class StreamTask {
     return hasAny;
   }
 
-  /** What a commit has to write for each store. `committed` follows. */
+  /** Returns the changes that a commit must write for each store. Call `committed` afterwards. */
   changes(): StoreChanges[] {
     if (this.#pending > 0)
       throw new StreamsError(
@@ -220,7 +220,7 @@ export class StreamTask {
     for (const running of this.#running.values()) running.close();
   }
 
-  /** Sources with a pattern get topics after the task was made. */
+  /** Pattern sources can gain topics after the task is created. */
   #sourcesOf(topic: string): readonly RunningSource[] | undefined {
     const known = this.#sources.get(topic);
     if (known !== undefined) return known;
@@ -311,7 +311,7 @@ export class StreamTask {
         timestampExtractor === undefined
           ? input.timestamp
           : timestampExtractor({ key, value, timestamp: input.timestamp }, partitionTime);
-      // Kafka leaves records without a time out as well.
+      // As in Kafka, records without a valid timestamp are skipped.
       if (!(timestamp >= 0)) return undefined;
       this.#partitionTimes.set(partition, Math.max(partitionTime, timestamp));
       return new StreamRecord(key, value, timestamp, input.headers, input);
@@ -339,7 +339,7 @@ export class StreamTask {
     }
   }
 
-  /** Returns whether the task goes on without the record. */
+  /** Returns whether the task skips the record and continues. */
   #failed(phase: FailedRecord['phase'], node: string, cause: unknown, metadata: RecordMetadata | undefined): boolean {
     const error = cause instanceof Error ? cause : new Error(String(cause));
     // The metadata of a record is the input record itself (see #read).
@@ -367,7 +367,7 @@ export class StreamTask {
 
 const WRITES: readonly (string | symbol)[] = ['put', 'putAll', 'putIfAbsent', 'delete', 'remove'];
 
-/** What other processors write to a store that is filled from a topic would be lost with the disk. */
+/** Rejects writes by other processors to a store that is populated from a topic, because they could not be restored. */
 function readOnly(store: StateStore): StateStore {
   return new Proxy(store, {
     get: (target, property) => {
@@ -394,7 +394,7 @@ interface ProcessorEvents {
 
 class RunningProcessor implements Running {
   readonly children: Running[] = [];
-  /** Where the record came from that `process` was called for last. */
+  /** The origin of the record most recently passed to `process`. */
   current: RecordMetadata | undefined;
   readonly #order = new KeyOrder();
   readonly #cache: UpdateCache | undefined;

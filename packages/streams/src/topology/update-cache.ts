@@ -19,7 +19,7 @@ export class CacheMemory {
   constructor(readonly maxBytes: number) {}
 }
 
-/** What an entry takes beside its key and its values, about. */
+/** Approximate overhead of an entry, in addition to its key and values. */
 const ENTRY_BYTES = 100;
 
 export class UpdateCache {
@@ -42,7 +42,7 @@ export class UpdateCache {
     while (this.memory.usedBytes > this.memory.maxBytes && this.#sendFirst());
   }
 
-  /** Returns whether there was any. */
+  /** Emits all cached updates. Returns whether there were any. */
   flush(): boolean {
     if (this.#waiting.size === 0) return false;
     while (this.#sendFirst());
@@ -74,7 +74,7 @@ export class UpdateCache {
   }
 }
 
-/** About what a value takes in memory. */
+/** Estimates a value's size in memory. */
 function sizeOf(value: unknown): number {
   if (typeof value === 'string') return 2 * value.length;
   if (ArrayBuffer.isView(value)) return value.byteLength;
