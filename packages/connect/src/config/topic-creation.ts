@@ -9,7 +9,7 @@ import { ConfigReader, parseValue, withPrefix } from './keys.js';
 
 const PREFIX = 'topic.creation.';
 const DEFAULT = `${PREFIX}default.`;
-/** Everything else below a group's name is a key of the topic. */
+/** Any other key under a group's prefix is a topic configuration. */
 const OWN = ['include', 'exclude', 'partitions', 'replication.factor'];
 
 export interface CreatedTopic {
@@ -20,13 +20,13 @@ export interface CreatedTopic {
   readonly configs?: Readonly<Record<string, string>>;
 }
 
-/** Kafka Connect passes over a group named default: that one is always there. */
+/** As in Kafka Connect, a listed group named `default` is ignored, because it always exists. */
 function groupsOf(config: ConnectorConfig): readonly string[] {
   const names = parseValue('list', config[`${PREFIX}groups`] ?? '') as readonly string[];
   return [...new Set(names)].filter((name) => name !== '' && name !== 'default');
 }
 
-/** The keys of the groups that a configuration names. */
+/** Returns the key definitions for the groups that a configuration lists. */
 export function topicGroupKeys(config: ConnectorConfig): readonly ConfigKey[] {
   const of = (name: string) => SOURCE_KEYS.find((key) => key.name === DEFAULT + name);
   const patterns = (name: string, documentation: string): ConfigKey => ({

@@ -37,11 +37,11 @@ interface Reference {
 const TIMEOUT_MS = 10_000;
 const TRIES = 3;
 const PAUSE_MS = 200;
-/** How long a refusal is believed: schemas may be registered late. */
+/** How long a rejection is cached. The schema may be registered later. */
 const REFUSED_MS = 10_000;
 const CONTENT_TYPE = 'application/vnd.schemaregistry.v1+json';
 
-/** What the registry says of the request, as opposed to one that does not answer. */
+/** The registry rejected the request, as opposed to being unavailable. */
 class Refusal extends Error {}
 
 export class SchemaRegistry {
@@ -61,7 +61,7 @@ export class SchemaRegistry {
     const read = new ConfigReader(REGISTRY_KEYS, config);
     const urls = read.list('schema.registry.url').map((url) => new URL(url));
     const [first] = urls;
-    // fetch takes no credentials in an address.
+    // fetch does not accept credentials in a URL.
     const inUrl = first?.username ? `${decodeURIComponent(first.username)}:${decodeURIComponent(first.password)}` : '';
     const user = read.text('basic.auth.user.info') || inUrl;
     this.#urls = urls.map((url) => url.origin + url.pathname.replace(/\/$/, ''));
@@ -109,7 +109,7 @@ export class SchemaRegistry {
     if (found !== undefined && performance.now() < found.untilMs) throw found.refused;
     const asked = this.#asked.get(what) ?? this.#load(what, load);
     this.#asked.set(what, asked);
-    // Also where the caller gives up and nothing waits for it.
+    // Prevent an unhandled rejection if the caller stops waiting.
     asked.catch(() => undefined);
     throw new SchemaOnItsWay(asked);
   }
@@ -144,7 +144,7 @@ export class SchemaRegistry {
     }
   }
 
-  /** Each registry in turn, a few times. */
+  /** Tries each registry in turn, for several rounds. */
   async #ask(method: 'GET' | 'POST', path: string, body?: object): Promise<Answer> {
     let failure = new Error('No schema registry is configured');
     for (let attempt = 0; attempt < TRIES * this.#urls.length; attempt++) {
@@ -160,7 +160,7 @@ export class SchemaRegistry {
         const text = await response.text();
         if (response.ok) return JSON.parse(text) as Answer;
         const message = `Schema registry request ${method} ${path} failed with status ${response.status}: ${text.slice(0, 500)}`;
-        // What is wrong with a schema is the record's fault; a password or a registry that fails is not.
+        // Schema errors are record errors. Authentication and server failures are not.
         if ([404, 409, 422].includes(response.status)) throw new Refusal(message);
         failure = new Error(message);
         if (response.status < 500 && response.status !== 429) throw failure;

@@ -57,13 +57,13 @@ const wholeNumber = (value: bigint): number | bigint => {
   return Number.isSafeInteger(number) ? number : value;
 };
 
-/** Throws for a fraction; the buffer refuses what is too large. */
+/** Throws for a non-integer. The buffer write rejects values that are out of range. */
 function whole(value: unknown): number {
   if (typeof value === 'bigint' || Number.isInteger(value)) return Number(value);
   throw new Error(`Expected an integer, but got ${stringifyJson(value)}`);
 }
 
-/** Throws for what would be rounded. */
+/** Throws if the value would lose precision. */
 function double(value: unknown): number {
   const number = asDouble(value);
   if (number !== undefined) return number;

@@ -17,7 +17,7 @@ import type { RestRequest, RestResponse, Route } from './routes.js';
 import { errorBody } from './shapes.js';
 
 const REQUEST_TIMEOUT_MS = 30_000;
-/** A configuration is a record of the topic of connectors, which takes no more. */
+/** A configuration is stored as one record in the connector topic, which limits its size. */
 const MOST_BYTES = 1_048_576;
 
 export interface RestServer {
@@ -35,7 +35,7 @@ export interface RestServerOptions {
   readonly access: Access | undefined;
 }
 
-/** For probes, which have no password. They tell nothing of connectors. */
+/** Probe endpoints need no authentication. They reveal nothing about connectors. */
 const OPEN_PATHS = ['/livez', '/readyz', '/healthz', '/health'];
 
 /** Starts listening immediately, so that the port is known. Rejects with the system error, such as EADDRINUSE. */
@@ -108,7 +108,7 @@ async function respond(
   }
   if (url.pathname === '/livez') return { status: 200, body: { status: 'live' } };
   if (routes === undefined) throw new ConnectError(503, 'The worker is still starting. Retry shortly.');
-  // A browser sends the password along, also for pages of other sites.
+  // Browsers also attach credentials to cross-site requests.
   if (request.headers['sec-fetch-site'] === 'cross-site' && request.method !== 'GET') {
     throw new ConnectError(403, 'Cross-site requests are not allowed to change connectors');
   }
@@ -122,7 +122,7 @@ async function respond(
   const route = atPath.find(([of]) => of === method);
   if (route === undefined) throw new ConnectError(405, 'HTTP 405 Method Not Allowed');
   const text = await bodyOf(request);
-  // Pages of other sites can send texts to a worker on the same machine, but no JSON.
+  // A cross-site page can send plain text to a local worker, but not JSON.
   if (text !== '' && !/^application\/json\b/i.test(request.headers['content-type'] ?? '')) {
     throw new ConnectError(415, 'HTTP 415 Unsupported Media Type: send application/json');
   }

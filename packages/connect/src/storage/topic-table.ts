@@ -59,7 +59,7 @@ export class TopicTable implements Table {
     await createIfMissing(client.admin(), { ...topic, configs: { 'cleanup.policy': 'compact' } });
     const table = new TopicTable(options);
     table.#partitions = await partitionsOf(client, topic.name);
-    // Who leads is who has the one partition of the topic of connectors.
+    // The leader is the worker that is assigned the connector topic's only partition.
     if (options.isOrdered === true && table.#partitions.length !== 1) {
       throw badRequest(
         `Topic ${topic.name} is required to have a single partition in order to guarantee consistency, but has ${table.#partitions.length}`,
@@ -123,7 +123,7 @@ export class TopicTable implements Table {
         await producer.close(1_000);
         const isFenced = error instanceof BarnabasError && FENCED.includes(error.errorName);
         if (!isFenced || tries === MOST_TRIES) throw error;
-        // Two that start over at once would fence each other again.
+        // Add jitter, because two workers that retry at the same time would fence each other again.
         await this.#sleep(Math.random() * BACKOFF_MS * tries);
       }
     }
@@ -158,8 +158,8 @@ export class TopicTable implements Table {
           error: toBarnabasError(thrown).message,
           action: 'none: reading resumes in one second',
         });
-        // By the same consumer. Updates wait for its position, and a table that is read from its beginning would show
-        // connectors, tasks and plans of the past.
+        // Retry with the same consumer. Updates wait on its position, and rereading from the start would expose stale
+        // connectors, tasks and plans.
         await this.#sleep(AGAIN_MS);
       }
     }

@@ -8,7 +8,7 @@ import { BarnabasError } from '@barnabas/protocol';
  */
 export const TRANSACTION_MS = 10_000;
 
-/** How often the place of a reader is looked at while it is behind: markers of transactions bring no record. */
+/** Interval for polling a lagging consumer's position. Transaction markers advance it without delivering a record. */
 const CHECK_MS = 5;
 
 export const isError = (error: unknown, name: BarnabasError['errorName']): boolean =>
@@ -65,7 +65,7 @@ function standsStill([first]: readonly TopicPartition[]): BarnabasError {
   return new BarnabasError('REQUEST_TIMED_OUT', `Timed out reading topic ${topic} to its end. ${advice}`, { topic });
 }
 
-/** -1 while it is being looked up. */
+/** Returns -1 while the position is being looked up. */
 function positionOf(consumer: Consumer, partition: TopicPartition): number {
   try {
     return consumer.position(partition);

@@ -65,7 +65,7 @@ export class ErrorPolicy {
     for (;;) {
       const cause = error instanceof StageError ? error.error : error;
       const leftMs = endMs - Date.now();
-      // A registry that does not answer is no fault of the record: the task fails, and starts again.
+      // An unavailable registry is not a record error, so the task fails and restarts.
       if (cause instanceof SchemaOnItsWay) await cause.arrived;
       else if (!isRetriable(cause) || leftMs <= 0 || signal.aborted) throw error;
       else {

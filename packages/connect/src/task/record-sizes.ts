@@ -7,7 +7,10 @@ import { compress } from '@barnabas/protocol';
 import type { CompressionType } from '@barnabas/protocol';
 
 const KEY = 'max.message.bytes';
-/** Of a batch with one record: its header, and the record's own lengths. Headers of a source's records are short. */
+/**
+ * Overhead of a single-record batch: its header and the record's length fields. Source record headers are assumed to be
+ * short.
+ */
 const BATCH_BYTES = 100;
 
 const lengthOf = (part: ProducerRecord['value']): number =>
@@ -25,7 +28,7 @@ export class RecordSizes {
   async fault({ topic, key, value }: ProducerRecord): Promise<string | undefined> {
     const parts = [key ?? null, value];
     const bytes = BATCH_BYTES + parts.reduce((sum, part) => sum + lengthOf(part), 0);
-    // Most records are far below any limit that a topic has.
+    // Most records are far below any topic's limit.
     if (bytes < 10_000) return undefined;
     const most = await this.#limitOf(topic);
     if (bytes <= most || this.#compressed(parts) <= most) return undefined;
@@ -37,7 +40,7 @@ export class RecordSizes {
     return BATCH_BYTES + compress(this.compression, Buffer.concat(bytes)).length;
   }
 
-  /** Without the right to describe the topic, its leader says what is too large. */
+  /** Without permission to describe the topic, the partition leader is left to reject oversized records. */
   async #limitOf(topic: string): Promise<number> {
     const known = this.#limits.get(topic);
     if (known !== undefined) return known;

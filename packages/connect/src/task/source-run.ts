@@ -24,12 +24,12 @@ import type { TaskRun } from './spec.js';
 
 const FIRST_RETRY_MS = 100;
 const MOST_RETRY_MS = 10_000;
-/** A task that has nothing and does not wait is asked again after this long. */
+/** Delay before polling again if `poll` returns no records without waiting. */
 const IDLE_MS = 50;
 
 /**
- * Kafka's default. A shorter one would abort each try where a large batch or a busy cluster takes longer. The task's next
- * run ends what a dead one has left open at once.
+ * Kafka's default. A shorter timeout would abort every attempt if a large batch or a busy cluster takes longer. The
+ * task's next run immediately aborts any transaction that a dead run left open.
  */
 const TRANSACTION_MS = 60_000;
 
@@ -68,7 +68,7 @@ export class SourceRun {
     this.#producer = client.producer({
       ...(isTransactional ? { transactionTimeoutMs: TRANSACTION_MS + 2 * transactionalIntervalMs } : {}),
       ...producerOptions(spec.workerConfig, config),
-      // A task that runs elsewhere under the same id is fenced when this one begins.
+      // Starting this task fences any other instance with the same id.
       ...(isTransactional ? { transactionalId: transactionalIdOf(settings.groupId, spec.connector, spec.task) } : {}),
     });
     this.#sizes = new RecordSizes(client, producerOptions(spec.workerConfig, config).compressionType ?? 'none');
@@ -87,7 +87,7 @@ export class SourceRun {
     if (this.#settings.isExactlyOnce) await this.#producer.initTransactions();
     this.#offsets = await readSourceOffsets(this.client, this.#settings.offsetTopic, spec.connector);
     await this.task.start(this.#run.taskConfig, {
-      // What cannot be written ends the task too, and a poll that waits.
+      // A write failure also stops the task and interrupts a blocked poll.
       signal: AbortSignal.any([signal, this.#writer.failed]),
       offsets: (partitions) =>
         Promise.resolve(partitions.map((partition) => this.#offsets.get(partitionId(partition))?.offset)),
@@ -99,7 +99,7 @@ export class SourceRun {
     try {
       await this.#copy();
     } catch (error) {
-      // Batches that were whole before the failure stay: otherwise the next run would read and write them again.
+      // Commit the batches completed before the failure, so that the next run does not read and write them again.
       if (!this.#writer.failed.aborted) {
         await this.#commit().catch((thrown: unknown) =>
           listener.onLog('warn', `Failed to commit the records written before the task failed: ${String(thrown)}`),
@@ -150,7 +150,7 @@ export class SourceRun {
     for (;;) {
       try {
         const beganMs = performance.now();
-        // A source that waits for something new may not look at its signal.
+        // A source that is waiting for data may ignore its signal.
         const records = await orAborted(this.task.poll(), this.#writer.failed);
         count('polled', records.length);
         if (records.length > 0) count('pollSeconds', (performance.now() - beganMs) / 1_000);

@@ -16,7 +16,7 @@ import { toError } from '../errors.js';
 import type { Count } from './counts.js';
 import { offsetRecord, partitionId } from '../storage/source-offsets.js';
 
-/** Records that wait for the transaction before to end. */
+/** Maximum records queued while the previous transaction completes. */
 const MOST_QUEUED = 5_000;
 
 export interface SourceWriterOptions {
@@ -38,7 +38,7 @@ export interface WrittenRecord {
 export class SourceWriter {
   readonly #options: SourceWriterOptions;
   readonly #producer: Producer;
-  /** By partitionId: where each partition of the source stands after what was written. */
+  /** The last record written for each source partition, which carries its offset. Keyed by partitionId. */
   #offsets = new Map<string, SourceRecord>();
   readonly #queue: WrittenRecord[] = [];
   #isSending = false;
@@ -48,7 +48,7 @@ export class SourceWriter {
   readonly #failed = new AbortController();
   #isOpen = false;
   #timer: NodeJS.Timeout | undefined;
-  /** One thing after the other: a commit by time never meets a batch that is being written. */
+  /** Serializes operations, so that a timed commit never overlaps a batch write. */
   #tail: Promise<void> = Promise.resolve();
 
   constructor(options: SourceWriterOptions) {
@@ -102,7 +102,7 @@ export class SourceWriter {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Aborted when something has failed: see `check`. */
+  /** Aborted after a failure. See `check`. */
   get failed(): AbortSignal {
     return this.#failed.signal;
   }
@@ -133,7 +133,7 @@ export class SourceWriter {
   }
 
   #commitInTime(): void {
-    // A failure is kept, and the next call throws it.
+    // A failure is stored and thrown by the next call.
     void this.commit().catch(() => undefined);
   }
 

@@ -87,16 +87,16 @@ async function work(taskRun: TaskRun, connector: Connector): Promise<void> {
   });
   const task = connector.createTask();
   let stopping: Promise<void> | undefined;
-  // What a task says while it ends changes nothing: its outcome is known.
+  // An error during shutdown does not change the task's outcome.
   const end = () =>
     (stopping ??= task
       .stop()
       .catch((error: unknown) => listener.onLog('warn', `Failed to stop the task cleanly: ${String(error)}`)));
   const timers: NodeJS.Timeout[] = [];
   const onStop = () => {
-    // A poll that does not look at the signal may end when its task is stopped.
+    // Calling `stop` may unblock a poll that ignores the signal.
     timers.push(setTimeout(() => void end(), STOP_HINT_MS));
-    // Without a cluster nothing more can be committed: what waits for it fails.
+    // If the cluster is unreachable, nothing more can be committed. Closing the client fails the pending requests.
     timers.push(setTimeout(() => void client.close(0), taskRun.settings.stopTimeoutMs));
   };
   signal.addEventListener('abort', onStop, { once: true });

@@ -67,7 +67,7 @@ export function startInThread(data: ThreadData, listener: TaskListener, stopTime
     thread.on('exit', (code) => reject(new Error(`The task’s thread exited with code ${code}`)));
   });
   return {
-    // Nothing of the task is left when its outcome is told: the next run begins alone.
+    // Terminate the thread before reporting the outcome, so that the next run cannot overlap with it.
     done: done.finally(async () => {
       clearTimeout(killing);
       await thread.terminate();

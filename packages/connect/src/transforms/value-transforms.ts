@@ -77,7 +77,7 @@ function castTo(type: SchemaType, value: unknown): unknown {
     throw new Error(`Unexpected type in Cast transformation: ${plain?.constructor.name}`);
   const width = WIDTHS[type];
   if (width === undefined) return type === 'float32' ? numberOfFloat(Math.fround(toNumber(plain))) : toNumber(plain);
-  // What stands before the point, with all its digits.
+  // Extract the integer part without losing digits.
   const [, whole] = /^\s*\+?(-?\d+)(?:\.\d*)?\s*$/.exec(String(plain)) ?? [];
   const integer = BigInt(whole ?? Math.trunc(toNumber(plain)));
   const wrapped = BigInt.asIntN(width, integer);

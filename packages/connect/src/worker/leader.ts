@@ -32,14 +32,14 @@ export interface LeaderParts {
   readonly settings: WorkerSettings;
 }
 
-/** How often the leader looks who is there. */
+/** Interval at which the leader checks group membership. */
 const LOOK_MS = 1_000;
 
 interface Attempt {
   readonly version: string;
   readonly failures: number;
   readonly backoff: Backoff;
-  /** performance.now(); infinite while it is under way. */
+  /** The time of the next attempt, on the performance.now() clock. Infinite while an attempt is in progress. */
   readonly nextMs: number;
 }
 
@@ -84,7 +84,7 @@ export class Leader {
     }
   }
 
-  // --- tasks of connectors ---
+  // --- task configurations ---
 
   #divideAll(): void {
     const { connectors } = this.parts;
@@ -151,8 +151,8 @@ export class Leader {
   }
 
   /**
-   * A worker that was taken for dead may be frozen, and write when it wakes. Tasks that go on elsewhere fence it; those that
-   * the new division no longer has are fenced here.
+   * A worker that is presumed dead may only be frozen, and may write when it resumes. Reassigned tasks fence it
+   * themselves. This fences the tasks that no longer exist in the new division.
    */
   async #fenceLost(name: string): Promise<void> {
     const { connectors, status, client, settings } = this.parts;
@@ -170,12 +170,12 @@ export class Leader {
     }
   }
 
-  // --- who runs what ---
+  // --- task assignment ---
 
   async #share(): Promise<void> {
     const { connectors, members } = this.parts;
     const workers = await members.list();
-    // The group may not know this worker yet.
+    // This worker may not be listed in the group yet.
     if (!workers.includes(members.worker)) return;
     const next = (): StoredPlan => ({ workers, owners: makePlan(connectors.plan.owners, workers, this.#tasks()) });
     const isSame = (plan: StoredPlan) => stringifyJson(plan) === stringifyJson(connectors.plan);
@@ -194,7 +194,7 @@ export class Leader {
       .flatMap((name) => connectors.lastTasks(name).map((_, task) => taskId(name, task)));
   }
 
-  /** Status of what is gone, where its worker did not live to take it back. */
+  /** Removes stale status entries whose worker died before it could remove them. */
   async #forget(): Promise<void> {
     const { connectors, status } = this.parts;
     const { workers } = connectors.plan;

@@ -72,7 +72,7 @@ export class GroupMembers implements Members {
         pattern: '',
         instanceId: '',
         rackId: '',
-        // What a group tells of its members: so workers know each other without records of their own.
+        // Group descriptions include client ids, so workers can discover each other without extra records.
         clientId: worker,
         assignor: '',
         rebalanceTimeoutMs: REBALANCE_MS,

@@ -126,21 +126,21 @@ export class Operations {
     const stored = this.worker.status.task(name, task);
     const isAlive = stored !== undefined && this.#isAlive(stored);
     if (!isAlive) return { state: 'UNASSIGNED', worker_id: workerName(stored?.worker ?? this.worker.id) };
-    // Told to restart, and not yet begun again: how the run before it was says nothing of this one.
+    // A restart was requested but has not begun, so the stored status describes the previous run.
     const isToRestart =
       stored.restartMark !== undefined && stored.restartMark !== this.worker.connectors.restartMark(name, task);
     if (isToRestart) return { state: 'RESTARTING', worker_id: workerName(stored.worker), ...this.#version(name) };
     return this.#stateInfo(name, stored);
   }
 
-  /** A connector is RUNNING while one of its tasks is: what it says of itself alone does not count. */
+  /** A connector is RUNNING while any of its tasks is running. Its own status alone is not enough. */
   #connectorState(name: string, tasks: readonly StateInfo[]): StateInfo {
     const { connectors, status } = this.worker;
     const own = status.connector(name);
     const itself = { worker_id: workerName(own?.worker ?? this.worker.id), ...this.#version(name) };
     const target = connectors.targetState(name);
     if (target !== 'STARTED') return { state: target, ...itself };
-    // Its tasks could not be made.
+    // Generating the task configurations failed.
     if (own?.state === 'FAILED') return this.#stateInfo(name, own);
     const failed = tasks.find(({ state }) => state === 'FAILED');
     if (tasks.some(({ state }) => state === 'RUNNING')) return { state: 'RUNNING', ...itself };
@@ -209,7 +209,7 @@ export class Operations {
     return this.info(name);
   }
 
-  /** `make` is called on the newest state; its configuration is checked before it is written. */
+  /** Calls `make` on the latest state, and validates the resulting configuration before writing it. */
   async #write(name: string, make: () => ConnectorConfig, more: Changes = {}): Promise<void> {
     const { connectors } = this.worker;
     const complete = () => withPasswordsOf(connectors.connector(name)?.properties ?? {}, make());
@@ -224,7 +224,7 @@ export class Operations {
         const isSame = stringifyJson(connectors.connector(name)?.properties) === stringifyJson(newest);
         return isSame ? more : { ...more, [KEYS.connector(name)]: { properties: newest, version: randomUUID() } };
       });
-      // Another change came between: what has become of the two is checked again.
+      // If a concurrent update intervened, validate the combined result again.
       if (stringifyJson(newest) === stringifyJson(checked)) return;
       checked = newest;
     }
@@ -238,7 +238,7 @@ export class Operations {
       this.#stored(name);
       return forget(keys.filter((key) => connectors.table.get(key) !== undefined));
     });
-    // Tasks that run still take their own status back when they have stopped.
+    // Tasks that are still running remove their own status when they stop.
     await status.table.put(
       forget([KEYS.connectorStatus(name), ...status.topics(name).map((topic) => KEYS.topic(name, topic))]),
     );
@@ -268,7 +268,7 @@ export class Operations {
       for (const task of chosen) marks[task] = randomUUID();
       if (which.tasks !== undefined && which.tasks.length > 0) return { [KEYS.restart(name)]: marks };
       if (which.onlyFailed === true && chosen.length === 0) return {};
-      // A restart of the connector itself: it divides its work again, and finds what is new in its source.
+      // Restarting the connector itself regenerates its task configurations, which picks up changes in its source.
       const { properties } = this.#stored(name);
       return { [KEYS.restart(name)]: marks, [KEYS.connector(name)]: { properties, version: randomUUID() } };
     });
@@ -344,7 +344,7 @@ export class Operations {
     }
   }
 
-  // --- parts ---
+  // --- helpers ---
 
   #stored(name: string, message = `Connector ${name} not found`) {
     const stored = this.worker.connectors.connector(name);
@@ -352,7 +352,7 @@ export class Operations {
     return stored;
   }
 
-  /** None while it is stopped, as in Kafka Connect. */
+  /** As in Kafka Connect, a stopped connector has no tasks. */
   #tasks(name: string): readonly ConnectorConfig[] {
     const { connectors } = this.worker;
     return connectors.targetState(name) === 'STOPPED' ? [] : connectors.lastTasks(name);

@@ -16,7 +16,7 @@ export function makePlan(before: Owners, workers: readonly string[], tasks: read
   for (const task of tasks) (held.get(before[task] ?? '') ?? homeless).push(task);
 
   const least = Math.floor(tasks.length / workers.length);
-  /** So many workers have one more. Those that have more now come first, so that fewer tasks move. */
+  /** The number of workers that get one extra task. The most loaded workers come first, so that fewer tasks move. */
   let larger = tasks.length % workers.length;
   const byLoad = [...held].sort(([, left], [, right]) => right.length - left.length);
   const shares = new Map<string, number>();

@@ -74,7 +74,7 @@ export class TaskSupervisor {
         await this.#run(wanted, signal);
         this.#failures = 0;
         this.#backoff.reset();
-        // What it was says nothing of the next run, which may take long to begin.
+        // The previous status does not apply to the next run, which may be slow to start.
         this.#last = { state: 'UNASSIGNED' };
       } catch (thrown) {
         if (signal.aborted) {
@@ -97,10 +97,10 @@ export class TaskSupervisor {
     }
   }
 
-  /** Resolves when it has stopped because something else is wanted. */
+  /** Resolves when the task has stopped because its desired state changed. */
   async #run(wanted: WantedTask, signal: AbortSignal): Promise<void> {
     const { spec, division, restartMark } = wanted;
-    // First the others are told, then this one looks for them: of two that begin at once, one sees the other.
+    // Publish this task's status before checking the others, so that if two start at once, at least one sees the other.
     this.#report({ ...this.#last, division, restartMark });
     await this.ports.prepare(wanted, signal);
     if (signal.aborted) return;

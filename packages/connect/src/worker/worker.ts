@@ -69,7 +69,7 @@ export class Worker {
   readonly #members: Members;
   readonly #leader: Leader;
   readonly #tasks = new Map<string, TaskSupervisor>();
-  /** Of tasks that have stopped: others wait for them. */
+  /** Pending final status writes of stopped tasks, which other workers wait for. */
   readonly #lastWords = new Set<Promise<void>>();
   #isClosed = false;
 
@@ -125,7 +125,7 @@ export class Worker {
     const plugins = new Plugins(options.connectors);
     await plugins.load([...(options.modules ?? []), ...new ConfigReader(WORKER_KEYS, config).list('plugin.path')]);
     const { logger } = options;
-    // What its clients wait for is in the worker's log, too.
+    // The worker's log also shows what its clients are waiting for.
     const given = {
       ...(logger === undefined ? {} : { environment: { logger } }),
       ...(options.client ?? clientSettings(config)),
@@ -158,7 +158,7 @@ export class Worker {
     return this.#members.isLeader;
   }
 
-  /** This worker in its group: see workerName. */
+  /** This worker's id in its group. See workerName. */
   get id(): string {
     return this.#members.worker;
   }
@@ -216,7 +216,7 @@ export class Worker {
       const id = taskId(name, task);
       if (owners[id] !== this.id) return;
       const plugin = this.plugins.find(stored.properties['connector.class'] ?? '');
-      // Its tasks are being made from a new configuration: the old ones go on until then.
+      // Task configurations are being regenerated. The old tasks keep running until then.
       if (tasks === undefined || plugin === undefined) {
         wanted.set(id, 'as it is');
         return;
@@ -242,7 +242,7 @@ export class Worker {
     });
   }
 
-  /** No other worker runs the task. */
+  /** Whether no other worker is running the task. */
   #isFree({ connector, task }: TaskSpec): boolean {
     const last = this.status.task(connector, task);
     return last === undefined || !isUnderWay(last) || last.worker === this.id || !this.#isAlive(last);
@@ -253,8 +253,8 @@ export class Worker {
   }
 
   /**
-   * Before a task of a source begins: the others that still work by another division have read offsets that it would read
-   * again. Tasks of a sink are kept apart by their group.
+   * Delays a source task until tasks from a different division have stopped, because it would reread their offsets.
+   * Sink tasks need no delay, because their consumer group keeps them apart.
    */
   async #whenDivided({ spec, division }: WantedTask, signal: AbortSignal): Promise<void> {
     if (spec.type === 'sink') return;
@@ -322,7 +322,10 @@ export class Worker {
     return startInThread({ spec, module, className }, listener, this.settings.stopTimeoutMs);
   }
 
-  /** A new version of the same configuration has the leader ask for tasks. Those that stay the same go on. */
+  /**
+   * Writes a new version of the same configuration, which makes the leader regenerate the tasks. Unchanged tasks keep
+   * running.
+   */
   #divideAgain(spec: TaskSpec): void {
     const { connectors } = this;
     const renewed = connectors.table.update((): Changes => {

@@ -29,7 +29,7 @@ const TYPES: Readonly<Record<string, Schema['type']>> = {
   enum: 'string',
 };
 
-/** Named types that a schema refers to, by their full names. */
+/** Creates codecs, and tracks the named types that a schema references by full name. */
 export class CodecFactory {
   readonly #named = new Map<string, Codec | undefined>();
 
@@ -133,7 +133,7 @@ export class CodecFactory {
     };
   }
 
-  /** avsc has a value of a union as an object whose one member names the type. */
+  /** avsc represents a union value as an object with one member, named after the type. */
   #union(types: readonly AvroSchema[], namespace: string): Codec {
     const isNullable = types.includes('null');
     const branches = types
@@ -153,7 +153,7 @@ export class CodecFactory {
           value === null || value === undefined ? nothing() : { [only.name]: only.codec.write(value) },
       };
     }
-    // As Confluent's converter: a struct in which the field of the value's type is set.
+    // As in Confluent's converter, a union is a struct in which only the field for the value's type is set.
     const fields = branches.map(({ name, codec }) => ({
       name: name.slice(name.lastIndexOf('.') + 1),
       schema: optional(codec.schema),
@@ -187,13 +187,13 @@ function firstThatTakes(
     try {
       return { [name]: codec.write(value) };
     } catch {
-      // The next one may.
+      // Try the next branch.
     }
   }
   throw wrong(`one of ${branches.map(({ name }) => name).join(', ')}`, value);
 }
 
-/** A map whose keys are no texts is a list of pairs in Avro, and an object by their texts here. */
+/** A map with non-string keys is an array of pairs in Avro, and an object with stringified keys in Connect. */
 function entries(object: AvroObject, items: Codec): Codec {
   const [keys, values] = ['key', 'value'].map(
     (name) => items.schema.fields?.find((field) => field.name === name)?.schema,
@@ -272,7 +272,7 @@ function decimal({ scale = 0, precision }: AvroObject, schema: Schema): Codec {
 
 const shortened = (value: unknown): unknown => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 
-/** What avsc would take for another value, or refuse with less to go by. */
+/** Validates values that avsc would silently alter, or reject with a less helpful error. */
 function checked(type: string, value: unknown, { symbols, size }: Partial<AvroObject> = {}): unknown {
   if (NUMBERS.includes(type)) {
     const isWhole = typeof value === 'bigint' || Number.isInteger(value);

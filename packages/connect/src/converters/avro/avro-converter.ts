@@ -52,7 +52,7 @@ export class AvroConverter implements Converter {
     return decode(this.#form(this.#registry.byId(id)), payload);
   }
 
-  /** undefined: an object without a schema, which is written by the newest schema that there is. */
+  /** Returns undefined for a schemaless object, which is written with the latest registered schema. */
   #textFor(schema: Schema | undefined, value: unknown): string | undefined {
     const known = schema === undefined ? undefined : this.#texts.get(schema);
     if (known !== undefined) return known;
@@ -86,7 +86,7 @@ export class AvroConverter implements Converter {
   }
 }
 
-/** A schema that is a name may stand without quotes. */
+/** A schema that is only a type name may be given without quotes. */
 function toJson(text: string): AvroSchema {
   return /^\s*[[{"]/.test(text) ? (parseJson(text) as AvroSchema) : text.trim();
 }

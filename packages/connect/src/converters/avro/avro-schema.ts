@@ -38,7 +38,7 @@ const NAMESPACE = 'io.confluent.connect.avro';
 const DEFAULT_NAME = `${NAMESPACE}.ConnectDefault`;
 export const MAP_ENTRY = `${NAMESPACE}.MapEntry`;
 export const UNION = `${NAMESPACE}.Union`;
-/** Of decimals whose column has none. */
+/** The precision of decimals whose column does not specify one. */
 const PRECISION = 64;
 
 const PRIMITIVE: Partial<Record<SchemaType, string>> = {
@@ -53,7 +53,7 @@ const PRIMITIVE: Partial<Record<SchemaType, string>> = {
   bytes: 'bytes',
 };
 
-/** Avro's names have letters, digits and _, and dots between their parts. */
+/** Sanitizes a name. Avro allows only letters, digits and underscores, in dot-separated parts. */
 export const avroName = (name: string): string =>
   name
     .split('.')
@@ -67,13 +67,13 @@ export function toAvroSchema(schema: Schema): AvroSchema {
 }
 
 class Writer {
-  /** Records that are there already are named, not written again. */
+  /** Record types already defined, which are referenced by name instead of being repeated. */
   readonly #records = new Map<string, string>();
 
   write(schema: Schema): AvroSchema {
     const type = this.#type(schema);
     if (schema.optional !== true) return type;
-    // The default must be of the first type.
+    // A union's default must match its first branch.
     return schema.default === undefined || schema.default === null ? ['null', type] : [type, 'null'];
   }
 
@@ -123,7 +123,7 @@ class Writer {
     return this.#named(avroName(schema.name ?? DEFAULT_NAME), fields, own);
   }
 
-  /** Of two records of one name that differ, the second gets a number. */
+  /** If two different record types have the same name, the second gets a numeric suffix. */
   #named(wanted: string, fields: readonly AvroField[], own: object): AvroSchema {
     const text = stringifyJson([fields, own]);
     for (let number = 1; ; number++) {
@@ -156,7 +156,10 @@ function logical(schema: Schema): object {
   }
 }
 
-/** Of plain types, as JSON; others have none, which only readers by another schema would miss. */
+/**
+ * Returns the JSON default of a primitive type. Other defaults are omitted, which affects only readers with a different
+ * schema.
+ */
 function defaultOf(schema: Schema): unknown {
   const { default: fallback, optional } = schema;
   if (fallback === undefined || fallback === null) return optional === true ? null : undefined;

@@ -38,7 +38,7 @@ export class JsonSchemaConverter implements Converter {
     const payload = this.#values.toBytes(topic, schema, value);
     if (payload === null) return null;
     const own = schema ?? schemaOf(value);
-    // Of an object without a schema: the newest that there is.
+    // A schemaless object uses the latest registered schema.
     const text = schema === undefined && own?.type === 'struct' ? undefined : own && this.#textOf(own);
     return withHeader(this.#registry.forWriting(topic, schema?.name, text).id, payload);
   }
