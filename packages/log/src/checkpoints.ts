@@ -26,7 +26,7 @@ export interface DirectorySet {
   readonly members: readonly string[];
 }
 
-/** What a broker stores every few seconds to recognize older copies: see disk-identity.ts. */
+/** A mark that the broker stores every few seconds to detect outdated copies of a disk. See disk-identity.ts. */
 export interface DiskMark {
   readonly generation: number;
   readonly metadata: {

@@ -2,7 +2,7 @@
  * Finds delayed queue records in segments that retention would otherwise delete. Only a segment whose largest timestamp
  * is in the future can contain any. Each such segment is scanned once, and the result is cached.
  *
- * keptUntilMs in @barnabas/protocol defines how long a delayed record is retained. `sieve` in
+ * keptUntilMs in @barnabas/protocol defines how long a delayed record is retained. `pruneSegments` in
  * compaction/log-compaction.ts removes the expired records around it.
  */
 import { BarnabasError, DELIVER_AT_HEADER, keptUntilMs, readBatchHeader } from '@barnabas/protocol';
@@ -26,7 +26,7 @@ const READ_BYTES = 1024 * 1024;
 export class DelayedRecords {
   /** A segment gets a new summary whenever its content changes. */
   readonly #known = new WeakMap<SegmentSummary, SegmentContent>();
-  /** The end offsets of the segments that have been sieved. */
+  /** The end offsets of the segments that have been pruned. */
   readonly #markPruned = new Set<number>();
 
   constructor(private readonly parts: DelayedRecordsParts) {}

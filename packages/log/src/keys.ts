@@ -45,7 +45,7 @@ export function decodeKey(key: Buffer): LogKey | undefined {
   return kind === undefined || !Number.isSafeInteger(offset) ? undefined : { offset, kind };
 }
 
-/** The lowest key of an offset: where the entries at and after it begin. */
+/** The lowest key of an offset, which is the lower bound of all entries at or after it. */
 export function keyAt(offset: number): Buffer {
   return encodeKey(offset, 'segmentEnd');
 }

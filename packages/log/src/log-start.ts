@@ -49,7 +49,7 @@ export class LogStart {
     private durable: number,
   ) {}
 
-  /** Resolves once no crash can bring back what is below the offset. */
+  /** Resolves once the new log start is durable, so that no crash can restore the records below it. */
   async raiseTo(offset: number): Promise<void> {
     // Compare with the durable offset: the call that advanced the log start may still be waiting for the disk.
     if (offset <= this.durable) return;

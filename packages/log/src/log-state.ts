@@ -141,8 +141,8 @@ export class LeaderEpochs {
   }
 
   /**
-   * The largest epoch that is not above the given one, and where it ends: at the start of the next
-   * epoch, or at the log end. Undefined when every epoch here is above it, or there is none.
+   * Returns the largest epoch that does not exceed the given one, and its end offset: the start of the next epoch, or
+   * the log end offset. Returns undefined if there is no such epoch.
    */
   endOffsetFor(leaderEpoch: number, logEndOffset: number): EpochEndOffset | undefined {
     let found = -1;

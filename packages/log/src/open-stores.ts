@@ -39,7 +39,7 @@ interface OpenStore {
   readonly writeBufferBytes: number;
   users: number;
   lastUsedMs: number;
-  /** Set once closing has begun; settled when the location is free again. */
+  /** Set when closing starts. Settles when the location can be opened again. */
   closed: Promise<void> | undefined;
 }
 
@@ -184,7 +184,7 @@ export class OpenStores {
     this.#change = undefined;
   }
 
-  /** Half of what is left of the budget, so that the first stores get a full buffer and every store gets some. */
+  /** Half of the remaining budget, so that the first stores get a full buffer and every store gets some. */
   #writeBufferBytes(): number {
     const { writeBufferBytes, totalWriteBufferBytes } = this.options;
     const share = Math.floor((totalWriteBufferBytes - this.#usedWriteBufferBytes) / 2);

@@ -78,7 +78,7 @@ export class ProducerStates {
   }
 }
 
-/** Either the batch is new, or these are the offsets it was given the first time. */
+/** Identifies a batch as new, or returns the offsets that a duplicate was originally assigned. */
 export type SequenceVerdict = { readonly kind: 'new' } | { readonly kind: 'duplicate'; readonly of: ProducedBatch };
 
 export class ProducerChecker {

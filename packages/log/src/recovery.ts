@@ -208,7 +208,7 @@ export async function deleteFrom(
   }
 }
 
-/** Deletes everything and leaves an empty log that begins and ends at the offset. */
+/** Deletes everything, leaving an empty log that starts at the offset. */
 export async function restartAt(store: KeyValueStore, offset: number, segmentEnd: Buffer): Promise<void> {
   const begin = { type: 'put', key: encodeKey(offset, 'segmentEnd'), value: segmentEnd } as const;
   const stale = await store.get(keyAt(0));

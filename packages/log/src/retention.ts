@@ -6,7 +6,7 @@
  * in the future ages from the time of its last append.
  *
  * A segment with a delayed record holds the log start. Expired records after it are removed from their segments
- * (the sieve), so a delayed record retains nothing but itself.
+ * (pruning), so a delayed record retains nothing but itself.
  */
 import type { LogConfig } from './log-config.js';
 import { firstWriteMs, lastWriteMs } from './segments.js';
@@ -87,7 +87,7 @@ export function retainedFrom(
   return { startOffset: start, pruneTo: end, unknown: undefined };
 }
 
-/** The segment had records, and compaction or the sieve has removed all of them. */
+/** The segment had records, and compaction or pruning has removed all of them. */
 export function isEmptied({ firstTimestamp, maxTimestamp, recordCount = 0 }: SegmentSummary): boolean {
   return firstTimestamp !== -1 && maxTimestamp === -1 && recordCount === 0;
 }

@@ -138,7 +138,7 @@ export class Segments {
     return this.#closedBytes + this.active.sizeInBytes;
   }
 
-  /** Closes the active segment and begins the next. */
+  /** Closes the active segment and starts a new one. */
   roll(): SegmentSummary {
     assert(!this.active.isEmpty, 'an empty segment must not be closed', { baseOffset: this.active.baseOffset });
     const summary = this.active.summary();
@@ -229,7 +229,7 @@ export class TimeIndex {
   }
 }
 
-/** Where to begin looking for the first record at or after the timestamp. */
+/** Returns the offset from which to search for the first record at or after the timestamp. */
 export function searchFrom(entries: readonly TimeIndexEntry[], timestamp: number, segmentBaseOffset: number): number {
   return entries.findLast((entry) => entry.timestamp < timestamp)?.baseOffset ?? segmentBaseOffset;
 }

@@ -138,7 +138,7 @@ class Selection {
   }
 }
 
-/** Where the batch that holds the offset begins. */
+/** Returns the base offset of the batch that contains the offset. */
 export async function batchStart(store: KeyValueStore, offset: number): Promise<number> {
   const request = { offset, maxBytes: 1, maxOffset: Number.MAX_SAFE_INTEGER, minOneBatch: true };
   const [batch] = (await readBatches(store, request)).batches;

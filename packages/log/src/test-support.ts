@@ -37,7 +37,7 @@ export function batchOf(values: readonly string[], options: BatchOptions = {}): 
   return builder.build({ producerId: -1, producerEpoch: -1, baseSequence: -1, ...fields });
 }
 
-/** A marker of a transaction that was committed, unless told otherwise. */
+/** Creates a transaction marker, by default for a commit. */
 export function markerOf(fields: Partial<TransactionMarker> = {}): Buffer {
   const producer = { producerId: 77, producerEpoch: 0, coordinatorEpoch: 0 };
   return buildTransactionMarker({ outcome: 'commit', ...producer, timestamp: 1_700_000_000_000, ...fields });

@@ -20,7 +20,7 @@ export interface TopicPartition {
   readonly partition: number;
 }
 
-/** Where a leader epoch began in a log. */
+/** The offset at which a leader epoch starts in a log. */
 export interface EpochStart {
   readonly leaderEpoch: number;
   readonly startOffset: number;
@@ -48,7 +48,7 @@ export interface OpenTransaction {
 
 export interface LeaderAppendOptions {
   readonly leaderEpoch: number;
-  /** Milliseconds since the epoch: the log append time, and what CreateTime is compared with. */
+  /** Milliseconds since the Unix epoch. Used as the log append time, and to validate CreateTime timestamps. */
   readonly now: number;
   /**
    * Control batches are accepted from coordinators, from producers with `mayCommit`, and from a mirror's source.
@@ -191,7 +191,7 @@ export interface PartitionLog extends TopicPartition {
   recordAtOrAfter(offset: number, options: { readonly maxOffset: number }): Promise<TimestampAndOffset | undefined>;
   /** The record with the largest timestamp, the first of them if there are several. */
   offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined>;
-  /** Where the largest epoch that is not above the given one ends; undefined when the log knows of none. */
+  /** Returns the end offset of the largest epoch that does not exceed the given one, or undefined if there is none. */
   endOffsetForEpoch(leaderEpoch: number): EpochEndOffset | undefined;
 
   /**
@@ -234,7 +234,7 @@ export interface PartitionLog extends TopicPartition {
   verify(): Promise<VerifyReport>;
 }
 
-/** What an emptied follower takes over from the leader whose log it is about to copy. */
+/** The state that an emptied follower adopts from the leader whose log it is about to copy. */
 export interface CopySource {
   /** The leader's `compactedTo`. */
   readonly compactedTo: number;
@@ -261,7 +261,9 @@ export interface LogTier {
   copiedEndOffset(): Promise<number>;
   /** Drops the cached list of objects, because another broker has led or will lead the partition. */
   leadershipMoved(): void;
-  /** Copies closed segments that the remote store lacks. For the leader. Resolves to the bytes copied. */
+  /**
+   * Uploads closed segments that are not yet in tiered storage. Leaders only. Resolves to the number of bytes copied.
+   */
   copy(options: TierCopyOptions): Promise<number>;
   /** Leader only: deletes the objects that are entirely below the log start, and returns their count. */
   deleteExpired(): Promise<number>;
@@ -284,7 +286,7 @@ export interface LocalRetentionResult {
   readonly droppedBytes: number;
 }
 
-/** The remote store, as logs use it. */
+/** The interface through which logs use tiered storage. */
 export interface RemoteSegments {
   /** A partition's segments, sorted by base offset. */
   segments(log: TopicPartition): Promise<readonly RemoteSegment[]>;

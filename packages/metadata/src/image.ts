@@ -83,9 +83,9 @@ export interface PartitionImage {
   readonly isr: readonly number[];
   /** Broker id, or NO_LEADER. */
   readonly leader: number;
-  /** Grows by one with each change of leader. */
+  /** Incremented on each leader change. */
   readonly leaderEpoch: number;
-  /** Grows by one with each change. */
+  /** Incremented on each change. */
   readonly partitionEpoch: number;
   /** The replicas that a reassignment is adding. */
   readonly addingReplicas: readonly number[];
@@ -118,7 +118,7 @@ export interface MirrorTopicImage {
 }
 
 export interface TopicImage {
-  /** A UUID in base64url: a topic created again under the same name has another. */
+  /** A UUID in base64url. A topic that is recreated with the same name gets a new id. */
   readonly id: string;
   readonly name: string;
   readonly partitions: readonly PartitionImage[];
@@ -173,7 +173,7 @@ export interface ConfigResource {
   readonly name: string;
 }
 
-/** The dynamic configurations: only what has been set, as text. */
+/** Dynamic configurations, as text. Contains only keys that were set explicitly. */
 export class ConfigsImage {
   static readonly empty = new ConfigsImage(PersistentMap.empty(), PersistentMap.empty());
 

@@ -13,17 +13,17 @@
 
 /** The action that a client should take after an error. Clients rely on this, never on the message text. */
 export type ClientAction =
-  | 'fix-request' // the same request fails again: change it
-  | 'refresh-metadata' // ask for metadata again, then retry
-  | 'retry-elsewhere' // the right node is another one: refresh metadata and retry there
-  | 'back-off' // the right node cannot serve yet: wait and retry
-  | 'retry-briefly' // bytes were damaged, perhaps only on their way: try a few times more
+  | 'fix-request' // the same request would fail again: change it
+  | 'refresh-metadata' // refresh metadata, then retry
+  | 'retry-elsewhere' // another node is responsible: refresh metadata and retry there
+  | 'back-off' // the responsible node is not ready: wait and retry
+  | 'retry-briefly' // data was corrupted, possibly only in transit: retry a few times
   | 'reset-offset' // choose another position (auto.offset.reset)
   | 'retry-if-idempotent' // the server may or may not have acted
-  | 'stop' // this producer, member or session is over
+  | 'stop' // this producer, member or session cannot continue
   | 'rejoin' // join the group again
   | 'slow-down' // retry after the throttle time
-  | 'report'; // a person must look: the server failed or data was lost
+  | 'report'; // an operator must investigate: the server failed or data was lost
 
 /** The names of gRPC's status codes that an error can carry. */
 export type GrpcStatusName =

@@ -83,7 +83,7 @@ export function toStoreError(error: unknown, location: string): StoreError {
   return new StoreError(rule.kind, `${rule.message(location)}${detail}`, location, { cause: error });
 }
 
-/** The code of a file system's or LevelDB's error, if it has one. */
+/** Returns the code of a file system or LevelDB error, if it has one. */
 export function codeOf(error: unknown): string {
   return innermost(error).code;
 }

@@ -46,7 +46,7 @@ export class LevelStore implements KeyValueStore {
     private readonly database: Level,
     private readonly onClosed: () => Promise<void> = async () => undefined,
   ) {
-    // Opening may have found a log of a process that was killed: its last writes may be unsynced.
+    // The database may have been opened with the log of a killed process, whose last writes may be unsynced.
     this.#unsynced = true;
   }
 

@@ -32,7 +32,7 @@ export async function makeDirectory(path: string, calls: DirectoryCalls = ON_DIS
   }
   // Also if it existed: its creator may have been killed before the sync.
   await calls.sync(parent).catch((error: unknown) => {
-    // A parent that this user may not read cannot be synced, and belongs to whoever set up the machine.
+    // An unreadable parent directory cannot be synced, and is the responsibility of the machine's administrator.
     if (codeOf(error) !== 'EACCES') throw error;
   });
 }

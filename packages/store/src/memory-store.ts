@@ -105,7 +105,7 @@ export class MemoryStore implements KeyValueStore {
     this.#failures.push({ error, applied: options.applied ?? false });
   }
 
-  /** Writes and syncs begun from now on wait until the returned function is called. */
+  /** Stalls all subsequent writes and syncs until the returned function is called. */
   stallWrites(): () => void {
     const gate = deferred<void>();
     this.#stalled = gate.promise;
@@ -142,7 +142,7 @@ export class MemoryStore implements KeyValueStore {
 
   async *read(options: ReadOptions): AsyncGenerator<readonly Entry[], void, undefined> {
     this.#mustBeOpen();
-    // The copy of the range's references is the snapshot; entries themselves never change.
+    // Copying the range's references is enough for a snapshot, because entries are immutable.
     for (const chunk of chunksOf(this.disk.written.range(options), options)) {
       yield chunk;
       this.#mustBeOpen();

@@ -144,9 +144,9 @@ export interface StoreFactory {
   diskNow?(directory: string): DiskSpace | undefined;
   /** How many files the process may have open; undefined if that is not known. */
   openFilesLimit?(): number | undefined;
-  /** Files for large values of a store. Without them it keeps all values itself. */
+  /** Files for a store's large values. Without them, the store keeps all values in its database. */
   valueFiles?(location: string): ValueFiles | undefined;
-  /** Files for a journal that the stores of a directory share. Without them each store syncs for itself. */
+  /** Files for a journal that the stores of a directory share. Without them, each store syncs separately. */
   journalFiles?(directory: string): JournalFiles | undefined;
   /** A value that changes each time the store is opened for writing, or undefined if the store does not exist. */
   stampOf?(location: string): Promise<string | undefined>;

@@ -8,7 +8,7 @@ export class SubscribeMetrics {
   readonly #bytes: Counter;
   readonly #ended: Counter;
 
-  /** `role`: a broker and a gateway in one process are counted apart. */
+  /** `role` distinguishes a broker from a gateway in the same process. */
   constructor(metrics: Metrics, role: 'broker' | 'gateway') {
     this.#metrics = metrics;
     this.#prefix = role === 'gateway' ? 'barnabas_gateway_subscribe' : 'barnabas_subscribe';

@@ -43,7 +43,7 @@ export interface SubscribeParts {
   readonly metrics: SubscribeMetrics;
   /** The limit on bytes fetched but not pushed, per stream. */
   readonly bufferBytes: number;
-  /** Divides that memory among the streams; absent: each has `bufferBytes`. */
+  /** Divides that memory among the streams. If absent, each stream gets `bufferBytes`. */
   readonly buffers?: ReadBuffers;
   /** The maximum size of a message from a leader. A message always holds at least one batch. */
   readonly maxMessageBytes: number;

@@ -20,7 +20,7 @@ export class EncodedResponse {
     return v1.SubscribeResponse.decode(this.bytes);
   }
 
-  /** The same with throttle_time_ms, for a caller that is over its quota. */
+  /** Returns the response with throttle_time_ms set, for a caller that is over its quota. */
   withThrottleTime(ms: number): EncodedResponse {
     const field = Buffer.alloc(1 + sizeOfUnsigned(ms));
     field[0] = THROTTLE_TIME_TAG;

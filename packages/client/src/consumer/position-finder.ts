@@ -1,6 +1,6 @@
 /**
  * Looks up what a partition needs before it can be read: its leader, its start offset, and where to resume if its
- * position is not in the log. `Reading` decides when, based on the partition's `wants`.
+ * position is not in the log. `Reading` decides when, based on the partition's `nextPrerequisite`.
  *
  * A lookup marks its partition as busy, and its result is discarded if a seek, pause or loss interrupts it. A lookup
  * that was interrupted, or that failed and was reported, is repeated when reading continues.
@@ -18,7 +18,7 @@ import { isRetriable, startOffset } from './start-positions.js';
 import type { StartPositionsParts } from './start-positions.js';
 
 export interface PositionFinderPorts {
-  /** A lookup succeeded, so the partition's `wants` may have changed. */
+  /** A lookup succeeded, so the partition's `nextPrerequisite` may have changed. */
   onFound(): void;
   /** Fails the application's next read with this error. */
   onFailed(assigned: AssignedPartition, error: BarnabasError): void;

@@ -11,7 +11,7 @@ const MAX_SERIES = 2_000;
 const OTHERS = '(others)';
 const NO_LABELS: Labels = {};
 
-/** What a metric keeps for each set of labels. */
+/** A metric's state for each label set. */
 export class Series<T> {
   readonly #byKey = new Map<string, T>();
   readonly #names: readonly string[];
@@ -53,14 +53,14 @@ export class Series<T> {
   }
 }
 
-/** A line of the page. */
+/** One sample line in the exposition. */
 interface Line {
   readonly metricName: string;
   readonly labels: Labels;
   readonly value: number;
 }
 
-/** A metric as the registry reads it. */
+/** A metric in the form that the registry reads. */
 abstract class Counted {
   abstract readonly type: string;
   readonly name: string;
@@ -103,7 +103,7 @@ export class CountedSum extends Counted implements Counter {
 export class CountedBuckets extends Counted implements Histogram {
   readonly type = 'histogram';
   readonly #bounds: readonly number[];
-  /** `counts`: of each bucket alone, and last of what is above all. */
+  /** `counts` is per bucket, not cumulative. Its last element counts values above the highest bound. */
   readonly #series: Series<{ readonly labels: Labels; readonly counts: Float64Array; sum: number }>;
 
   constructor(options: MetricOptions & { readonly buckets: readonly number[] }) {

@@ -14,31 +14,31 @@ import { hostToListenOn } from '../config/index.js';
 import { refusalOf, secureHttp } from './http-tls.js';
 import type { HttpTls } from './http-tls.js';
 
-/** What PrometheusMetrics offers. */
+/** The part of PrometheusMetrics that the server uses. */
 export interface MetricsPage {
   readonly contentType: string;
   expose(): Promise<string>;
 }
 
-/** Pages that a process serves beside the paths above. */
+/** Pages that a process serves in addition to the paths above. */
 export interface HttpSite {
-  /** `/console`: the site has this path and all below it, but for what a site with a longer path has. */
+  /** A path such as `/console`. The site serves it and all paths below it, unless a site with a longer path matches. */
   readonly path: string;
-  /** Ends the response; which methods it takes is its own affair. A rejection breaks the connection off. */
+  /** Handles a request with any method and ends the response. If it rejects, the connection is closed. */
   answer(request: IncomingMessage, response: ServerResponse): Promise<void>;
 }
 
 export interface HttpServerOptions {
   readonly host: string;
   readonly port: number;
-  /** Why the process does not serve; undefined while it does. */
+  /** Returns the reason that the process is not ready, or undefined if it is. */
   readonly notReady: () => string | undefined;
-  /** Absent where nothing is measured. */
+  /** Undefined if the process collects no metrics. */
   readonly metricsPage: MetricsPage | undefined;
-  /** GET / leads there. */
+  /** GET / redirects to this site. */
   readonly site?: HttpSite | undefined;
   readonly moreSites?: readonly HttpSite[] | undefined;
-  /** Absent: without TLS. */
+  /** If absent, the server does not use TLS. */
   readonly tls?: HttpTls | undefined;
 }
 
@@ -51,7 +51,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
 const JSON_TYPE = 'application/json; charset=utf-8';
 const PROBES: readonly string[] = ['/livez', '/health/live', '/readyz', '/health/ready', '/healthz'];
 
-/** Rejects with what the system says, EADDRINUSE for example. */
+/** Starts the server. Rejects with the system error, such as EADDRINUSE. */
 export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
   const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS });
   server.on('request', (request, response) => {
@@ -132,7 +132,7 @@ async function answer(
 async function close(server: Server): Promise<void> {
   const closed = once(server, 'close');
   server.close();
-  // A scraper that keeps its connection open must not hold up a stop.
+  // A scraper that keeps its connection open must not delay shutdown.
   server.closeAllConnections();
   await closed;
 }

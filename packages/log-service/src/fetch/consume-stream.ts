@@ -420,7 +420,7 @@ export class ConsumeStream {
     this.#flow();
   }
 
-  /** Sends what was fetched until the client's transport is full or there is nothing left. */
+  /** Sends fetched records until none remain or the client's transport is full. */
   #flow(): void {
     // Releasing data can deliver more data reentrantly.
     if (this.#isFlowing) return;
@@ -432,7 +432,7 @@ export class ConsumeStream {
     }
   }
 
-  /** Sends one chunk, or begins the next message; false when there is nothing to do. */
+  /** Sends one chunk, or starts the next message. Returns false if there is nothing to do. */
   #step(): boolean {
     const current = this.#fetched[0];
     if (current === undefined) return false;
@@ -517,7 +517,7 @@ export class ConsumeStream {
     });
   }
 
-  // --- the end ---
+  // --- termination ---
 
   #finish(error: BarnabasError | undefined): void {
     this.#outgoing.flush();

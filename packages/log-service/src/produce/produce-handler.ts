@@ -178,7 +178,7 @@ export class ProduceHandler {
   }
 }
 
-/** No caller in this process holds the buffers of its requests. */
+/** Whether the request's buffers may be kept, because no caller in this process still holds them. */
 const isOurs = ({ peer, givesMessages }: WriteContext): boolean => peer !== LOCAL_PEER || givesMessages === true;
 
 function timeoutOf({ timeoutMs }: v1.ProduceRequest): number {

@@ -87,7 +87,7 @@ interface Rewritten {
 }
 
 export class LogCompaction {
-  /** Counts truncations: what a pass has read may be gone after one. */
+  /** Counts truncations, which may remove data that a pass has already read. */
   #truncations = 0;
   #isRunning = false;
   #hold: DelayedHold | undefined;

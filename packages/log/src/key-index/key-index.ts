@@ -201,7 +201,7 @@ export class KeyIndex {
   }
 
   async #run(): Promise<void> {
-    // Appends of the same turn of the event loop share a step.
+    // Appends from the same event loop iteration are indexed in one step.
     await Promise.resolve();
     while (!this.#isHeld && this.#failure === undefined && this.#hasWork()) {
       try {

@@ -14,7 +14,7 @@ const MAX_KEYS = 10_000;
 /** Longer keys are kept as a hash. */
 const MAX_KEY_BYTES = 64;
 
-/** A key that is being looked up, and what was appended for it meanwhile. */
+/** A key lookup in progress, which tracks appends to that key in the meantime. */
 interface Search {
   appended: number;
   done: Promise<void>;

@@ -63,7 +63,7 @@ export type AdminController = {
 export interface ControllerClient extends AdminController {}
 
 export class ControllerClient {
-  /** Where the active controller was last found. */
+  /** The last known location of the active controller. */
   #target: ControllerPlace | undefined;
   #next = 0;
 

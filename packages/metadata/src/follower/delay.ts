@@ -1,7 +1,7 @@
 /** A cancellable delay. */
 import type { Timers } from '@barnabas/common';
 
-/** Resolves after `delayMs`, or at once when the signal is aborted. */
+/** Resolves after `delayMs`, or as soon as the signal is aborted. */
 export function delay(timers: Timers, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted === true) return resolve();

@@ -14,9 +14,9 @@ export interface Row {
   readonly request: object;
   /** Operation and type of resource, each of which must be allowed. Empty: any authenticated caller may do it. */
   readonly needs: readonly Need[];
-  /** A name that the answer leaves out without the need, where nothing is refused. */
+  /** For calls that filter instead of rejecting: a name that the response omits if the permission is missing. */
   readonly lists?: string;
-  /** Answered without credentials: it is how they are got. */
+  /** Whether the call is served without credentials, because it is used to obtain them. */
   readonly isOpen: boolean;
 }
 
@@ -131,7 +131,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
   ...rows(v1.SchemaServiceDefinition, {
     registerSchema: [{ subject: SUBJECT, schema }, 'WRITE TOPIC'],
     lookupSchema: [{ subject: SUBJECT, schema }, 'DESCRIBE TOPIC'],
-    // Registered before: the answer belongs to who may describe its topic.
+    // The schema is already registered. Reading it requires permission to describe its topic.
     getSchema: [{ id: 1 }, 'DESCRIBE TOPIC'],
     getSchemaVersion: [{ subject: SUBJECT }, 'DESCRIBE TOPIC'],
     listSubjects: [{}, 'DESCRIBE TOPIC', SUBJECT],

@@ -65,7 +65,7 @@ export class RaftStorage {
     return this.#pointer.mark;
   }
 
-  /** Begins to write a snapshot's content. */
+  /** Starts writing a snapshot's content. */
   stage(mark: SnapshotMark, configuration: Configuration, chunkBytes: number): SnapshotWriter {
     return new SnapshotWriter(this.store, this.#nextSnapshotId++, mark, configuration, chunkBytes);
   }

@@ -42,7 +42,7 @@ type Outgoing = MessageStream<internal.ConnectResponse, internal.ConnectRequest>
 /** The state of the successive connection attempts to one address. */
 interface Dial {
   target: DialTarget;
-  /** The link to the node at this address; undefined until that node has answered with its hello. */
+  /** The link to the node at this address. Undefined until that node has responded with its hello. */
   link: Link | undefined;
   redial: Timer | undefined;
   /** The last warning, so that a persistent problem is logged only once. */

@@ -60,7 +60,7 @@ const turn = new TimeSlice();
 
 export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   #buffered = 0;
-  /** `write` has returned false and `onDrain` is owed. */
+  /** `write` has returned false, so `onDrain` must be called. */
   #rejected = false;
   #ended = false;
   #paused = false;

@@ -1,7 +1,8 @@
 /**
- * The server's end of a stream: sends the response headers at once, and heartbeats while it is idle.
+ * The server's end of a stream. It sends the response headers immediately, and heartbeats while it is idle.
  *
- * grpc-js emits `cancelled` whenever a call is over, cleanly or not. The call ended cleanly if all output was flushed first.
+ * grpc-js emits `cancelled` whenever a call ends, cleanly or not. The call ended cleanly if all output was flushed
+ * first.
  */
 import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';

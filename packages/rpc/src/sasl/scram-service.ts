@@ -57,7 +57,7 @@ interface Step {
   readonly serverFirst: string;
 }
 
-/** What the client carries between the two calls. Not trusted before its proof is verified. */
+/** The state that the client carries between the two calls. It is untrusted until the client's proof is verified. */
 interface State {
   readonly clientFirst: unknown;
   readonly serverFirst: unknown;

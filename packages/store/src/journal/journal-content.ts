@@ -30,7 +30,7 @@ export interface FoundPuts {
 export interface JournalContent {
   /** The oldest first. */
   readonly files: readonly FoundFile[];
-  /** By store, in their order, without those that are settled. */
+  /** Each store's puts in order, excluding those that are settled. */
   readonly puts: ReadonlyMap<string, readonly FoundPuts[]>;
   /** Higher than every sequence used so far. */
   readonly nextSequence: number;
@@ -42,7 +42,7 @@ export interface JournalContent {
 
 const isData = (name: string): boolean => name !== OPENING;
 
-/** `stamp` is that of the store whose lock guards the journal, before it is opened. */
+/** `stamp` is the stamp of the store whose lock guards the journal, taken before that store is opened. */
 export async function readJournal(files: JournalFiles, stamp: string | undefined): Promise<JournalContent> {
   const names = await files.list();
   const found: FoundFile[] = [];

@@ -107,7 +107,7 @@ class Reader {
     return !this.#hasFailed && this.#at < this.source.length;
   }
 
-  /** All was read, and all that was read was there. */
+  /** Whether the input was consumed exactly, with no read past its end. */
   get isWhole(): boolean {
     return !this.#hasFailed && this.#at === this.source.length;
   }

@@ -3,7 +3,7 @@
  * files are removed. Puts that a crash left in the journal are replayed when their store is opened.
  *
  * A database is flushed when it has 1 MiB pending (journaled-store.ts), when the journal is half full and its oldest
- * file holds puts of the database, and otherwise by tidy(), the longest waiting first.
+ * file holds puts of the database, and otherwise by maintain(), the longest waiting first.
  */
 import { StoreError } from '../errors.js';
 import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, StoreFactory } from '../types.js';
@@ -30,9 +30,9 @@ export interface JournalEnvironment {
 const FILES = 4;
 /** More concurrent flushes would delay the journal's own syncs. */
 const CONCURRENT_FLUSHES = 4;
-/** Limits the work of one tidy() on a broker with thousands of slow partitions. */
+/** Limits the work of one maintain() on a broker with thousands of slow partitions. */
 const FLUSHES_PER_MAINTENANCE = 100;
-/** tidy() ends the current file at this size if nothing is pending, and after this many calls in any case. */
+/** maintain() ends the current file at this size if nothing is pending, and after this many calls in any case. */
 const IDLE_FILE_BYTES = 1024 * 1024;
 const MAINTENANCE_RUNS_PER_FILE = 12;
 

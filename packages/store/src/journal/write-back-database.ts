@@ -67,7 +67,7 @@ export class WriteBackDatabase {
     return this.#queued === 0;
   }
 
-  /** What the pending puts count for in the journal, at most. */
+  /** An upper bound on the size that the pending puts account for in the journal. */
   get weight(): number {
     return this.pending.bytes + this.pending.length * MIN_PUT_WEIGHT;
   }

@@ -75,7 +75,7 @@ export class DiskValueFiles implements ValueFiles {
 
 /** Converts every error to a StoreError, the type that takes a replica offline. */
 class DiskValueFile implements ValueFile {
-  /** For writes that are not synced at once. */
+  /** For writes that are not synced immediately. */
   #plain: FileHandle | undefined;
   #hasUnsynced = false;
   /**

@@ -1,4 +1,4 @@
-/** Value files in memory: what was not synced may be lost or torn when the machine dies. */
+/** In-memory value files. A simulated machine crash may lose or tear unsynced data. */
 import type { Random } from '@barnabas/common';
 import { StoreError } from '../errors.js';
 import type { ValueFile, ValueFiles } from '../types.js';
@@ -7,7 +7,7 @@ const PAGE_BYTES = 512;
 
 /** A file's contents in the page cache and on disk. It outlives its open handles. */
 export class MemoryFile {
-  /** What a process reads. */
+  /** The content that reads return, including unsynced writes. */
   content: Buffer = Buffer.alloc(0);
   #durable: Buffer = Buffer.alloc(0);
   /** Ranges that the next sync writes. */

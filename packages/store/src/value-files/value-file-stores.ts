@@ -11,7 +11,7 @@ import { ValueFileStore } from './value-file-store.js';
 export interface ValueFileOptions {
   /** Whether new values may go to files: earlier releases cannot read them. */
   readonly isAllowed: () => boolean;
-  /** Appends with fewer bytes stay in the database: LevelDB writes them at less cost than a file. */
+  /** Smaller appends stay in the database, where they are cheaper to write than in a file. */
   readonly minWriteBytes: number;
 }
 

@@ -56,7 +56,7 @@ export interface Assigned extends IdentifiedPartition {
   readonly isRecreated?: boolean;
 }
 
-/** How much may be taken of fetched records. */
+/** Limits on the fetched records to take in one call. */
 export interface TakeLimits {
   readonly maxRecords: number;
   readonly maxBytes: number;

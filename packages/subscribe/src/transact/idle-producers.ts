@@ -6,7 +6,7 @@ import type { Producer } from '@barnabas/client';
 import type { Timer, Timers } from '@barnabas/common';
 
 const IDLE_MS = 60_000;
-/** Each may have a stream to every broker. */
+/** Each idle producer may hold a stream to every broker. */
 const MAX_IDLE = 100;
 
 export interface CachedProducer {

@@ -194,7 +194,7 @@ export function staleFollower(brokerId: number, brokerEpoch: number, known: numb
   );
 }
 
-/** Names the broker that leads instead, if there is one. */
+/** The error identifies the current leader, if there is one. */
 export function notServed(at: LedPartition): BarnabasError {
   return at.leader === -1 ? noLeader(at) : notLeader(at, at.leader, at.leaderEpoch);
 }

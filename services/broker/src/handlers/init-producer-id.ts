@@ -26,7 +26,7 @@ export class ProducerIds {
 
   /** Returns a producer id that is unique in the cluster. */
   async next(): Promise<number> {
-    // More callers may wait for a block than it has ids.
+    // There may be more waiting callers than a block has ids.
     while (this.#block.left === 0) {
       this.#asking ??= this.#refill().finally(() => (this.#asking = undefined));
       await this.#asking;

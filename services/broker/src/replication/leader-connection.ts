@@ -88,7 +88,7 @@ export class LeaderConnection {
     return this.#isFull;
   }
 
-  /** Opens the stream, unless there is one or a retry is due. */
+  /** Opens the stream, unless it is already open or a retry is scheduled. */
   open(): void {
     if (this.#open === undefined && this.#timer === undefined) this.#connect();
   }
@@ -122,8 +122,8 @@ export class LeaderConnection {
   // --- stream lifecycle ---
 
   #connect(): void {
-    // Partitions whose link has ended ask for a new one in the same turn. A stream opened while the broker stops would
-    // outlive that, and keep the process alive.
+    // Partitions whose link has ended request a new one in the same event loop iteration. A stream opened during
+    // shutdown would outlive the broker and keep the process alive.
     if (this.#stopped) return;
     const { nodeId: followerId, clusterId, brokerEpoch, openStream, timeoutMs, clock } = this.options;
     const followerEpoch = brokerEpoch();

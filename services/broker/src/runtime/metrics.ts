@@ -52,7 +52,7 @@ const SAMPLED = {
 export type SampledValues = Readonly<Record<keyof typeof SAMPLED, () => number>>;
 
 export interface TopicTraffic {
-  /** Without it nothing is to be told. */
+  /** If false, `appended` and `fetched` need not be called. */
   readonly isCounted: boolean;
   appended(topic: string, bytes: number): void;
   fetched(topic: string, bytes: number): void;

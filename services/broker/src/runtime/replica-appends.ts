@@ -104,7 +104,7 @@ export class ReplicaAppends {
       .then(
         () => {
           written();
-          // One coalesced write makes many appends stable; the first of them reports for all.
+          // One coalesced write makes many appends stable. The first of them reports on behalf of all.
           const endOffset = log.stableEndOffset;
           if (endOffset > partition.stableEndOffset) eventLoop.take({ type: 'stable', partition, endOffset });
         },

@@ -22,7 +22,7 @@ export interface ReplicaEventLoopOptions {
   readonly execute: (effect: Effect) => void;
   /** Called when the event queue is empty. */
   readonly onIdle: () => void;
-  /** There will be no more turns. */
+  /** Called when the loop has ended. */
   readonly onEnd: () => void;
   readonly onFault: (fault: Error) => void;
 }

@@ -62,7 +62,7 @@ export class Recorded<In, Out> {
     });
   }
 
-  /** Resolves with the first message that matches, present or future; rejects when the stream is over without one. */
+  /** Resolves with the first matching message, past or future. Rejects if the stream ends without one. */
   async find(matches: (message: In) => boolean): Promise<In> {
     for (;;) {
       const found = this.messages.find(matches);

@@ -51,7 +51,7 @@ export type PartitionState = Omit<PartitionImage, 'leaderEpoch' | 'partitionEpoc
 export interface PartitionEvent {
   /** The ISR that the leader proposes. Its members count as usable. */
   readonly isr?: readonly number[];
-  /** A reassignment begins, changes or is cancelled. */
+  /** Starts, changes or cancels a reassignment. */
   readonly assignment?: Assignment;
   /** A broker that is down and whose replica may be missing committed records. */
   readonly mayMissRecords?: number;

@@ -2,7 +2,7 @@
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName, v1 } from '@barnabas/protocol';
 
-/** Where a batch was appended. */
+/** The position at which a batch was appended. */
 export interface AppendResult {
   /** The offset of the first record; -1 with acks 0, or if the leader no longer remembers it. */
   readonly baseOffset: number;

@@ -115,7 +115,7 @@ export class TestNode {
     this.core.step(message);
   }
 
-  /** Takes a Ready and applies what is in it. The caller sends its messages and stores its group. */
+  /** Takes a Ready and applies it. The caller sends its messages and stores its write group. */
   ready(): Ready {
     const ready = this.core.ready();
     if (ready.persist !== undefined) this.group = ready.persist;
@@ -124,7 +124,7 @@ export class TestNode {
     return ready;
   }
 
-  /** The group reaches the disk. Returns the messages that waited for it. */
+  /** Writes the pending group to disk. Returns the messages that were waiting for it. */
   store(): readonly Message[] {
     const group = present(this.group, 'group under way');
     this.#write(group);

@@ -118,7 +118,7 @@ export class ShareShard {
     }
   }
 
-  /** The runner keeps its own timer, since locks are taken without records. */
+  /** The runner keeps its own timer, because acquiring a lock writes no state record. */
   get wakeAt(): number {
     return Infinity;
   }

@@ -339,7 +339,7 @@ export class TransactionShard {
     }
     this.#current(request);
     if (mayBeWritten(current)) {
-      // No producer writes with the last epoch.
+      // Producers never write with the highest epoch.
       const keeps = keepsPartitions && next.producerEpoch < EXHAUSTED_EPOCH;
       const { beganEpoch } = current;
       const kept = { keepsPartitions: keeps, beganEpoch };
