@@ -247,9 +247,9 @@ export interface LogTier {
   /** Batches below this offset exist only in remote storage. */
   readonly localStartOffset: number;
   readonly localSizeInBytes: number;
-  /** Whether any offset of the log is only in the remote store. */
+  /** Whether any offset of the log is only in tiered storage. */
   readonly isUsed: boolean;
-  /** False if this broker has no remote store, or could not find the leader's objects in it. */
+  /** False if this broker has no tiered storage, or could not find the leader's objects in it. */
   readonly canAdoptRemotePart: boolean;
   /** The state of the log below its local start, for a follower. Undefined if there is none, or if it is damaged. */
   describeRemotePart(): Promise<{ readonly endOffset: number; readonly bytes: Buffer } | undefined>;

@@ -1,5 +1,5 @@
 /**
- * What a log remembers about its compaction: how far it is clean, when it became clean (delete.retention.ms counts from
+ * A log's persistent compaction state: how far it is clean, when it became clean (delete.retention.ms counts from
  * then), and where tombstones remain or have expired. Pure.
  *
  * It is stored in the checkpoint database because it changes in place. Invariants:

@@ -12,7 +12,7 @@ import { SUMMARIES, decodeSegmentEnd, encodeSegmentEnd } from '../segment-end.js
 import type { SegmentEnd } from '../segment-end.js';
 import type { SegmentSummary, Segments } from '../segments.js';
 
-/** A segment of this size needs no time index, and its segment end is negligible beside it. */
+/** A segment of this size needs no time index, and its segment end is negligible by comparison. */
 const MAX_MERGED_BYTES = 1024 * 1024;
 
 /** Rewrites every segment end that may list one of the `changed` segments. Does not sync. */

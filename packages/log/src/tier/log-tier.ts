@@ -155,7 +155,9 @@ export class StoredLogTier implements LogTier {
     });
   }
 
-  /** Throws unless this broker's remote store has every offset of a leader's remote part. The log then copies it all. */
+  /**
+   * Throws unless this broker's tiered storage has every offset of a leader's remote part. The log then copies it all.
+   */
   async verifyRemotePart({ logStartOffset, segments, epochs }: RemotePart): Promise<void> {
     this.#hasDeclined = true;
     const history = new LeaderEpochs(epochs);

@@ -1,8 +1,8 @@
 /**
  * The table of AdminService calls. A call's entry determines its authorization (access/needs.ts), its quota
- * (quotas/quota-control.ts), its routing to the controller (handlers/admin-forwarder.ts, follower/controller-client.ts),
- * and which services must implement it. The CLI, edges and the Kafka listener all make these calls, so the same rules
- * apply to them.
+ * (quotas/quota-control.ts), its routing to the controller (handlers/admin-forwarder.ts,
+ * follower/controller-client.ts), and which services must implement it. The CLI, edges and the Kafka listener all make
+ * these calls, so the same rules apply to them.
  */
 import { v1 } from '@barnabas/protocol';
 import type { Access } from '../acls/authorizer.js';

@@ -24,7 +24,7 @@ const HEADER_DELAYS = 4;
 export class GrpcClientStream extends GrpcStream {
   /** The reason why this side aborted the call. grpc-js reports only a cancellation. */
   #failure: BarnabasError | undefined;
-  /** The wait for the headers is shortened, so its expiry is no evidence of a frozen gateway. */
+  /** The header timeout is shortened, so its expiry does not indicate a frozen gateway. */
   #hasShortWait = false;
 
   constructor(
@@ -58,7 +58,7 @@ export class GrpcClientStream extends GrpcStream {
     });
     if (!hasHeartbeats(name)) return;
     call.once('metadata', (headers: Metadata) => this.#onHeaders(headers));
-    // Headers come at once. Behind a proxy another attempt may reach another gateway, so it pays to give up early.
+    // Headers normally arrive immediately. Behind a proxy a retry may reach another gateway, so time out early.
     if (!server.sendsHeartbeats) return;
     this.#hasShortWait = hedging?.isActive === true;
     if (hedging !== undefined && this.#hasShortWait) this.#expectHeartbeats(hedging.delayMs, HEADER_DELAYS, undefined);

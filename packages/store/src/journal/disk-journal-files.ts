@@ -18,7 +18,7 @@ const HAS_DSYNC = process.platform === 'linux';
 const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | (HAS_DSYNC ? constants.O_DSYNC : 0);
 
 const PREALLOCATED_BYTES = 512 * 1024;
-/** Larger appends would use up the zeros at once, which only doubles the bytes written. */
+/** Larger appends would consume the preallocated zeros immediately, which only doubles the bytes written. */
 const MAX_PREALLOCATING_APPEND_BYTES = 64 * 1024;
 
 const writeAt = promisify(write);

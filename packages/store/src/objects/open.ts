@@ -14,7 +14,7 @@ export interface ObjectStoreSettings {
   readonly encryption?: S3Encryption;
   /** May hold static keys under their standard names. Without them, the AWS SDK's credential chain applies. */
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** If given, credentials are looked up in the background at once, instead of with the first request. */
+  /** If set, credentials are looked up in the background right away, instead of with the first request. */
   readonly onMissingCredentials?: (error: unknown) => void;
 }
 

@@ -2,7 +2,7 @@
  * Finds the writes in a value file that has no end frame, reading a small window at a time.
  *
  * After a power loss, data that was not synced may be missing in any pattern. Data that was synced and cannot be read is
- * damage. Each frame records how much of the file was synced when it was written, which tells the two apart.
+ * damage. Each frame records how much of the file was synced when it was written, which distinguishes the two.
  */
 import type { ValueFile } from '../types.js';
 import { END_BYTES, frameAt, headBytesAt, MAGIC_BYTES } from './frames.js';

@@ -64,7 +64,7 @@ export class ValueReader {
   written(number: number): void {
     const open = this.#open.get(number);
     if (open === undefined) return;
-    // Closed at once: most readers are served from memory, and a writer has more descriptors than a reader needs.
+    // Close it now: most readers are served from memory, and a writer has more descriptors than a reader needs.
     this.#open.delete(number);
     open.isLeft = true;
     this.#release(open);

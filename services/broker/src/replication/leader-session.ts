@@ -2,9 +2,9 @@
  * The leader's side of one follower broker's stream: the partitions that it follows, and where their logs diverge.
  * Messages from the follower are passed to the driver. No replica decisions are made here.
  *
- *   served        one partition on the stream
- *   batch-sender  scheduling and flow control (BSE1 to BSE3)
- *   mark-sender   updates of the leader's offsets
+ *   served-partition  one partition on the stream
+ *   batch-sender      scheduling and flow control (BSE1 to BSE3)
+ *   mark-sender       updates of the leader's offsets
  * Protocol: docs/protocols/replication.md, section 3.
  */
 import { InvariantError } from '@barnabas/common';

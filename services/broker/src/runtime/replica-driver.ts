@@ -2,7 +2,7 @@
  * Runs the replica manager against real logs and streams, and is the only entry point to this broker's replicas. It
  * turns calls into events for the core and executes the resulting effects. All decisions are made by the core.
  *
- *   turns                handles one event and its effects at a time; rules TU1 to TU3
+ *   replica-event-loop   handles one event and its effects at a time; rules TU1 to TU3
  *   replica-effects      executes effects, using
  *     replica-appends, replica-logs, replica-timers, partition-listeners
  *   key-lookups          looks up the keys of conditional appends before their turn

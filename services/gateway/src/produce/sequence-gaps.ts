@@ -22,7 +22,7 @@ export class SequenceGaps {
 
   constructor(private readonly time: { readonly clock: Clock; readonly timers: Timers }) {}
 
-  /** Calls `send` at once, and again for as long as it fails with a gap that may close. */
+  /** Calls `send` immediately, and retries while it fails with a gap that may still close. */
   append<T>(partition: string, deadlineMs: number, send: () => Promise<T>): Promise<T> {
     const result = this.#append(this.#latest.get(partition), deadlineMs, send);
     const isWritten = result.then(

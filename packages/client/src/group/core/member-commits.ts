@@ -155,7 +155,7 @@ export class MemberCommits<P extends Committable> {
     for (const { callbacks } of inFlight?.wanted ?? []) for (const notify of callbacks) notify(error, false);
   }
 
-  /** Stops waiting because the member is leaving. Requesters are told that the outcome is unknown. */
+  /** Stops waiting because the member is leaving. Requesters are notified that the outcome is unknown. */
   abandon(error: BarnabasError): void {
     this.forgetOnItsWay(error);
     for (const partition of [...this.#wanted.keys()]) this.forget(partition, error);

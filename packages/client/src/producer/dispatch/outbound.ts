@@ -70,8 +70,8 @@ export function isFailure(outcome: AppendResult | BarnabasError): outcome is Bar
 }
 
 /**
- * Errors that persist until someone intervenes, and the number of consecutive ones after which a waiting client is
- * told.
+ * Errors that persist until an operator intervenes, each with the number of consecutive occurrences after which it is
+ * reported to a waiting client.
  */
 const MAX_CONSECUTIVE_ERRORS: ReadonlyMap<ErrorName, number> = new Map([
   // This leaves time to elect another leader, if one is available.
