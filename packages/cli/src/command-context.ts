@@ -9,21 +9,21 @@ export interface WithClientOptions {
   readonly bootstrap?: readonly string[];
   /** Time for the command to finish after Ctrl-C, in milliseconds. Default: 1,000. */
   readonly graceMs?: number;
-  /** For each call with its retries. Default: the client's own. */
+  /** The timeout of each call, including retries. Defaults to the client's default. */
   readonly defaultApiTimeoutMs?: number;
 }
 
 export interface CommandContext {
   readonly terminal: Terminal;
   readonly output: ByteOutput;
-  /** Print JSON for machines. */
+  /** Whether to print machine-readable JSON. */
   readonly json: boolean;
   readonly bootstrap: readonly string[];
-  /** Connections to the cluster are TLS. */
+  /** Whether connections to the cluster use TLS. */
   readonly isTls: boolean;
   /** Security settings, under Kafka's client keys. Undefined means plaintext. */
   readonly security: Readonly<Record<string, string>> | undefined;
-  /** Runs `use` with a client and closes the client whatever happens. */
+  /** Runs `use` with a client, and always closes the client afterwards. */
   withClient<T>(use: (client: BarnabasClient) => Promise<T>, options?: WithClientOptions): Promise<T>;
   /** Prints an informational line to standard error. */
   note(text: string): void;

@@ -7,7 +7,7 @@ import type { Command } from 'commander';
 import { KAFKA_TOOLS } from './kafka-tools.js';
 import { bootstrap } from './option-parsers.js';
 
-/** Hidden: help shows --bootstrap and --profile. */
+/** These options are hidden. The help shows --bootstrap and --profile instead. */
 export function addKafkaOptions(program: Command): void {
   program
     .addOption(new Option('--bootstrap-server <host:port>').argParser(bootstrap).hideHelp())
@@ -15,7 +15,7 @@ export function addKafkaOptions(program: Command): void {
     .on('option:bootstrap-server', (text: string) =>
       program.setOptionValueWithSource('bootstrap', bootstrap(text), 'cli'),
     )
-    // A profile without a slash is a name.
+    // A profile argument without a slash would be treated as a profile name.
     .on('option:command-config', (file: string) =>
       program.setOptionValueWithSource('profile', file.includes('/') ? file : `./${file}`, 'cli'),
     );

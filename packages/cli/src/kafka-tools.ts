@@ -5,9 +5,9 @@
 export interface KafkaTool {
   /** Without `.sh`. */
   readonly name: string;
-  /** The command, or undefined where no command is needed. */
+  /** The equivalent command, or undefined if none is needed. */
   readonly command?: string;
-  /** How the usual calls are written here, or what to use instead. */
+  /** The Barnabas form of the tool's common invocations, or what to use instead. */
   readonly meaning: string;
 }
 

@@ -29,7 +29,7 @@ const CLOSE_MS = 10_000;
 
 export interface MainDependencies {
   readonly terminal?: Terminal;
-  /** Makes clients; the real one by default. */
+  /** The client factory. Defaults to the real client. */
   readonly connect?: Connect;
 }
 
@@ -70,7 +70,7 @@ async function runMain(argv: readonly string[], terminal: Terminal, connect: Con
           }),
         );
         const context = createContext(terminal, output, { json: globals.json === true, target }, connect);
-        // The definition of a command and its action agree on the options by name; commander knows no types.
+        // A command's definition and its action share options by name only, because commander's options are untyped.
         const action = (await load()) as Action<unknown>;
         exitCode = (await action(context, command.args, globals)) ?? EXIT_OK;
       },
@@ -99,7 +99,7 @@ interface ReportParts {
 }
 
 function report(error: unknown, { program, target, writeError, terminal }: ReportParts): number {
-  // Commander has written its message itself; help and version are no failures.
+  // Commander has already printed its message. Help and version output are not failures.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT_OK : EXIT_USAGE;
   const { json } = program.opts<GlobalOptions>();
   const explanation = explain(error, () => target?.().bootstrap.join(',') ?? '');
@@ -122,7 +122,7 @@ async function flush(output: ByteOutput, exitCode: number, writeError: (text: st
   }
 }
 
-/** Computed when it is first asked for. */
+/** Computes the value on first use. */
 function lazily<T>(make: () => T): () => T {
   let made: { readonly value: T } | undefined;
   return () => (made ??= { value: make() }).value;
@@ -159,7 +159,7 @@ function createContext(
       const environment = warningEnvironment((line) => note(`${paint('yellow', 'warning:')} ${line}`));
       const { clientId, security } = target();
       const client = make({ bootstrap, clientId, security, environment, ...more });
-      // A client with timers of ours lets the process end between two connections.
+      // Keep the process alive, because the client's own timers do not do so between connections.
       const hold = setInterval(() => undefined, HOLD_MS);
       try {
         return await orInterrupted(use(client), graceMs);

@@ -4,7 +4,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { typedValue } from '@barnabas/common/text';
 
-/** A whole number within limits. */
+/** Parses an integer within a range. */
 export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER) {
   return (text: string): number => {
     const value = /^-?\d+$/.test(text) ? Number(text) : Number.NaN;
@@ -28,7 +28,7 @@ export function groupName(text: string): string {
 
 export const port = wholeNumber(0, 65_535);
 
-/** node.id, kept as text: arguments of commands are texts. */
+/** Validates a node.id and keeps it as a string, because command arguments are strings. */
 export function nodeId(text: string): string {
   return String(wholeNumber(0, 2 ** 31 - 1)(text));
 }
@@ -36,24 +36,24 @@ export function nodeId(text: string): string {
 /** The same for a partition. */
 export const partitionNumber = nodeId;
 
-/** Gathers whole numbers of an option that may be given several times. */
+/** Collects the integer values of a repeatable option. */
 export function gatherNumbers(text: string, before: readonly number[] | undefined): readonly number[] {
   return [...(before ?? []), wholeNumber(0, 2 ** 31 - 1)(text)];
 }
 
-/** Gathers the values of an option that may be given several times. */
+/** Collects the values of a repeatable option. */
 export function gather(text: string, before: readonly string[] | undefined): readonly string[] {
   return [...(before ?? []), text];
 }
 
-/** Lets an option that takes a list be given several times: each adds to it. */
+/** Makes a list option repeatable. Each occurrence appends to the list. */
 export function repeatable<T>(
   parse: (text: string) => readonly T[],
 ): (text: string, before: readonly T[] | undefined) => readonly T[] {
   return (text, before = []) => [...new Set([...before, ...parse(text)])];
 }
 
-/** `1,2,3`, every one once. */
+/** `1,2,3`, without duplicates. */
 export function brokerIds(text: string): readonly number[] {
   const ids = text.split(',').map((part) => (/^\d{1,10}$/.test(part.trim()) ? Number(part) : Number.NaN));
   if (ids.some((id) => !(id < 2 ** 31)) || new Set(ids).size < ids.length) {
@@ -76,14 +76,14 @@ export function columnNames(text: string): readonly string[] {
   throw new InvalidArgumentError('Must be a comma-separated list of column names.');
 }
 
-/** One character; `\t` and `tab` are a tab. */
+/** A single character. `\t` and `tab` both mean a tab. */
 export function delimiter(text: string): string {
   if (text === '\\t' || text === 'tab') return '\t';
   if (/^[^"\r\n]$/u.test(text)) return text;
   throw new InvalidArgumentError('Must be one character other than a quote, or \\t.');
 }
 
-/** Of commands that print records. */
+/** An option of the commands that print records. */
 export const csvColumns = () =>
   new Option(
     '--columns <names>',
@@ -97,7 +97,7 @@ export function partitionList(text: string): readonly number[] {
   throw new InvalidArgumentError('Must be a comma-separated list of partition numbers (0 or greater).');
 }
 
-/** Kafka's form: partitions with commas between them, each with its brokers and colons between those: `1:2,2:3`. */
+/** Kafka's syntax, `1:2,2:3`: commas separate partitions, and colons separate the brokers of a partition. */
 export function replicaAssignment(text: string): readonly (readonly number[])[] {
   try {
     return text.split(',').map((part) => brokerIds(part.replaceAll(':', ',')));
@@ -106,7 +106,7 @@ export function replicaAssignment(text: string): readonly (readonly number[])[] 
   }
 }
 
-/** `key=value`, gathered; the last of a key wins. */
+/** Collects `key=value` pairs. The last value of a repeated key wins. */
 export function keyValue(
   text: string,
   before: Readonly<Record<string, string>> | undefined,
@@ -143,7 +143,10 @@ export function takesBoth<T = Readonly<Record<string, string>>>(
     .on(`option:${other}`, (text: string) => addTo(command, shown, parse, text));
 }
 
-/** The same where --config names a file: a value as in key=value is for --set. Called once the command has its options. */
+/**
+ * Like `takesBoth`, for commands whose --config takes a file: a key=value argument is passed to --set. Call it after
+ * adding the command's options.
+ */
 export function takesBothAndFile<T>(command: Command, parse: (text: string, before: T | undefined) => T): Command {
   let file: string | undefined;
   return command.on('option:config', (text: string) => {
@@ -159,7 +162,7 @@ function addTo<T>(command: Command, name: string, parse: (text: string, before: 
   command.setOptionValueWithSource(name, parse(text, command.getOptionValue(name) as T | undefined), 'cli');
 }
 
-/** Kafka's form of several values: `key=value,key=[value,value]`, gathered; the last of a key wins. */
+/** Collects pairs in Kafka's syntax, `key=value,key=[value,value]`. The last value of a repeated key wins. */
 export function configList(
   text: string,
   before: Readonly<Record<string, string>> | undefined,
@@ -176,7 +179,7 @@ export function configList(
   };
 }
 
-/** `key=value` of a record's headers, gathered. */
+/** Collects record headers given as `key=value`. */
 export function gatherHeaders(
   text: string,
   before: readonly { readonly key: string; readonly value: Buffer }[] | undefined,
@@ -201,7 +204,7 @@ export function acks(text: string): 'all' | 1 | 0 {
   }
 }
 
-/** KIP-853's form: `1@host:port:directoryId,2@…`. */
+/** The syntax of KIP-853: `1@host:port:directoryId,2@…`. */
 export function initialControllers(
   text: string,
 ): readonly { readonly id: number; readonly endpoint: string; readonly directoryId: string }[] {
@@ -223,13 +226,13 @@ export function initialControllers(
   );
 }
 
-/** A UUID in base64url, as `barnabas storage random-uuid` makes them. */
+/** A UUID in base64url, as generated by `barnabas storage random-uuid`. */
 export function uuid(text: string): string {
   if (/^[A-Za-z0-9_-]{1,64}$/.test(text)) return text;
   throw new InvalidArgumentError('Must be an id generated by "barnabas storage random-uuid".');
 }
 
-/** One address or several with commas between them: `host:port`. */
+/** A comma-separated list of `host:port` addresses. */
 export function bootstrap(text: string): readonly string[] {
   const addresses = text.split(',').map((part) => part.trim());
   const legal = /^(\[[0-9A-Fa-f:.%]+\]|[A-Za-z0-9._-]+):\d{1,5}$/;
@@ -245,7 +248,7 @@ export function bootstrap(text: string): readonly string[] {
 export const yes = () =>
   new Option('-y, --yes', 'do it without a question, which only a person at a terminal is asked');
 
-/** Of commands that read or write a node's files. */
+/** An option of the commands that read or write a node's files. */
 export const encryptionKeys = () =>
   new Option('--encryption-keys <file>', 'keys of files that are encrypted (encryption.keys.location of the node)').env(
     'BARNABAS_ENCRYPTION_KEYS_LOCATION',

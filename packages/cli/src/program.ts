@@ -139,7 +139,7 @@ function withSubcommands(command: Command): Command[] {
   return [command, ...command.commands.flatMap(withSubcommands)];
 }
 
-/** One line: commander's text with its suggestion, and where to read on. */
+/** Formats commander's message, its suggestion and a pointer to the help as one line. */
 function usageLine(text: string, command: Command, json: boolean): string {
   const problem = text
     .trim()

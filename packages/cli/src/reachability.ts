@@ -13,7 +13,7 @@ const ANSWER_TIMEOUT_MS = 10_000;
 /** The code for a server that is listening but is not a Barnabas node. */
 const NO_NODE = 'no node';
 
-/** Throws unless a node answers at one of the addresses; with TLS, unless anything listens there. */
+/** Throws unless a node responds at one of the addresses. With TLS, checks only that something is listening. */
 export async function mustAnswer(bootstrap: readonly string[], isTls = false): Promise<void> {
   try {
     await Promise.any(
@@ -30,7 +30,7 @@ export async function mustAnswer(bootstrap: readonly string[], isTls = false): P
 }
 
 export interface NodeAnswer {
-  /** The clock of the node in whole seconds, as ms since 1970; undefined if it has not told. */
+  /** The node's clock in epoch milliseconds, truncated to the second, or undefined if the node did not report it. */
   readonly dateMs: number | undefined;
 }
 
@@ -51,7 +51,7 @@ export function askNode(address: string): Promise<NodeAnswer> {
           resolve({ dateMs: Number.isNaN(dateMs) ? undefined : dateMs });
         });
         request.on('error', reject);
-        // An empty message, which is not compressed.
+        // An empty, uncompressed message.
         request.end(Buffer.alloc(5));
       }),
   );
@@ -73,7 +73,7 @@ export function mustListen(address: string): Promise<void> {
   });
 }
 
-/** Runs `use` with a connection on which the other side has spoken HTTP/2, and ends the connection. */
+/** Runs `use` once the peer has responded with HTTP/2, then closes the connection. */
 async function withSession<T>(address: string, use: (session: ClientHttp2Session) => Promise<T>): Promise<T> {
   const session = connect(`http://${address}`);
   let timer: NodeJS.Timeout | undefined;

@@ -98,7 +98,7 @@ export const explain: Action<ExplainFlags> = async (context, _, flags) => {
   return allowed ? undefined : 1;
 };
 
-// ---- which rules
+// ---- selecting ACLs
 
 type Resource = readonly [type: string, name: string];
 const CLUSTER: Resource = ['CLUSTER', ''];
@@ -107,7 +107,7 @@ async function rulesInForce(client: BarnabasClient): Promise<readonly v1.AccessR
   return (await call(client, (stub, options) => stub.describeAcls({}, options))).rules;
 }
 
-/** Undefined stands for all resources. */
+/** Undefined means all resources. */
 function resourceNames(flags: ListFlags): readonly (Resource | undefined)[] {
   const { topic = [], group = [], transactionalId = [], cluster } = flags;
   const named: readonly Resource[] = [

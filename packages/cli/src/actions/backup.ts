@@ -103,7 +103,7 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
       await setLink(target, { 'sync.topic.configs.enabled': 'false' });
       await target.incrementalAlterConfigs(changesOf(state));
       await target.alterClientQuotas(state.quotas);
-      // As copies, so that their retention begins with the promotion.
+      // Restore the offsets as mirrored, so that their retention period starts at the promotion.
       for (const { groupId, offsets } of state.groups) {
         const copies = offsets.map((offset) => ({ ...offset, mirrored: true }));
         await target.alterGroupOffsets(groupId, copies);
@@ -179,7 +179,7 @@ async function endsOf(admin: Admin, { name, partitions }: TopicDescription): Pro
   return found.map(({ offset }) => offset);
 }
 
-/** An earlier backup may have been taken without keys, or with others. */
+/** An earlier backup may have been taken without encryption keys, or with different ones. */
 async function encrypted(context: CommandContext, node: BackupNode): Promise<void> {
   const look = async () => ({
     done: 0,

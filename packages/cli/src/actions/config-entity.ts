@@ -14,7 +14,7 @@ export interface EntityFlags {
   readonly clientDefaults?: boolean;
   readonly ipDefaults?: boolean;
   readonly entityType?: readonly string[];
-  /** null: the default. */
+  /** Null selects the default entity. */
   readonly entityNames?: readonly (string | null)[];
 }
 
@@ -26,7 +26,7 @@ export type ConfigEntity =
   | { readonly kind: 'group'; readonly groupId: string }
   /** A broker's log level, or that of all brokers. */
   | { readonly kind: 'logger'; readonly resource: ConfigResource }
-  /** All subscriptions to clients' metrics. */
+  /** All client metrics subscriptions. */
   | { readonly kind: 'subscriptions' }
   | { readonly kind: 'quotas'; readonly filter: ClientQuotaFilter };
 

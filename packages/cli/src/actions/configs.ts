@@ -105,7 +105,7 @@ async function describeEach(context: CommandContext, type: 'topics' | 'brokers',
   return code;
 }
 
-/** Kafka has a level for each class; a node here has one, which its configuration calls log.level. */
+/** Kafka has a log level per class. A Barnabas node has a single level, configured as log.level. */
 const LOGGER = 'root';
 const LEVEL = 'log.level';
 
@@ -254,7 +254,7 @@ async function fileOperations(context: CommandContext, file: string | undefined)
     what: 'the file',
     make: 'Specify a file with one KEY=VALUE line per key.',
   });
-  // As in Java, the last value of a key counts.
+  // As in Java, the last value of a repeated key wins.
   const values = new Map(parseProperties(text).map(({ key, value }) => [key, value]));
   return [...values].map(([key, value]) => ({ key, op: 'set', value }));
 }

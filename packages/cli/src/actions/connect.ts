@@ -75,7 +75,7 @@ const validated = (url: string, name: string, config: NewConnector['config']): P
     name,
   });
 
-/** Workers take any key, as in Kafka Connect: without this note a mistyped key would do nothing unnoticed. */
+/** Workers accept any key, as in Kafka Connect, so without this note a mistyped key would be silently ignored. */
 function noteUnknown(context: CommandContext, config: NewConnector['config'], { configs }: ConfigInfos): void {
   for (const note of unknownKeys(
     Object.keys(config),

@@ -38,7 +38,7 @@ interface ConsumeFlags extends StartFlags, OutputFlags {
   readonly decode?: boolean;
 }
 
-/** After Ctrl-C: a member commits what it has printed, and leaves its group. */
+/** After Ctrl-C, time for a group member to commit what it has printed and leave the group. */
 const GRACE_MS = 5_000;
 
 export const consume: Action<ConsumeFlags> = async (context, args, flags) => {

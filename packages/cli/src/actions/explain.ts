@@ -46,7 +46,7 @@ function lookUp(sections: readonly Section[], name: string): Found {
   return !found.isExact && otherKeyOf(name) !== undefined ? NOTHING : found;
 }
 
-/** Single words are more often parts of names than keys of old brokers. */
+/** Considers only dotted names: a single word is more likely part of a name than a legacy broker key. */
 const otherKeyOf = (name: string) => (name.includes('.') ? (otherNameOf(name) ?? ownMakerAnswer(name)) : undefined);
 
 function print(context: CommandContext, form: Format, found: readonly Found[]): void {

@@ -25,7 +25,7 @@ export const listGroups: Action<ListFlags> = async (context, _args, { state }) =
   else if (groups.length === 0)
     context.note(state === undefined ? 'no groups found' : `no group is ${state.join(' or ')}`);
   else {
-    // Few clusters have groups of another kind.
+    // Show the group type only if needed, since few clusters have groups of other types.
     const kinds = groups.some(({ protocolType }) => protocolType !== '') ? ['assigned-by'] : [];
     const rows = groups.map(({ groupId, state: stands, members, coordinatorId, protocolType }) => [
       ...[groupId, stands, String(members), String(coordinatorId)],

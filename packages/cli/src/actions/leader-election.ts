@@ -74,7 +74,7 @@ async function selectionIn(context: CommandContext, file: string): Promise<reado
   }));
 }
 
-/** Undefined: all partitions of the cluster. */
+/** Returns undefined to select all partitions of the cluster. */
 function selectionOf({ topic, partition, all }: ElectionFlags): readonly TopicSelection[] | undefined {
   if ((topic === undefined) === (all !== true)) {
     throw new UsageError('No partitions specified. Use --topic NAME (optionally with --partition N), or --all.');

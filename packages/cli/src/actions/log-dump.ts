@@ -20,7 +20,7 @@ import { dumpMetadata } from './log-dump-metadata.js';
 
 interface DumpFlags extends KeysFlag {
   readonly records?: boolean;
-  /** Where printing begins. */
+  /** The first offset to print. */
   readonly offset?: number;
   readonly maxBatches?: number;
 }
@@ -208,7 +208,7 @@ function describeBatch(header: BatchHeader): string {
   ].join('  ');
 }
 
-/** One JSON object a line. */
+/** Prints one JSON object per line. */
 class JsonPrinter implements Printer {
   constructor(private readonly context: CommandContext) {}
 

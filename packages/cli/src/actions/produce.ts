@@ -38,12 +38,12 @@ interface ProduceFlags extends ProducerFlags, SchemaFlags, InputFlags {
   readonly expectEndOffset?: number;
 }
 
-/** After Ctrl-C, what was sent has this long to be acknowledged. */
+/** After Ctrl-C, time for the records in flight to be acknowledged. */
 const GRACE_MS = 3_000;
 /** After this long without input, rows that were held back to detect the layout are sent. */
 const PAUSE_MS = 1_000;
 
-/** Options of the producer from the flags of a command. */
+/** Converts a command's flags to producer options. */
 export function producerOptions(flags: ProducerFlags) {
   return {
     acks: flags.acks,
@@ -71,7 +71,7 @@ export const produce: Action<ProduceFlags> = async (context, [topic = ''], flags
       const delivery = new Delivery(producer, conditionOf(flags));
       const isTyped = terminal.stdinIsTerminal === true;
       if (isTyped && terminal.stderrIsTerminal) context.note('each line becomes a record; press Ctrl-D to finish');
-      // The counter would be drawn into what is being typed.
+      // No progress counter for typed input, because it would overwrite what the user is typing.
       const progress = isTyped ? undefined : await startProgress(terminal, () => ({ ...delivery.counts, ...input }));
       const started = performance.now();
       try {
@@ -105,7 +105,7 @@ function conditionOf({ expectLastOffset, expectEndOffset }: ProduceFlags): Appen
   };
 }
 
-/** Reads standard input to its end, the first failure, or the interruption. */
+/** Reads standard input until it ends, a failure occurs, or the command is interrupted. */
 async function readRecords(
   { terminal }: CommandContext,
   lines: RecordSource,
@@ -137,7 +137,7 @@ async function readRecords(
   }
 }
 
-/** The chunks, and undefined for each pause that begins while `isWaiting`. */
+/** Yields the chunks, and undefined for each pause in the input that starts while `isWaiting` is true. */
 async function* withPauses(
   chunks: AsyncIterable<Buffer>,
   isWaiting: () => boolean,

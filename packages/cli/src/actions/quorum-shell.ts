@@ -25,7 +25,7 @@ export const shell: Action<ShellFlags> = async (context, words, flags) => {
   if (stored.problem !== undefined) context.note(`the metadata is incomplete: ${stored.problem}`);
   const tree = new MetadataShell(metadataTree(stored), { json: context.json });
   if (words.length > 0) {
-    // One word may be a whole line, for options of the shell's own commands.
+    // A single argument is parsed as a whole line, so that it can include options for the shell's own commands.
     await print(context, words.length === 1 ? tree.run(words[0] ?? '') : tree.runWords(words));
     return undefined;
   }

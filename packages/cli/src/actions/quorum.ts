@@ -14,7 +14,7 @@ export const describeQuorum: Action<DescribeFlags> = async (context, _args, { st
     context.output.json(quorum);
     return undefined;
   }
-  // Both unless one is asked for.
+  // Show both unless only one is requested.
   const [showStatus, showReplication] = [
     status === true || replication !== true,
     replication === true || status !== true,

@@ -147,7 +147,7 @@ export const list: Action<object> = async (context) => {
   return undefined;
 };
 
-// ---- how far a plan is
+// ---- plan progress
 
 async function report(context: CommandContext, admin: Admin, state: PlanState, flags: WaitFlags): Promise<number> {
   const of = (wanted: Standing) => state.standings.filter((one) => one.state === wanted);

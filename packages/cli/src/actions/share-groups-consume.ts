@@ -37,7 +37,7 @@ export const consumeShareGroup: Action<ConsumeFlags> = async (context, [groupId 
       // A consumer waits for topics to be created. On the command line, a missing topic is probably a typo.
       await client.admin().describeTopics(topics);
       const consumer = new QueueConsumer(client.router, {
-        // Without settings the group keeps those that it has.
+        // No settings are sent, so the group keeps its current ones.
         start: { groupId, topics, maxRecords: Math.min(MAX_RECORDS, maxMessages), settings: undefined },
         topics,
         allowAutoTopicCreation: false,

@@ -78,7 +78,7 @@ async function run(
   }
 }
 
-/** A prompt: statements may go over several lines, and end with a semicolon. */
+/** Runs the interactive prompt. A statement can span several lines, and ends with a semicolon. */
 async function converse(context: CommandContext, client: BarnabasClient, flags: SqlFlags): Promise<number> {
   const { terminal, output } = context;
   const lines = createInterface({ input: terminal.stdin, output: terminal.stdout, prompt: PROMPT, historySize: 1_000 });
@@ -188,7 +188,7 @@ class RowView {
     else this.#show(this.#columns.map(({ name }) => (key[name] === null ? '(gone)' : shown(key[name]))));
   }
 
-  /** A message ends the result before it. */
+  /** Ends the preceding result and prints a message. */
   say(message: string): void {
     this.end();
     if (this.context.json) this.context.output.json({ message });

@@ -23,7 +23,7 @@ interface FormatFlags extends NodeFlags {
   readonly clusterId: string;
   readonly role?: readonly string[];
   readonly standalone?: boolean;
-  /** False: --no-initial-controllers. */
+  /** False for --no-initial-controllers. */
   readonly initialControllers?: readonly Founder[] | false;
   readonly addScram?: readonly string[];
   readonly ignoreFormatted?: boolean;

@@ -14,7 +14,7 @@ import type { Aim, TargetFlags } from './groups-reset.js';
 
 type Kind = 'input' | 'repartition' | 'changelog';
 
-/** Undefined: not an internal topic of the application. */
+/** Returns undefined if the topic is not an internal topic of the application. */
 function internalKind(applicationId: string, topic: string): 'repartition' | 'changelog' | undefined {
   if (!topic.startsWith(`${applicationId}-`)) return undefined;
   if (topic.endsWith('-changelog')) return 'changelog';
@@ -33,9 +33,9 @@ interface TopicRow {
   readonly topic: string;
   readonly kind: Kind;
   readonly partitions: number;
-  /** Offsets between the ends of the logs. */
+  /** The number of offsets between the start and the end of the logs. */
   readonly records: number;
-  /** Records that are not committed yet; null for changelogs, which are read to restore only. */
+  /** The number of records after the committed offsets. Null for changelogs, which are read only to restore state. */
   readonly lag: number | null;
 }
 
@@ -150,7 +150,7 @@ async function membersOf(admin: Admin, applicationId: string): Promise<number> {
   }
 }
 
-/** Throws for a line of another application, or of a topic that --input-topics does not name. */
+/** Throws if a line refers to another application, or to a topic that is not in --input-topics. */
 function aimsOfFile(
   applicationId: string,
   file: readonly FileOffset[],

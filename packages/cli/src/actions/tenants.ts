@@ -23,7 +23,7 @@ interface AlterFlags extends LimitFlags {
   readonly delete?: readonly string[];
 }
 
-/** Names from certificates have commas. */
+/** Not a comma, because principal names from certificates contain commas. */
 const SEPARATOR = ';';
 
 const userName = (text: string): string => text.replace(/^User:/, '');

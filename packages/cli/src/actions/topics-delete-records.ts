@@ -15,7 +15,7 @@ import type { RecordsToDelete } from '../topics/records-file.js';
 
 interface DeleteRecordsFlags extends ConfirmFlags {
   readonly beforeOffset?: number;
-  /** Milliseconds since 1970. */
+  /** Epoch milliseconds. */
   readonly before?: number;
   readonly all?: boolean;
   readonly fromFile?: string;

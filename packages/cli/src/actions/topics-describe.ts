@@ -72,7 +72,7 @@ export const describeTopics: Action<DescribeFlags> = async (context, names, flag
   return undefined;
 };
 
-// ---- which
+// ---- selecting partitions
 
 async function namedTopics(
   admin: Admin,
@@ -149,15 +149,15 @@ async function ownConfigs(
   return new Map(own.filter(([, configs]) => Object.keys(configs).length > 0));
 }
 
-// ---- how far
+// ---- offsets and lag
 
-/** A partition whose leader does not answer in this time is shown without offsets. */
+/** A partition whose leader does not respond within this time is shown without offsets. */
 const LEADERS_TIMEOUT_MS = 5_000;
 
 type Described = PartitionDescription & {
   readonly beginningOffset: number | null;
   readonly endOffset: number | null;
-  /** Of the replica that is furthest behind; null if unknown. */
+  /** The lag of the replica that is furthest behind, or null if unknown. */
   readonly lag: number | null;
   readonly replicaStates: PartitionReplicas['replicas'];
   /** Why the partition is offline, as reported by its leader. */
@@ -198,7 +198,7 @@ async function replicasOf(admin: Admin, topic: TopicDescription): Promise<Readon
   return new Map(told.map((one) => [one.partition, one]));
 }
 
-/** The leader is never behind itself, even where it has not opened its log since it started. */
+/** Ignores the leader, which has no lag even if it has not opened its log since it started. */
 function lagOf(told: PartitionReplicas | undefined): number | null {
   if (told === undefined || told.error !== undefined) return null;
   const lags = told.replicas.filter(({ brokerId }) => brokerId !== told.leader).map(({ lag }) => lag);

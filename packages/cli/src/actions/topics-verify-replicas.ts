@@ -29,7 +29,7 @@ interface Verified extends Pick<Asked, 'topic' | 'partition' | 'leader'> {
   readonly error?: Error;
 }
 
-/** Partitions that are read at the same time. */
+/** The number of partitions that are read concurrently. */
 const AT_ONCE = 4;
 /** Retention may delete records during the comparison, which then restarts for that partition. */
 const ATTEMPTS = 3;

@@ -101,7 +101,7 @@ export const alterTopic: Action<AlterFlags> = async (context, [name = ''], flags
     const admin = client.admin();
     const resource = { type: 'topic', name } as const;
     const assignments = await newAssignments(admin, name, flags);
-    // Both are checked before either is done, so that a command with a mistake changes nothing.
+    // Validate both changes before applying either, so that an invalid command changes nothing.
     if (partitions !== undefined && ops.length > 0) {
       await admin.createPartitions([{ name, totalCount: partitions, ...assignments }], { validateOnly: true });
     }
@@ -153,7 +153,7 @@ export const deleteTopics: Action<DeleteFlags> = async (context, names, { ifExis
   return undefined;
 };
 
-/** `clicks (3 partitions, 1,200 records), orders (…)`; only the name of what cannot be looked at. */
+/** `clicks (3 partitions, 1,200 records), orders (…)`. A topic that cannot be inspected is listed by name only. */
 function withRecords(admin: Admin, names: readonly string[]): Promise<string> {
   const described = names.map(async (name) => {
     const ask = (spec: 'earliest' | 'latest', partitions: readonly { readonly partition: number }[]) =>

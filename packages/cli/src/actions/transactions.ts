@@ -6,7 +6,7 @@ import { partitionsOf } from '../consume/start.js';
 import { UsageError } from '../errors.js';
 
 interface ListFlags {
-  /** Each one or several, with commas between. */
+  /** Each value is one state or a comma-separated list. */
   readonly state?: readonly string[];
   readonly minDurationMs?: number;
   readonly idPattern?: RegExp;

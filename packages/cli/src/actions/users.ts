@@ -46,7 +46,7 @@ async function passwordFrom({ terminal, note }: CommandContext): Promise<string>
   throw new UsageError('No password given: the first line of standard input is empty');
 }
 
-/** A line for each of these users, in their order. */
+/** Reads one line per user, in the given order. */
 export async function passwordsFrom(
   { terminal, note }: CommandContext,
   users: readonly string[],

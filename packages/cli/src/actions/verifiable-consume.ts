@@ -16,7 +16,7 @@ interface ConsumeFlags {
 type Tell = (name: string, facts?: object) => void;
 
 const POLL_MS = 1_000;
-/** After Ctrl-C: the member commits and leaves its group. */
+/** After Ctrl-C, time for the member to commit and leave its group. */
 const GRACE_MS = 10_000;
 
 export const verifiableConsume: Action<ConsumeFlags> = async (context, topics, flags) => {

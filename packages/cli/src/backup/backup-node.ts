@@ -77,7 +77,10 @@ export class BackupNode {
   }
 }
 
-/** Settings of a link that reaches a cluster as this command line does. Secrets are in files, which `forget` removes. */
+/**
+ * Builds the settings of a link that connects to a cluster as this command does. Secrets are stored in files, which
+ * `forget` removes.
+ */
 export function linkSettings(
   bootstrap: readonly string[],
   security: Readonly<Record<string, string>> = {},

@@ -26,7 +26,7 @@ import { parseJson } from '../text/json-file.js';
 
 const FILE = 'backup.json';
 const settings = z.record(z.string(), z.string());
-/** null: the default of all users, client ids or addresses. */
+/** Null selects the default for all users, client ids or addresses. */
 const entityName = z.string().nullable().optional();
 
 const schema = z.object({
@@ -155,7 +155,7 @@ export async function restoreShareGroups(admin: Admin, { shareGroups }: ClusterS
   }
 }
 
-/** What operators have set beside topics and brokers. */
+/** Reads the remaining configuration: quotas, tenants, group settings and client metrics subscriptions. */
 export async function limitsOf(
   admin: Admin,
   groups: ClusterState['groups'],

@@ -4,12 +4,12 @@ import type { Progress } from './progress.js';
 
 export interface ConsumeMeasurement {
   readonly records: number;
-  /** Of keys and values. */
+  /** The total size of keys and values. */
   readonly bytes: number;
   readonly elapsedMs: number;
-  /** From the start to the first record. */
+  /** The time from the start to the first record. */
   readonly firstRecordMs: number;
-  /** The consumer's own, before it was closed. */
+  /** The consumer's metrics, read before it was closed. */
   readonly metrics: ConsumerMetrics;
 }
 

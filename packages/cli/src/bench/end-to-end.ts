@@ -18,7 +18,7 @@ export interface EndToEndMeasurement {
 export interface EndToEndPlan {
   readonly topic: string;
   readonly partitions: readonly number[];
-  /** At least 8: a value begins with its number. */
+  /** At least 8, because each value starts with its sequence number. */
   readonly recordSize: number;
   readonly rate: number;
   readonly seconds: number;
@@ -51,7 +51,10 @@ export async function measureEndToEnd(
   }
 }
 
-/** How many records are due by then: the first one at once, each further one after its share of a second. */
+/**
+ * The number of records due after `elapsedMs`. The first is due immediately, and the rest at intervals of 1/rate
+ * seconds.
+ */
 export function dueBy(elapsedMs: number, rate: number): number {
   return Math.floor((elapsedMs * rate) / 1000) + 1;
 }

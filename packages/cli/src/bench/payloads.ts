@@ -15,7 +15,7 @@ export function randomPayloads(recordSize: number): Payloads {
   return (record) => values[record % DISTINCT_VALUES] ?? EMPTY;
 }
 
-/** One of the values at random for each record, as kafka-producer-perf-test picks them. */
+/** Picks a random value for each record, as kafka-producer-perf-test does. */
 export function anyOf(values: readonly Buffer[], random: () => number = Math.random): Payloads {
   return () => values[Math.floor(random() * values.length)] ?? EMPTY;
 }

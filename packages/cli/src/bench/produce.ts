@@ -23,7 +23,7 @@ export interface ProducePlan {
   readonly warmupRecords?: number;
   /** Maximum records per second. */
   readonly rate: number | undefined;
-  /** Commit what was sent whenever this time has passed; undefined: the producer has no transactions. */
+  /** The interval between transaction commits, or undefined for a non-transactional producer. */
   readonly transactionMs?: number | undefined;
   readonly stop: AbortSignal;
   /** Counts all records sent, including the warm-up. */

@@ -10,7 +10,7 @@ export class Progress {
     this.#bytes += bytes;
   }
 
-  /** What was added since the last call, in this time. */
+  /** Formats the progress since the previous call, which was `elapsedMs` ago. */
   take(elapsedMs: number): string {
     const perSecond = (amount: number) => Math.round((amount * 1000) / Math.max(elapsedMs, 1));
     const records = [this.#records, perSecond(this.#records)].map((number) => number.toLocaleString('en-GB'));

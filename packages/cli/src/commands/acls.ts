@@ -13,7 +13,7 @@ function principal(text: string): string {
 
 const gatherPrincipals = (text: string, before: readonly string[] | undefined) => gather(principal(text), before);
 
-/** Adds the options that name what a rule is about. */
+/** Adds the options that specify an ACL's resource. */
 function aboutResource(command: Command): Command {
   return command
     .option('--topic <name>', 'a topic, or * for all')
@@ -22,7 +22,7 @@ function aboutResource(command: Command): Command {
     .option('--cluster', 'the cluster itself');
 }
 
-/** As kafka-acls takes them: each may be given several times. */
+/** Adds repeatable resource options, as in kafka-acls. */
 function aboutResources(command: Command): Command {
   return command
     .option('--topic <name>', 'a topic, or * for all', gather)

@@ -17,7 +17,7 @@ export function addApplyCommands(program: Command, run: Run): void {
     .action(run(async () => (await actions()).diff));
 }
 
-/** For documents of the kind Connector. */
+/** The option that Connector documents need. */
 export function connectUrl(): Option {
   return new Option('--connect-url <url>', 'REST URL of a Connect worker, for connectors')
     .env('BARNABAS_CONNECT_URL')

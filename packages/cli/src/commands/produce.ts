@@ -6,7 +6,7 @@ import type { Run } from './run.js';
 
 export const COMPRESSION_CHOICES = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const;
 
-/** Options of everything that produces. */
+/** Adds the options shared by all commands that produce records. */
 export function addProducerOptions(command: Command): Command {
   return command
     .option('--acks <all|1|0>', 'acknowledgements to wait for', acks, 'all' as const)

@@ -5,7 +5,7 @@ import { momentFlag } from '../consume/start.js';
 import { gather, replicaAssignment, setting, takesBoth, uuid, wholeNumber, yes } from '../option-parsers.js';
 import type { Run } from './run.js';
 
-/** -1 and so on, as Kafka numbers them. */
+/** Ordered as Kafka numbers them: -1, -2 and so on. */
 const NAMED_TIMES = [
   ...['latest', 'earliest', 'max-timestamp'],
   ...['earliest-local', 'latest-tiered', 'earliest-pending-upload'],

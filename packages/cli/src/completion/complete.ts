@@ -88,7 +88,7 @@ const WANTED: Readonly<Record<string, Wanted>> = {
   'data-dir': 'files',
 };
 
-/** By the name of an option or argument; `name` and `config` are what their command is about. */
+/** Selects the completion source by option or argument name. For `name` and `config`, it depends on the command. */
 function wantedOf(name: string, command: Command): Wanted | undefined {
   if (command.name() === 'explain') return 'explained';
   const group = command.parent?.name();

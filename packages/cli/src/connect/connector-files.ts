@@ -7,7 +7,7 @@ import { toNewConnector } from '@barnabas/connect/keys';
 import type { NewConnector } from '@barnabas/connect/keys';
 import { UsageError } from '../errors.js';
 
-/** Without values that are null. */
+/** Omits keys whose value is null. */
 export function readKeys(file: string): Readonly<Record<string, string>> {
   const entries = Object.entries(loadYaml(file).values).flatMap(([key, value]) =>
     value === null || value === undefined ? [] : [[key, String(value)] as const],
@@ -15,12 +15,12 @@ export function readKeys(file: string): Readonly<Record<string, string>> {
   return Object.fromEntries(entries);
 }
 
-/** The name is in the file, as `name`; otherwise it is the file's own. */
+/** The connector's name is the `name` key in the file, and defaults to the file name. */
 export function readConnector(file: string): NewConnector {
   const keys = readKeys(file);
   const inner = Object.entries(keys).filter(([key]) => key.startsWith('config.'));
   const others = Object.entries(keys).filter(([key]) => !key.startsWith('config.'));
-  // JSON as POST /connectors takes it: {"name": …, "config": {…}}.
+  // The request body of POST /connectors: {"name": …, "config": {…}}.
   const isRequest = keys['connector.class'] === undefined && inner.length > 0;
   const config = isRequest ? Object.fromEntries(inner.map(([key, value]) => [key.slice(7), value])) : keys;
   if (config['connector.class'] === undefined) throw new UsageError(`${file} has no connector.class`);

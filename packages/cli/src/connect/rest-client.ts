@@ -17,7 +17,7 @@ export class WorkerRefusal extends CliError {
   }
 }
 
-/** The address without USER:PASSWORD@, which fetch does not take and messages must not show. */
+/** Strips USER:PASSWORD@ from the URL, because fetch rejects it and messages must not show it. */
 export function splitCredentials(url: string): { readonly url: string; readonly headers: Record<string, string> } {
   const [, scheme = '', user, rest = ''] = /^(https?:\/\/)([^/]*)@(.*)$/i.exec(url) ?? [];
   if (user === undefined) return { url, headers: {} };

@@ -2,15 +2,18 @@
 import { unknownKey } from '@barnabas/common/config';
 import { WORKER_KEYS } from '@barnabas/connect/keys';
 
-/** Keys below these are those of clients, of the worker's converters, and of groups of topics that are made. */
+/** Prefixes under which any key is accepted: client overrides, the worker's converters, and topic creation groups. */
 const OPEN = /^(topic\.creation|(producer|consumer|admin)\.override|(key|value|header)\.converter)\./;
 
-/** A sentence for each of `given` that is not among the `known` ones. */
+/** Returns a message for each key in `given` that is not in `known`. */
 export function unknownKeys(given: readonly string[], known: readonly string[]): readonly string[] {
   return given.filter((key) => !known.includes(key) && !OPEN.test(key)).map((key) => unknownKey(key, known).text);
 }
 
-/** Keys below these are those of clients, converters, providers, certificates and topics; none is for the worker itself. */
+/**
+ * Prefixes of keys that configure clients, converters, providers, certificates and topics rather than the worker
+ * itself.
+ */
 const OPEN_TO_WORKERS =
   /^((producer|consumer|admin|(key|value|header)\.converter|config\.providers|listeners\.https|(config|offset|status)\.storage|ssl|sasl)\.|security\.protocol$)/;
 
@@ -22,7 +25,9 @@ const NEEDLESS =
 const MISSING =
   /^(access\.control\.|admin\.listeners|response\.http\.|rest\.advertised\.listener$|topic\.tracking\.allow\.reset$)/;
 
-/** A sentence for each key of a worker's file that is unknown, and one for all that are needless. */
+/**
+ * Returns a message for each unknown key in a worker's configuration file, and a single one for all unnecessary keys.
+ */
 export function unknownWorkerKeys(given: readonly string[]): readonly string[] {
   const known = WORKER_KEYS.map(({ name }) => name);
   const needless = given.filter((key) => NEEDLESS.test(key));

@@ -11,7 +11,7 @@ type Keyed = Pick<PrintedRecord, 'key' | 'value'>;
 
 export class DecodedRecords {
   readonly #serde: SchemaSerde;
-  /** null: there is no such schema, so that the record only looks as if it had one. */
+  /** Null if the schema does not exist, in which case the record only appears to have a schema id. */
   readonly #readers = new Map<number, SchemaReader | null>();
 
   constructor(
@@ -22,7 +22,7 @@ export class DecodedRecords {
     this.#serde = new SchemaSerde(client);
   }
 
-  /** Resolves when the schemas of all these are here. */
+  /** Resolves when the schemas of all these records have been fetched. */
   async prepare(topic: string, records: Iterable<Keyed>): Promise<void> {
     if (stateRecordDecoder(topic) !== undefined) return;
     const ids = new Set<number>();
@@ -67,7 +67,7 @@ export class DecodedRecords {
         );
       }
     };
-    // By name: records of batches have getters.
+    // Copy the fields by name, because the records of a batch expose them through getters.
     const { offset, timestamp, headers, deliveryCount } = record;
     const fields = { offset, timestamp, headers, ...(deliveryCount === undefined ? {} : { deliveryCount }) };
     return { ...fields, key: read(record.key), value: read(record.value) };

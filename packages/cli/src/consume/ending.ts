@@ -19,7 +19,7 @@ export class Ending {
     this.postpone();
   }
 
-  /** A record came: the timeout starts again. */
+  /** Restarts the idle timeout when a record arrives. */
   postpone(): void {
     if (this.timeoutMs === undefined) return;
     if (this.#timer === undefined) this.#timer = setTimeout(this.end, this.timeoutMs);

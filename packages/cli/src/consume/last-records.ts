@@ -12,7 +12,7 @@ export interface PlacedRecord extends TopicPartition {
 /** The factor by which the window grows after each read that found too few records. */
 const GROWTH = 8;
 
-/** The last `count` records, oldest first. Leaves the consumer assigned, at the ends. */
+/** Returns the last `count` records, oldest first. Leaves the consumer assigned and positioned at the end offsets. */
 export async function lastRecords(
   consumer: Consumer,
   partitions: readonly TopicPartition[],
@@ -65,7 +65,7 @@ async function readToEnds(
   return found;
 }
 
-/** The newest of all by timestamp, in an order that keeps that of each partition. */
+/** Selects the newest records by timestamp, preserving the order within each partition. */
 export function newest(partitions: readonly (readonly PlacedRecord[])[], count: number): readonly PlacedRecord[] {
   const left = partitions.map((records) => records.length);
   const chosen: PlacedRecord[] = [];

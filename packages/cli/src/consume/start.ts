@@ -18,7 +18,7 @@ export function offsetFlag(text: string): OffsetFlag {
   return text.startsWith('-') ? { beforeEnd: -value } : { offset: value };
 }
 
-/** Milliseconds since 1970. */
+/** Returns epoch milliseconds. */
 export function momentFlag(text: string): number {
   const at = parseMoment(text, Date.now());
   if (at !== undefined) return at;
@@ -29,7 +29,7 @@ export interface PlacedPartition extends TopicPartition {
   readonly hasLeader: boolean;
 }
 
-/** The partitions that arguments name, `topic` or `topic:0,2`, each once; only those in `wanted`, if it is given. */
+/** Resolves `topic` and `topic:0,2` arguments to distinct partitions, restricted to `wanted` if it is given. */
 export async function partitionsOf(
   client: BarnabasClient,
   args: readonly string[],
@@ -70,7 +70,7 @@ export interface StartFlags {
   readonly since?: number;
 }
 
-/** With the position of each partition. */
+/** Adds the start position to each partition. */
 export async function placed(
   consumer: Consumer,
   partitions: readonly TopicPartition[],
@@ -82,7 +82,7 @@ export async function placed(
   return partitions.map(({ topic, partition }) => ({ topic, partition, position }));
 }
 
-/** A position that many offsets before the end of each partition, but not before its start. */
+/** Returns positions a given distance before each partition's end offset, but not before its start offset. */
 async function beforeEnds(
   consumer: Consumer,
   partitions: readonly TopicPartition[],

@@ -3,7 +3,10 @@ import type { Consumer, ConsumerBatch, TopicPartition } from '@barnabas/client';
 
 const LOOK_MS = 50;
 
-/** The batches that are there; of partitions assigned to the consumer. The last offsets may have none: see below. */
+/**
+ * Yields the existing batches of partitions that are assigned to the consumer. The last offsets may have no batch: see
+ * below.
+ */
 export async function* batchesToEnds(
   consumer: Consumer,
   partitions: readonly TopicPartition[],

@@ -9,13 +9,13 @@ import type { PlacedPartition } from './start.js';
 
 export interface WholeRead {
   readonly isolationLevel: 'read_uncommitted' | 'read_committed';
-  /** Milliseconds since 1970; undefined: everything. */
+  /** Epoch milliseconds, or undefined to read everything. */
   readonly since: number | undefined;
-  /** The words beside the bar. */
+  /** The text shown next to the progress bar. */
   readonly progress: () => string;
 }
 
-/** Calls `take` for each batch, until it returns true. Returns how many records there were. */
+/** Calls `take` for each batch until it returns true. Returns the number of records. */
 export async function readWhole(
   context: CommandContext,
   client: BarnabasClient,
@@ -63,7 +63,7 @@ async function distance(consumer: Consumer, partitions: readonly TopicPartition[
   }, 0);
 }
 
-/** One that is being looked up counts from the beginning: only the bar is a little off. */
+/** Returns 0 while the position is still being looked up, which only makes the progress bar slightly inaccurate. */
 function positionOf(consumer: Consumer, partition: TopicPartition): number {
   try {
     return consumer.position(partition);

@@ -10,7 +10,7 @@ interface Validated {
   readonly configs: readonly { readonly value: { readonly errors: readonly string[] } }[];
 }
 
-/** `url` of any worker. */
+/** `url` can be that of any worker. */
 export function connectorsAt(url: string): Connectors {
   return {
     async get(name) {

@@ -1,7 +1,7 @@
 /** The data model of the reference: sections of entries, each with its attributes. */
 interface Common {
   readonly name: string;
-  /** Other names that find it, such as an error's number. */
+  /** Other names under which the entry is found, such as an error's numeric code. */
   readonly aliases?: readonly string[];
   readonly meaning: string;
 }
@@ -9,21 +9,21 @@ interface Common {
 export interface KeyEntry extends Common {
   readonly kind: 'key';
   readonly type: string;
-  /** Completes "must be …", where the type alone does not say it. */
+  /** Completes the phrase "must be …" if the type alone does not describe the allowed values. */
   readonly allowed?: string;
-  /** Null: not set. */
+  /** Null if the key has no default. */
   readonly default: string | null;
   readonly required: boolean;
-  /** May be changed while the node runs. */
+  /** Whether the key can be changed while the node is running. */
   readonly dynamic: boolean;
 }
 
 /** An option of one of the libraries. */
 export interface OptionEntry extends Common {
   readonly kind: 'option';
-  /** Empty where the option has none. */
+  /** Empty if the option has no default. */
   readonly default: string;
-  /** What Kafka calls it. */
+  /** The equivalent names in Kafka. */
   readonly kafka: readonly string[];
 }
 
@@ -32,7 +32,7 @@ export interface ErrorEntry extends Common {
   readonly number: number;
   readonly retriable: boolean;
   readonly grpcStatus: string;
-  /** What a client does about it. */
+  /** How a client handles the error. */
   readonly action: string;
 }
 
@@ -40,7 +40,7 @@ export interface MetricEntry extends Common {
   readonly kind: 'metric';
   readonly type: string;
   readonly labels: readonly string[];
-  /** What Kafka calls it. */
+  /** The equivalent names in Kafka. */
   readonly kafka: readonly string[];
 }
 
@@ -49,7 +49,7 @@ export interface KafkaMetricEntry extends Common {
   readonly kind: 'kafka-metric';
 }
 
-/** A command line tool of Kafka's. */
+/** A Kafka command-line tool. */
 export interface KafkaToolEntry extends Common {
   readonly kind: 'kafka-tool';
   /** The equivalent command, if there is one. */
@@ -59,7 +59,7 @@ export interface KafkaToolEntry extends Common {
 export type Entry = KeyEntry | OptionEntry | ErrorEntry | MetricEntry | KafkaMetricEntry | KafkaToolEntry;
 
 export interface Section {
-  /** What it is looked up by: `topic`, `errors`, `FileSourceConnector`. */
+  /** The name used for lookup, such as `topic`, `errors` or `FileSourceConnector`. */
   readonly name: string;
   readonly aliases?: readonly string[];
   readonly chapter: Chapter;

@@ -2,11 +2,11 @@
 import type { Entry, Section } from './entries.js';
 import { namesInJmx, squeezed } from './jmx-names.js';
 
-/** Entries of a section that match. */
+/** The matching entries of a section. */
 export interface Match {
   readonly section: Section;
   readonly entries: readonly Entry[];
-  /** The section itself was asked for. */
+  /** Whether the query names the section itself. */
   readonly isWhole: boolean;
 }
 
@@ -14,13 +14,13 @@ export interface Found {
   /** Whether the names match exactly rather than partially. */
   readonly isExact: boolean;
   readonly matches: readonly Match[];
-  /** Keys whose names end with an exact one: log.retention.ms for retention.ms. */
+  /** Keys whose names end with an exact match, such as log.retention.ms for retention.ms. */
   readonly longer: readonly string[];
 }
 
 export const NOTHING: Found = { isExact: false, matches: [], longer: [] };
 
-/** By whole names; where there are none, by a part of a name; and then by a word of the meaning. */
+/** Matches whole names first, then falls back to partial names, and finally to words in the description. */
 export function find(sections: readonly Section[], asked: string): Found {
   const ofKafka = namesInJmx(asked.trim());
   if (ofKafka.length > 0) return findMetric(sections, ofKafka);
@@ -41,7 +41,7 @@ export function find(sections: readonly Section[], asked: string): Found {
   return { ...NOTHING, matches: some(sections, ({ meaning }) => meaning.toLowerCase().includes(text)) };
 }
 
-/** The first of the names that some metric has. */
+/** Looks up the first of the names that matches a metric. */
 function findMetric(sections: readonly Section[], names: readonly string[]): Found {
   for (const name of names.map(squeezed)) {
     const matches = sections.flatMap((section): Match[] => {

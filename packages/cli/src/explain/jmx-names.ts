@@ -8,19 +8,19 @@ const OBJECT = /^[\w.-]+:\s*type=([^,:\s]+)(.*)$/s;
 const FIGURE =
   /_(total|count|value|rate|mean|min|max|avg|stddev|\d+thpercentile|(one|five|fifteen)minuterate|meanrate|percent|created)$/;
 
-/** The names in it, the likeliest first; none where the text is no such name. */
+/** Extracts candidate metric names, most likely first. Returns none if the text is not a JMX or exporter name. */
 export function namesInJmx(text: string): readonly string[] {
   const [, type = '', rest = ''] = OBJECT.exec(text) ?? [];
   if (type === '') return namesInSeries(text.toLowerCase());
   const name = /\bname=([^,:\s]+)/.exec(rest)?.[1];
   // An attribute follows the object name: `…,client-id=a:records-lag-max`, or `… Attribute: records-lag-max`.
   const attribute = /[:\s]([\w-]+)\s*$/.exec(rest)?.[1];
-  // Quotas have these types, which are everyday words.
+  // These types belong to quota metrics, and are too generic to search for.
   const meant = /^(?:Produce|Fetch|Request)$/.test(type) ? 'throttle-time' : type;
   return [name, attribute, meant].filter((one) => one !== undefined);
 }
 
-/** Types and names are joined by underscores, and those of both may have some. */
+/** Tries every suffix, because underscores both separate the type from the name and can occur within either. */
 function namesInSeries(series: string): readonly string[] {
   if (!/^kafka_[a-z]+_[a-z]/.test(series)) return [];
   const whole = series.replace(/\{.*$/s, '');
@@ -30,7 +30,7 @@ function namesInSeries(series: string): readonly string[] {
   });
 }
 
-/** Without what exporters leave out: case, hyphens, and PerSec, which rates end with. */
+/** Normalizes a name as exporters do: lowercase, without hyphens, and without the PerSec suffix of rates. */
 export const squeezed = (name: string): string =>
   name
     .toLowerCase()

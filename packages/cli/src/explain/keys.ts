@@ -18,7 +18,7 @@ interface Definition {
   describe(): readonly KeyDescription[];
 }
 
-/** Each with its name, and what has these keys. */
+/** The configuration definitions, each with its name and a description of what its keys apply to. */
 const DEFINITIONS: readonly (readonly [name: string, definition: Definition, about: string])[] = [
   [
     'node',
@@ -79,7 +79,7 @@ export function keySections(): readonly Section[] {
   }));
 }
 
-/** Words that say no more than the type. */
+/** Descriptions of allowed values that only restate the type. */
 const OF_THE_TYPE =
   /^(a text|a text that is not empty|true or false|a comma-separated list, each a text that is not empty)$/;
 

@@ -6,7 +6,7 @@ import { METRICS } from './metric-list.js';
 import { OF_CONNECT } from './connect-metrics.js';
 import type { MetricEntry, Section } from './entries.js';
 
-/** Kafka's names, and what to look at instead. */
+/** Kafka metric names, and what to monitor instead. */
 const DERIVED: readonly (readonly [names: readonly string[], instead: string])[] = [
   ...OF_CONNECT,
   [

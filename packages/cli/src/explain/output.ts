@@ -6,7 +6,7 @@ import type { Found, Match } from './find.js';
 
 type Facts = readonly (readonly [label: string, text: string])[];
 
-/** The same labels for all entries of a kind: they are the columns of its tables. */
+/** All entries of a kind have the same labels, which become the columns of its tables. */
 function factsOf(entry: Entry): Facts {
   const { meaning } = entry;
   switch (entry.kind) {
@@ -52,7 +52,7 @@ function defaultOf({ required, default: text }: KeyEntry): string {
   return text === '' ? 'empty' : (text ?? 'not set');
 }
 
-/** Everything about each entry. */
+/** Formats each entry in full. */
 export function asText({ matches, longer }: Found, columns: number): string {
   const blocks = matches.flatMap(({ section, entries, isWhole }) => [
     ...(isWhole ? [`${section.name}\n  ${wrapped(section.about, columns, '  ')}`] : []),
@@ -83,7 +83,7 @@ function wrapped(text: string, columns: number, indent: string): string {
   return [...lines, line].join(`\n${indent}`);
 }
 
-/** A line for each entry. */
+/** Formats one line per entry. */
 export function asList(matches: readonly Match[], columns: number): string {
   const rows = matches.flatMap(({ section, entries, isWhole }) => [
     ...(isWhole ? [[section.name, section.chapter, section.about]] : []),
@@ -120,7 +120,10 @@ function escaped(text: string): string {
   return parts.map((part, index) => (index % 2 === 0 ? part.replaceAll(/[<*]|(?<!\w)_/g, '\\$&') : part)).join('`');
 }
 
-/** Flat, for machines: each entry with the name of its section. A section of which only the name matches stands for itself. */
+/**
+ * Returns a flat list of entries, each with its section's name. A section that matches only by name is listed as an
+ * item itself.
+ */
 export function asJson(matches: readonly Match[]): readonly object[] {
   return matches.flatMap(({ section: { name, about }, entries }) =>
     entries.length === 0

@@ -14,5 +14,8 @@ export function toolSections(): readonly Section[] {
   return [{ name: 'kafka-tools', chapter: 'Tools', about, entries }];
 }
 
-/** People leave the first word out. A single word more often means keys that have it in their names. */
+/**
+ * Users often omit the `kafka-` prefix. One-word names are excluded, since they more likely refer to keys containing
+ * that word.
+ */
 const SHORT = /^kafka-\w+-/;

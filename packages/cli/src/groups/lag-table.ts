@@ -65,7 +65,7 @@ export function lagTime({ lagMs }: Pick<PartitionLag, 'lagMs'>): string {
   return lagMs === undefined ? NONE : formatDuration(lagMs);
 }
 
-/** `clicks(0,1) orders(3)`, as Kafka's tool has it. */
+/** `clicks(0,1) orders(3)`, as in Kafka's tool. */
 function assignmentOf(partitions: readonly { readonly topic: string; readonly partition: number }[]): string {
   const byTopic = new Map<string, number[]>();
   for (const { topic, partition } of partitions) byTopic.set(topic, [...(byTopic.get(topic) ?? []), partition]);
@@ -75,7 +75,7 @@ function assignmentOf(partitions: readonly { readonly topic: string; readonly pa
 
 export interface GroupTotals {
   readonly lag: number;
-  /** Of the partition that is furthest behind in time. */
+  /** The largest time lag of any partition. */
   readonly lagMs: number;
   /** The number of partitions whose lag in records or time is unknown. */
   readonly unknown: number;

@@ -12,7 +12,7 @@ export type ShareGroupState = (typeof SHARE_STATES)[number];
 export const groupStates = (text: string): readonly GroupState[] => statesIn(text, STATES);
 export const shareGroupStates = (text: string): readonly ShareGroupState[] => statesIn(text, SHARE_STATES);
 
-/** Names in any case, with commas between. */
+/** Parses a comma-separated list of state names, ignoring case. */
 function statesIn<State extends string>(text: string, known: readonly State[]): readonly State[] {
   return text.split(',').map((part) => {
     const state = known.find((one) => one.toLowerCase() === part.trim().toLowerCase());

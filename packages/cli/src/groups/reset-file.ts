@@ -8,7 +8,7 @@ import { CsvError, parseCsv, wholeNumberCell } from '../text/csv.js';
 import type { CsvRow } from '../text/csv.js';
 
 export interface FileOffset {
-  /** Undefined where the line names none. */
+  /** Undefined if the line has no group. */
   readonly groupId: string | undefined;
   readonly topic: string;
   readonly partition: number;
@@ -27,7 +27,7 @@ export function formatOffsets(
     .join('\n');
 }
 
-/** `where` names the file in messages. Throws a CliError and nothing else. */
+/** `where` identifies the file in error messages. Throws only CliError. */
 export function parseOffsets(text: string, where: string): readonly FileOffset[] {
   const offsets = dataOf(rowsOf(text, where)).map(({ row, columns }) => offsetOf(row, columns, where));
   if (offsets.length === 0) throw bad(where, 'it is empty');
@@ -50,7 +50,7 @@ function rowsOf(text: string, where: string): readonly CsvRow[] {
 }
 
 interface Columns {
-  /** -1: there is none. */
+  /** -1 if there is no group column. */
   readonly group: number;
   readonly topic: number;
   readonly partition: number;

@@ -12,13 +12,13 @@ export type Reset =
 export interface PartitionFacts {
   readonly topic: string;
   readonly partition: number;
-  /** Undefined: nothing is committed. */
+  /** Undefined if no offset is committed. */
   readonly committed: number | undefined;
   /** Meaningful only if `needsStart` is true. */
   readonly logStartOffset: number;
   /** Meaningful only if `needsEnd` is true. */
   readonly logEndOffset: number;
-  /** `time`: the first record at or after it; undefined where there is none. */
+  /** For a reset by `time`, the offset of the first record at or after that time, or undefined if there is none. */
   readonly found?: number | undefined;
 }
 

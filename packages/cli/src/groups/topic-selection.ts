@@ -5,7 +5,7 @@ import { CliError } from '../errors.js';
 
 export interface SelectedTopic {
   readonly topic: string;
-  /** Undefined: all of them. */
+  /** Undefined means all partitions. */
   readonly partitions: readonly number[] | undefined;
 }
 
@@ -14,7 +14,7 @@ export interface NamedPartition {
   readonly partition: number;
 }
 
-/** Gathers values of an option that may be given several times. */
+/** Collects the values of a repeatable option. */
 export function gatherTopics(text: string, before: readonly SelectedTopic[] | undefined): readonly SelectedTopic[] {
   const [topic = '', list, ...rest] = text.split(':');
   const numbers = list?.split(',').map((part) => (/^\d{1,10}$/.test(part.trim()) ? Number(part) : Number.NaN));
@@ -25,7 +25,7 @@ export function gatherTopics(text: string, before: readonly SelectedTopic[] | un
   return [...(before ?? []), { topic, partitions: numbers }];
 }
 
-/** Each once. Throws for a topic or a partition that does not exist. */
+/** Returns distinct partitions. Throws if a topic or partition does not exist. */
 export async function partitionsOf(
   admin: Admin,
   selected: readonly SelectedTopic[],

@@ -26,15 +26,15 @@ export interface Finding {
 
 export interface ClusterFacts {
   readonly brokers: readonly BrokerDescription[];
-  /** Undefined: the controllers could not be asked, `quorumError` says why. */
+  /** Undefined if the controllers could not be queried; `quorumError` gives the reason. */
   readonly quorum: QuorumDescription | undefined;
   readonly quorumError: string | undefined;
   readonly topics: readonly TopicDescription[];
-  /** min.insync.replicas of topics; empty if it could not be asked. */
+  /** Each topic's min.insync.replicas. Empty if it could not be queried. */
   readonly minIsr: ReadonlyMap<string, number>;
   /** Partitions that their leaders report as offline. Absent if the leaders could not be queried. */
   readonly offline?: readonly OfflinePartition[];
-  /** Background work without progress; absent if the brokers could not be asked. */
+  /** Stalled background work. Absent if the brokers could not be queried. */
   readonly stalled?: readonly (StalledCleanup & { readonly brokerId: number })[];
 }
 
@@ -130,7 +130,7 @@ function isOffline({ leader }: PartitionDescription): boolean {
   return leader < 0;
 }
 
-/** Whether the replicas of a partition are all on one machine, while there are more. */
+/** Tests whether all replicas of a partition are on one machine although the cluster has several. */
 function sharesMachine(brokers: readonly BrokerDescription[]): (partition: PartitionDescription) => boolean {
   const machines = new Map(brokers.map((broker) => [broker.id, machineOf(broker)]));
   const hasOthers = new Set(machines.values()).size > 1;

@@ -17,7 +17,7 @@ export interface NodePlace {
 }
 
 export interface ReachedNode extends NodePlace {
-  /** Why it cannot be reached from here; undefined if it can. */
+  /** Why the node is unreachable from this machine, or undefined if it is reachable. */
   readonly problem: 'name' | 'connection' | undefined;
   /** A system error code. */
   readonly code: string | undefined;
@@ -27,7 +27,7 @@ export interface ReachedNode extends NodePlace {
   readonly clockMs: readonly [from: number, to: number] | undefined;
 }
 
-/** With TLS the node shows its certificate, and is not asked for its clock. */
+/** With TLS, fetches the node's certificate instead of reading its clock. */
 export async function reach(place: NodePlace, isTls = false): Promise<ReachedNode> {
   const host = place.address.slice(0, place.address.lastIndexOf(':')).replace(/^\[(.*)\]$/, '$1');
   const failed = (problem: 'name' | 'connection', error: unknown): ReachedNode => {
@@ -80,9 +80,9 @@ export function judgeReach(nodes: readonly ReachedNode[]): readonly Finding[] {
 }
 
 export interface MachineFacts {
-  /** Of the data directory, or the directory in which it would be made. */
+  /** The disk of the data directory, or of the directory in which it would be created. */
   readonly disk: { readonly directory: string; readonly freeBytes: number; readonly totalBytes: number } | undefined;
-  /** The limit of open files of a process; undefined if the system does not tell. */
+  /** The per-process limit on open files, or undefined if the system does not report it. */
   readonly openFiles: number | undefined;
 }
 
@@ -111,7 +111,7 @@ function openFilesLimit(): number | undefined {
 
 const LEAST_FREE_BYTES = 1_000_000_000;
 const LEAST_FREE_PART = 0.1;
-/** A partition has some ten files open, and each client a connection. */
+/** Each partition keeps about ten files open, and each client needs a connection. */
 const LEAST_OPEN_FILES = 10_000;
 
 export function judgeMachine({ disk, openFiles }: MachineFacts): readonly Finding[] {

@@ -7,7 +7,7 @@ import { stringifyJson } from '@barnabas/protocol';
 import { UsageError } from '../errors.js';
 import { patternOf, splitWords } from './words.js';
 
-/** A node, and the names that lead to it. */
+/** A tree node and its path. */
 interface Place {
   readonly names: readonly string[];
   readonly node: MetadataNode;
@@ -20,7 +20,7 @@ interface Command {
 }
 
 export interface ShellOptions {
-  /** Values and names as JSON, one a line. */
+  /** Prints values and names as JSON, one per line. */
   readonly json?: boolean;
 }
 
@@ -41,7 +41,7 @@ export class MetadataShell {
     return this.#isOver;
   }
 
-  /** What a line prints. Throws a UsageError that says what is wrong with it. */
+  /** Runs a line and returns its output. Throws a UsageError if the line is invalid. */
   run(line: string): Iterable<string> {
     return this.runWords(splitWords(line));
   }
@@ -53,7 +53,7 @@ export class MetadataShell {
     return command.run(words);
   }
 
-  /** What the last word of a line may go on with, and that word, as readline wants it. */
+  /** Returns the completions of the line's last word, and that word, in the form that readline expects. */
   complete(line: string): [string[], string] {
     const word = /\S*$/.exec(line)?.[0] ?? '';
     if (!line.trimStart().includes(' ')) return [startingWith(word, this.#commands.keys(), ' '), word];
@@ -150,7 +150,7 @@ export class MetadataShell {
     return [];
   }
 
-  /** All that the paths name; without one, where we are. */
+  /** Resolves the paths to all matching nodes. Without a path, returns the working directory. */
   #places(paths: readonly string[]): readonly Place[] {
     return (paths.length === 0 ? ['.'] : paths).flatMap((path) => {
       const found = this.#find(path);
@@ -174,7 +174,7 @@ export class MetadataShell {
     return places;
   }
 
-  /** Of names that are there. */
+  /** Resolves a path that is known to exist. */
   #place(names: readonly string[]): Place {
     let node: MetadataNode = this.root;
     for (const name of names) if (node.kind === 'directory') node = node.children.get(name) ?? node;

@@ -1,14 +1,14 @@
 /** Shell-style word splitting and glob patterns. */
 import { UsageError } from '../errors.js';
 
-/** Words with blanks between; within quotes, blanks belong to a word. */
+/** Splits a line at whitespace, except within quotes. */
 export function splitWords(line: string): readonly string[] {
   if (/["']/.test(line.replaceAll(/"[^"]*"|'[^']*'/g, ''))) throw new UsageError('Unterminated quote');
   const words = [...line.matchAll(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g)].map(([word]) => word);
   return words.map((word) => word.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2'));
 }
 
-/** `*` stands for any characters, `?` for one. */
+/** `*` matches any sequence of characters, and `?` matches one character. */
 export function patternOf(text: string): RegExp {
   const escaped = text.replaceAll(/[.+^${}()|[\]\\]/g, String.raw`\$&`);
   return new RegExp(`^${escaped.replaceAll('*', '.*').replaceAll('?', '.')}$`, 's');

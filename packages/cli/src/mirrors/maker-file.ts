@@ -27,7 +27,7 @@ const EXCLUDED = {
 };
 const PATTERNS = ['topics', 'topics.exclude', 'groups', 'groups.exclude', 'config.properties.exclude'];
 const SAME = ['sync.topic.configs.enabled', 'sync.topic.acls.enabled'];
-/** Of the connection to the source, as links have them. */
+/** Keys for the connection to the source cluster that links also support. */
 const CONNECTION = [
   'bootstrap.servers',
   'security.protocol',
@@ -40,7 +40,7 @@ const CONNECTION = [
 const INTERVAL = /^(?:refresh|sync|emit\.checkpoints)\b.*\.interval\.seconds$/;
 const LEAST_INTERVAL_MS = 100;
 
-/** Throws a UsageError for a file that has no flow to this cluster, or leaves open which one this is. */
+/** Throws a UsageError if the file has no flow to this cluster, or if it is ambiguous which cluster this is. */
 export function planOf(file: Keys, into: string | undefined, set: Keys = {}): MakerPlan {
   const clusters = listOf(file['clusters']);
   if (clusters.length < 2)
@@ -81,7 +81,7 @@ function linkOf(file: Keys, source: string, target: string): Keys {
     flow(`source.cluster.${key}`) ?? file[`${source}.${key}`] ?? (key === 'bootstrap.servers' ? undefined : file[key]);
   const jaas = connection('sasl.jaas.config');
   const settings: Readonly<Record<string, string | undefined>> = {
-    // Its addresses are those of Kafka's protocol.
+    // The file's addresses are Kafka protocol listeners.
     'source.type': 'kafka',
     ...Object.fromEntries(CONNECTION.map((key) => [key, connection(key)])),
     'sasl.username': jaas === undefined ? undefined : loginOf(parseJaas(jaas))?.username,
@@ -137,7 +137,7 @@ function check(name: string, settings: Keys): void {
   }
 }
 
-/** Keys that the links do not have from the file, by what to do instead. */
+/** Lists the keys that were not imported, grouped by the advice that applies to them. */
 function notesOf(file: Keys, clusters: readonly string[], here: string): readonly string[] {
   const taken = new Set(['clusters', 'enabled', ...CONNECTION, ...SAME, ...PATTERNS]);
   const byAnswer = new Map<string, string[]>();

@@ -25,7 +25,7 @@ const OWN: Answers = [
   ],
 ];
 
-/** Those of Kafka Connect and of clients, which mean something else elsewhere. */
+/** Kafka Connect and client keys, which have a different meaning outside MirrorMaker. */
 const COMMON: Answers = [
   [
     /^(tasks\.max|((offset|status|config)\.storage|(key|value|header)\.converter|dedicated\.mode|exactly\.once|worker|task|listeners|rest|plugin|producer|admin)(\..*)?|(admin|consumer\.poll)\.timeout\.ms|use\.defaults\.from|group\.id|client\.id|name|connector\.class|metric.*)$/,
@@ -39,10 +39,10 @@ const COMMON: Answers = [
   [/^sasl\.jaas\.config$/, 'use sasl.username, and set sasl.password.location to a password file on every broker'],
 ];
 
-/** Only for keys that MirrorMaker alone has. */
+/** Covers only keys that are specific to MirrorMaker. */
 export const ownMakerAnswer = (key: string): string | undefined => answerIn(OWN, key);
 
-/** Undefined for what is no key in MirrorMaker's file, as far as is known here. */
+/** Returns undefined if the key is not a known MirrorMaker key. */
 export const makerAnswer = (key: string): string | undefined => ownMakerAnswer(key) ?? answerIn(COMMON, key);
 
 const answerIn = (answers: Answers, key: string): string | undefined => answers.find(([keys]) => keys.test(key))?.[1];

@@ -51,11 +51,11 @@ export class Delivery {
       this.#gathered.push(record);
       return;
     }
-    // One pair of functions for all records, not one for each.
+    // All records share one pair of callbacks, to avoid allocating a pair per record.
     this.producer.send(record).then(this.#onAcknowledged, this.fail);
   }
 
-  /** Appends what has been gathered, all of it or nothing. */
+  /** Appends the buffered records atomically. */
   async append(): Promise<void> {
     if (this.condition === undefined || this.#hasFailed || this.#gathered.length === 0) return;
     try {

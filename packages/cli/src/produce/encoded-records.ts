@@ -18,7 +18,7 @@ export class EncodedRecords {
     private readonly value: SchemaWriter | undefined,
   ) {}
 
-  /** undefined where no schema is asked for. */
+  /** Returns undefined if no schema is requested. */
   static async of(
     client: BarnabasClient,
     { keySchema, valueSchema, message }: SchemaFlags,

@@ -37,12 +37,12 @@ export class RecordLines implements RecordSource {
     }
   }
 
-  /** The number of the line that was read last, from 1. */
+  /** The 1-based number of the last line read. */
   get line(): number {
     return this.#lines.lines;
   }
 
-  /** Calls `take` for each record that ends in this chunk. It may be a promise, which is waited for. */
+  /** Calls `take` for each record that ends in this chunk. If it returns a promise, the promise is awaited. */
   push(chunk: Buffer, take: Take): Promise<void> {
     return this.#give(() => this.#lines.push(chunk), take);
   }
@@ -53,7 +53,7 @@ export class RecordLines implements RecordSource {
     return this.#give(() => this.#lines.end(), take);
   }
 
-  /** What the person should know of how the input was read. */
+  /** Notes for the user about how the input was read. */
   remarks(): readonly string[] {
     const skipped = this.#skipped === 0 ? [] : [`${count(this.#skipped, 'empty line')} skipped`];
     return [...skipped, ...this.#lines.remarks()];

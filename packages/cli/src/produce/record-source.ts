@@ -6,7 +6,7 @@ export type Take = (record: InputRecord, bytes: number) => Promise<void> | undef
 
 /** The methods reject with a CliError that names the line and the remedy. */
 export interface RecordSource {
-  /** The line of the last record, from 1. */
+  /** The 1-based line number of the last record. */
   readonly line: number;
   /** Rows that were reported and skipped. */
   readonly badRows: number;

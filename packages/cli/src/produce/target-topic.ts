@@ -13,11 +13,11 @@ import { count } from '../text/quantities.js';
 const TIMEOUT_MS = 3_000;
 /** How long to wait for the metadata of a topic that is known to exist. */
 const EXISTING_TIMEOUT_MS = 30_000;
-/** A larger number in the input is taken for a mistake. */
+/** A larger partition number in the input is treated as a mistake. */
 const MOST_PARTITIONS = 1_000;
 
 export class TargetTopic {
-  /** 0 until they are known. */
+  /** 0 until the partition count is known. */
   partitions = 0;
   #isNew = false;
 
@@ -27,12 +27,14 @@ export class TargetTopic {
     private readonly note: (text: string) => void,
   ) {}
 
-  /** Whether the topic can get the partition. */
+  /** Whether the topic can be expanded to include the partition. */
   mayGrowTo(partition: number): boolean {
     return this.#isNew && partition < MOST_PARTITIONS;
   }
 
-  /** Finds or makes it. UNKNOWN_TOPIC_OR_PARTITION where there is none, and the cluster makes none. */
+  /**
+   * Finds or creates the topic. Rejects with UNKNOWN_TOPIC_OR_PARTITION if it does not exist and is not auto-created.
+   */
   async open(): Promise<void> {
     const admin = this.client.admin();
     let timeoutMs = TIMEOUT_MS;

@@ -18,15 +18,15 @@ export interface Profile {
   readonly settings: Readonly<Record<string, string>>;
 }
 
-/** What a command takes from a profile. */
+/** The connection settings that a command reads from a profile. */
 export interface ProfileConnection {
   readonly bootstrap: readonly string[] | undefined;
   readonly clientId: string | undefined;
-  /** TLS and credentials, under the keys of Kafka's clients; undefined if the profile says nothing of them. */
+  /** TLS settings and credentials under Kafka's client keys, or undefined if the profile has none. */
   readonly security: Readonly<Record<string, string>> | undefined;
 }
 
-/** The profile that is used where none is named. */
+/** The profile that is used if none is specified. */
 export const DEFAULT_PROFILE = 'default';
 const EXTENSIONS = ['.yaml', '.yml', '.properties'] as const;
 const KNOWN_KEYS = ['bootstrap.servers', 'client.id'];
@@ -42,7 +42,7 @@ export function profileDirectories(environment: Variables): readonly string[] {
     .map((root) => path.join(root, 'barnabas', 'profiles'));
 }
 
-/** Each name once, where it is found first. */
+/** Lists each name once, from the first directory that contains it. */
 export function listProfiles(environment: Variables): readonly Pick<Profile, 'name' | 'file'>[] {
   const found = new Map<string, string>();
   for (const directory of profileDirectories(environment)) {
@@ -55,13 +55,13 @@ export function listProfiles(environment: Variables): readonly Pick<Profile, 'na
   return [...found].map(([name, file]) => ({ name, file })).sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-/** Loaded when a profile is read: most commands need none, and it takes long. */
+/** The YAML parser is loaded lazily, because it is slow to load and most commands do not need it. */
 function loadYaml(file: string): ConfigLayer {
   return (require('@barnabas/common/node') as typeof CommonNode).loadYaml(file);
 }
 
 export function readProfile(name: string, environment: Variables): Profile {
-  // A name with a slash is a file, such as the client.properties of Kafka's tools.
+  // A name that contains a slash is a file path, such as the client.properties of Kafka's tools.
   const asFile = name.includes('/') ? { name, file: path.resolve(name) } : undefined;
   const found = asFile ?? listProfiles(environment).find((profile) => profile.name === name);
   if (found === undefined) {
@@ -90,7 +90,7 @@ export function connectionOf({ name, file, settings }: Profile): ProfileConnecti
     return {
       bootstrap: servers === undefined ? undefined : bootstrap(servers),
       clientId: settings['client.id'],
-      // The client checks them, and names what it does not take.
+      // The client validates these settings and reports any that it does not support.
       security: Object.keys(security).length === 0 ? undefined : security,
     };
   } catch {
@@ -143,7 +143,7 @@ function isName(name: string): boolean {
 
 const SECRET = /password|secret|token|credential|jaas|private|\.key$/i;
 
-/** The settings as they may be shown. */
+/** The settings in a form that is safe to display. */
 export function withoutSecrets(settings: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(settings).map(([key, value]) => [key, SECRET.test(key) ? '(hidden)' : value]),

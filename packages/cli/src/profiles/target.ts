@@ -3,7 +3,7 @@ import { DEFAULT_PROFILE, connectionOf, listProfiles, readProfile } from './prof
 
 export interface TargetParts {
   readonly bootstrap: readonly string[];
-  /** Where commander has it from: `cli`, `env` or `default`. */
+  /** The source of the value according to commander: `cli`, `env` or `default`. */
   readonly bootstrapSource: string | undefined;
   /** --profile */
   readonly profile: string | undefined;
@@ -16,14 +16,17 @@ export interface Target {
   readonly security: Readonly<Record<string, string>> | undefined;
 }
 
-/** Whether connections to it are TLS. */
+/** Whether connections to the target use TLS. */
 export function isTls({ security }: Target): boolean {
   return security?.['security.protocol']?.toUpperCase().endsWith('SSL') ?? false;
 }
 
 const CLIENT_ID = 'barnabas-cli';
 
-/** --bootstrap, then --profile, BARNABAS_BOOTSTRAP, BARNABAS_PROFILE, the profile `default`, and 127.0.0.1:7600. */
+/**
+ * In order of precedence: --bootstrap, --profile, BARNABAS_BOOTSTRAP, BARNABAS_PROFILE, the profile `default`, and
+ * 127.0.0.1:7600.
+ */
 export function targetOf({ bootstrap, bootstrapSource, profile, environment }: TargetParts): Target {
   const named = profile ?? (environment['BARNABAS_PROFILE'] || undefined);
   const isThere = () => listProfiles(environment).some(({ name }) => name === DEFAULT_PROFILE);

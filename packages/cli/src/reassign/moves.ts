@@ -12,7 +12,7 @@ import { throttlesFor, withoutThrottles } from './throttles.js';
 import type { Move } from './throttles.js';
 
 export interface BeginOptions {
-  /** Bytes a second that each broker may copy. */
+  /** The maximum bytes per second that each broker may copy. */
   readonly throttle?: number | undefined;
   /** Allows the plan to run alongside other reassignments. */
   readonly additional?: boolean;
@@ -75,7 +75,7 @@ function besides(plan: readonly PartitionReplicas[], ongoing: readonly OngoingRe
     }));
 }
 
-// ---- how far a plan is
+// ---- plan progress
 
 export type Standing = 'complete' | 'under way' | 'not begun' | 'no such partition';
 
@@ -116,16 +116,16 @@ export async function unthrottle(admin: Admin, plan: readonly { readonly topic: 
     await admin.incrementalAlterConfigs(withoutThrottles(topics, brokers));
   } catch (error) {
     const failures = error instanceof PartialFailureError ? (error.results as readonly unknown[]) : [error];
-    // A topic that is gone has no throttle, nor has a cluster that does not know the keys.
+    // There is no throttle to remove from a deleted topic, or from a cluster that does not support these keys.
     const isHarmless = (one: unknown) =>
       !(one instanceof Error) || hasCode(one, 'UNKNOWN_TOPIC_OR_PARTITION') || hasCode(one, 'INVALID_CONFIG');
     if (!failures.every(isHarmless)) throw error;
   }
 }
 
-// ---- where replicas are
+// ---- replica placement
 
-/** By name; partitions that do not exist are left out. */
+/** Indexed by partition name. Partitions that do not exist are omitted. */
 async function currentPlaces(admin: Admin, plan: readonly PartitionReplicas[]): Promise<ReadonlyMap<string, Place>> {
   const names = new Set(plan.map(({ topic }) => topic));
   const topics = (await admin.listTopics({ internal: true })).filter(({ name }) => names.has(name));
@@ -135,8 +135,8 @@ async function currentPlaces(admin: Admin, plan: readonly PartitionReplicas[]): 
 export interface Place extends PartitionReplicas {
   readonly isMoving: boolean;
   /**
-   * Those of the replicas that no move has added: where the data comes from. Throttles compare with these: with
-   * all replicas a plan under way would add none, and its rate could not be changed.
+   * The replicas that are not being added by a move, which are the source of the data. Throttles are computed from
+   * these: compared with all replicas, a plan in progress would appear to add none, and its rate could not be changed.
    */
   readonly settled: readonly number[];
 }

@@ -4,7 +4,7 @@ import { CliError } from '../errors.js';
 import { parseJson } from '../text/json-file.js';
 import type { PartitionReplicas } from '@barnabas/state/replicas';
 
-/** Wherever the broker likes. */
+/** Lets the broker choose the directory. */
 export const ANY_DIRECTORY = 'any';
 
 const id = z
@@ -19,7 +19,7 @@ const planSchema = z.object({
         topic: z.string().min(1),
         partition: id,
         replicas: z.array(id).min(1),
-        /** For each replica the directory that its log goes to, or ANY_DIRECTORY. */
+        /** The target log directory of each replica, or ANY_DIRECTORY. */
         log_dirs: z.array(z.string().min(1)).optional(),
       }),
     )
@@ -33,7 +33,7 @@ export function formatPlan(partitions: readonly PartitionReplicas[]): string {
   });
 }
 
-/** `where` names the file in messages. Throws a CliError and nothing else. */
+/** `where` identifies the file in error messages. Throws only CliError. */
 export function parsePlan(text: string, where: string): readonly PartitionReplicas[] {
   const { partitions } = parseJson(planText(text), planSchema, (problem) => bad(where, problem));
   const seen = new Set<string>();
@@ -55,11 +55,11 @@ export function parsePlan(text: string, where: string): readonly PartitionReplic
   }));
 }
 
-/** Kafka's tool prints where replicas are and where it proposes them to be, each under a title. */
+/** Kafka's tool prints the current and the proposed assignment, each under a heading. */
 const PROPOSED = /^Proposed partition reassignment configuration[ \t]*$/m;
 const CURRENT = /^Current partition replica assignment[ \t]*$/m;
 
-/** The plan in what Kafka's `--generate` prints; the text itself if it is something else. */
+/** Extracts the plan from the output of Kafka's `--generate`. Any other text is returned unchanged. */
 function planText(text: string): string {
   const title = PROPOSED.exec(text) ?? CURRENT.exec(text);
   return title === null ? text : text.slice(title.index + title[0].length);

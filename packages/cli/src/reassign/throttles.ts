@@ -8,16 +8,16 @@ import type { PartitionReplicas } from '@barnabas/state/replicas';
 
 const TOPIC_KEYS = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas'] as const;
 const BROKER_KEYS = ['leader.replication.throttled.rate', 'follower.replication.throttled.rate'] as const;
-/** The longest value of a configuration. */
+/** The maximum length of a configuration value. */
 const MAX_VALUE_LENGTH = 32_767;
 const EVERY_REPLICA = '*';
 
 export interface Move extends PartitionReplicas {
-  /** The replicas without those that a move is adding: where the data comes from. */
+  /** The replicas that are not being added by a move, which are the source of the data. */
   readonly before: readonly number[];
 }
 
-/** Nothing for partitions that stay where they are. */
+/** Partitions that do not move are not throttled. */
 export function throttlesFor(moves: readonly Move[], bytesPerSecond: number): readonly AlterConfigs[] {
   const moving = moves.filter(({ before, replicas }) => replicas.some((id) => !before.includes(id)));
   const topics = [...new Set(moving.map(({ topic }) => topic))];
@@ -41,7 +41,7 @@ export function throttlesFor(moves: readonly Move[], bytesPerSecond: number): re
   ];
 }
 
-/** Takes away whatever `throttlesFor` may have set. */
+/** Removes everything that `throttlesFor` may have set. */
 export function withoutThrottles(topics: readonly string[], brokers: readonly number[]): readonly AlterConfigs[] {
   const removed = (keys: readonly string[]) => keys.map((key): AlterConfigOp => ({ key, op: 'delete' }));
   return [
@@ -50,7 +50,9 @@ export function withoutThrottles(topics: readonly string[], brokers: readonly nu
   ];
 }
 
-/** A topic of very many partitions is throttled as a whole; replicas in sync are throttled in no case. */
+/**
+ * A topic with too many partitions to list is throttled as a whole. In-sync replicas are never throttled either way.
+ */
 function listed(replicas: readonly string[]): string {
   const text = replicas.join(',');
   return text.length > MAX_VALUE_LENGTH ? EVERY_REPLICA : text;

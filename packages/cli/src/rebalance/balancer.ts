@@ -25,7 +25,7 @@ export interface BalancedBroker extends PlannedBroker {
 
 export interface PartitionLoad extends PartitionReplicas {
   readonly sizeBytes: number;
-  /** Written to the partition, once. */
+  /** The partition's write rate, not counting replication. */
   readonly bytesPerSecond: number;
   /** The partition's replicas are busy: it counts toward the load, but is not moved. */
   readonly isBusy: boolean;
@@ -35,7 +35,7 @@ export interface BalanceOptions {
   readonly brokers: readonly BalancedBroker[];
   /** The allowed deviation from the mean, as a fraction of it. */
   readonly tolerance: number;
-  /** Bytes of logs that may be copied. */
+  /** The maximum number of log bytes to copy. */
   readonly maxBytes: number;
 }
 
@@ -43,7 +43,7 @@ export interface BalanceOptions {
 export type Load = readonly [disk: number, written: number, led: number, replicas: number, leaders: number];
 
 export interface Balance {
-  /** Partitions that change, with their replicas in the new order, the largest gain first. */
+  /** The changed partitions with their new replica lists, largest gain first. */
   readonly changes: readonly PartitionReplicas[];
   readonly copiedBytes: number;
   readonly before: ReadonlyMap<number, Load>;
@@ -58,11 +58,11 @@ const LEADERS = 4;
 const KINDS = [DISK, WRITTEN, LED, REPLICAS, LEADERS] as const;
 /** Idle partitions matter less than busy ones. */
 const WEIGHTS: Load = [1, 1, 1, 0.25, 0.25];
-/** Means below these are noise: bytes of logs, and bytes a second. */
+/** Means below these thresholds (log size in bytes, and bytes per second) are treated as noise. */
 const LEAST_BYTES = 16 * 1024 * 1024;
 const LEAST_RATE = 10 * 1024;
 const MAX_DISK = 0.85;
-/** A change that gains less is not worth its copy. */
+/** A change with a smaller gain is not worth the cost of copying. */
 const LEAST_GAIN = 1e-3;
 
 export function balance(partitions: readonly PartitionLoad[], options: BalanceOptions): Balance {
@@ -77,7 +77,7 @@ interface Change {
   readonly replicas: readonly number[];
   readonly copiedBytes: number;
   readonly gain: number;
-  /** Replicas of the topic that the broker which gives one has more than the one that gets it, once it is moved. */
+  /** How many more replicas of the topic the source broker has than the destination broker, after the move. */
   readonly spread: number;
 }
 
@@ -105,7 +105,7 @@ class Balancer {
     const { brokers } = options;
     this.#racks = new Map(brokers.map(({ id, rack }) => [id, rack]));
     this.#machines = new Map(brokers.map((broker) => [broker.id, machineOf(broker)]));
-    // Without all of them known, disks count as equal.
+    // Unless all disk capacities are known, treat them as equal.
     const areKnown = brokers.every(({ diskBytes }) => diskBytes !== undefined && diskBytes > 0);
     this.#capacities = new Map(brokers.map(({ id, diskBytes }) => [id, areKnown ? (diskBytes ?? 1) : 1]));
     this.#loads = new Map(brokers.map(({ id }) => [id, KINDS.map(() => 0)]));
@@ -168,7 +168,7 @@ class Balancer {
     }
   }
 
-  /** Beyond the tolerance, the farthest first. */
+  /** Returns the loads that are outside the tolerance, largest deviation first. */
   #uneven(): readonly { readonly kind: number; readonly broker: number; readonly deviation: number }[] {
     const found = KINDS.flatMap((kind) => {
       const mean = this.#means[kind] ?? 0;
@@ -182,7 +182,7 @@ class Balancer {
       .sort((one, other) => Math.abs(other.deviation) - Math.abs(one.deviation) || one.broker - other.broker);
   }
 
-  /** The best change of each partition that there is for the broker. */
+  /** For each partition, finds the change that best corrects the broker's load. */
   #bestOfEach(kind: number, broker: number): Change[] {
     const isTooMuch = (this.#loads.get(broker)?.[kind] ?? 0) > (this.#means[kind] ?? 0);
     const found: Change[] = [];
@@ -210,7 +210,7 @@ class Balancer {
     return current.filter((from) => this.#mayMove(current, from, to)).map((from) => moved(current, from, to));
   }
 
-  /** BA1 and BA2. A replica on a broker that takes no part stays there. */
+  /** Checks BA1 and BA2. A replica on an excluded broker is never moved. */
   #mayMove(replicas: readonly number[], from: number, to: number): boolean {
     if (replicas.includes(to) || !this.#loads.has(from)) return false;
     return [this.#machines, this.#racks].every((homes) => {
@@ -242,7 +242,7 @@ class Balancer {
     return { draft, replicas, copiedBytes, gain, spread };
   }
 
-  /** Squares, so that one broker that is far off counts more than several that are nearly even. */
+  /** Uses squared deviations, so that one broker far from the mean outweighs several that are close to it. */
   #unevenness(brokers: Iterable<number>): number {
     let sum = 0;
     for (const id of brokers) {

@@ -57,7 +57,7 @@ export async function measureLoads(admin: Admin, measureMs: number, signal: Abor
   };
 }
 
-/** Of the largest replica: others may be behind. */
+/** Uses the size of the largest replica, because the others may be lagging. */
 function sizesOf(brokers: readonly BrokerLogDirs[]): ReadonlyMap<string, number> {
   const sizes = new Map<string, number>();
   for (const { logDirs } of brokers) {
@@ -71,12 +71,13 @@ function sizesOf(brokers: readonly BrokerLogDirs[]): ReadonlyMap<string, number>
   return sizes;
 }
 
-/** Brokers answer one after another, while others write to the disk. */
+/** The tolerance for comparing free space: brokers respond at different times, while the disk is being written to. */
 const SAME_DISK = 0.01;
 
 /**
- * What logs take and could take. Directories with the same figures are on one disk, and brokers of the same machine that
- * are on it (`neighbours`, this one among them) share what is free.
+ * A broker's log capacity: the space that its logs use, plus its share of the free space. Directories that report the
+ * same sizes are assumed to be on one disk. Brokers on the same machine (`neighbours`, which includes this one) that
+ * use that disk share its free space.
  */
 export function roomOf(broker: BrokerLogDirs | undefined, neighbours: readonly BrokerLogDirs[]): number | undefined {
   const disks = new Map<string, number>();
@@ -94,7 +95,7 @@ export function roomOf(broker: BrokerLogDirs | undefined, neighbours: readonly B
   return [...disks.values()].reduce((sum, free) => sum + free, used);
 }
 
-/** By partition: what is written in a second, as a share of the records that are there. */
+/** Measures each partition's records written per second, as a fraction of the records that it holds. */
 async function writtenRecords(
   admin: Admin,
   measureMs: number,

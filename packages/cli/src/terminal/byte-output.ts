@@ -12,9 +12,9 @@ import { formatTable } from './table.js';
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** How people see tables. */
+/** The display settings for tables. */
 export interface TableView {
-  /** Of the terminal; undefined: there is none. */
+  /** The terminal's width, or undefined without a terminal. */
   readonly columns: number | undefined;
   readonly paint: Paint;
   /** Prints an informational line to standard error. */
@@ -29,7 +29,7 @@ export class ByteOutput implements ByteSink {
   readonly #closed = new AbortController();
   #chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
   #used = 0;
-  /** What lies before it in the chunk belongs to the stream. */
+  /** The part of the chunk before this position has been passed to the stream. */
   #handedOver = 0;
   #failure: Error | undefined;
 
@@ -43,7 +43,7 @@ export class ByteOutput implements ByteSink {
     stream.on('close', () => this.#closed.abort());
   }
 
-  /** Aborted once the output has no reader any more. */
+  /** Aborted once the reader has closed the output. */
   get closed(): AbortSignal {
     return this.#closed.signal;
   }
@@ -51,7 +51,7 @@ export class ByteOutput implements ByteSink {
   bytes(value: Uint8Array): void {
     if (value.length >= CHUNK_BYTES) {
       this.push();
-      // A copy, since the stream keeps what it is given and the value may be a view of a batch.
+      // Copy the value, because the stream retains its input and the value may be a view of a batch.
       this.#write(Buffer.from(value));
       return;
     }
@@ -71,8 +71,8 @@ export class ByteOutput implements ByteSink {
   }
 
   /**
-   * A table. On a terminal it has the columns that there is room for, and colours; elsewhere it is always the same, since
-   * programs may read it. `essential` columns are never omitted.
+   * Prints a table. On a terminal it is coloured and shows only the columns that fit. Other output always has the same
+   * layout, because programs may parse it. `essential` columns are never omitted.
    */
   table(head: readonly string[], rows: readonly (readonly string[])[], essential?: readonly string[]): void {
     const { columns, paint, note } = this.#view;
@@ -100,7 +100,7 @@ export class ByteOutput implements ByteSink {
     return this.#stream.writableNeedDrain && !this.#closed.signal.aborted;
   }
 
-  /** Resolves when the stream takes more, or is closed. Throws if the disk behind it failed. */
+  /** Resolves when the stream accepts more data or is closed. Throws if writing to the underlying disk failed. */
   async drained(): Promise<void> {
     if (this.full) {
       await once(this.#stream, 'drain', { signal: this.#closed.signal }).catch(() => undefined);
@@ -108,21 +108,21 @@ export class ByteOutput implements ByteSink {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Hands over what was gathered, without waiting. */
+  /** Passes the buffered output to the stream without waiting. */
   push(): void {
     if (this.#used === this.#handedOver) return;
     this.#write(this.#chunk.subarray(this.#handedOver, this.#used));
     this.#handedOver = this.#used;
   }
 
-  /** Hands over everything gathered and waits until the stream has it. */
+  /** Passes all buffered output to the stream and waits until it has been written. */
   async flush(): Promise<void> {
     this.push();
     if (this.#closed.signal.aborted) {
       if (this.#failure !== undefined) throw this.#failure;
       return;
     }
-    // The callback of an empty write comes after those of all writes before it, also when they failed.
+    // The callback of an empty write runs after those of all earlier writes, even if they failed.
     await new Promise<void>((resolve) => this.#stream.write('', () => resolve()));
     if (this.#failure !== undefined) throw this.#failure;
   }

@@ -17,7 +17,7 @@ export function painter(isTerminal: boolean, environment: Readonly<Record<string
   return (colour, text) => `\u001B[${CODES[colour][0]}m${text}\u001B[${CODES[colour][1]}m`;
 }
 
-/** What is well, under way, or wrong, in the words of all tables. */
+/** The colours of the states that appear in tables: healthy, in progress or failed. */
 const STATES: ReadonlyMap<string, Colour> = new Map([
   ...['Stable', 'RUNNING', 'active', 'leader', 'ready'].map((word) => [word, 'green'] as const),
   ...['Assigning', 'Reconciling', 'PAUSED', 'STOPPED', 'UNASSIGNED', 'starting'].map(
@@ -26,7 +26,7 @@ const STATES: ReadonlyMap<string, Colour> = new Map([
   ...['Dead', 'FAILED', 'fenced', 'offline', 'failed', 'none'].map((word) => [word, 'red'] as const),
 ]);
 
-/** A cell of a table, with the colour of its word if that is a state. */
+/** Colours a table cell if it contains a state. */
 export function paintedState(cell: string, paint: Paint): string {
   const colour = STATES.get(cell);
   return colour === undefined ? cell : paint(colour, cell);

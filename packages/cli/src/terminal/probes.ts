@@ -4,7 +4,9 @@ import { startHttpServer } from '@barnabas/common/node';
 import type { HttpServer, MetricsPage } from '@barnabas/common/node';
 import { UsageError } from '../errors.js';
 
-/** `notReady` says why the command does not do its work yet; undefined once it does. Without a place, nothing is served. */
+/**
+ * `notReady` returns why the command is not ready yet, or undefined once it is. Without an address, nothing is served.
+ */
 export async function startProbes(
   place: string | undefined,
   metricsPage: MetricsPage,

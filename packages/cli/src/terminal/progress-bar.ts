@@ -2,12 +2,12 @@
 import type { Terminal } from './terminal.js';
 
 export interface ProgressBar {
-  /** `done` of `total`, with a few words beside it. */
+  /** Shows `done` out of `total`, with a short text next to the bar. */
   update(done: number, total: number, text: string): void;
   stop(): void;
 }
 
-/** Nothing at all if standard error is no terminal. */
+/** Draws nothing if standard error is not a terminal. */
 export async function startProgressBar(terminal: Terminal): Promise<ProgressBar> {
   if (!terminal.stderrIsTerminal) return { update() {}, stop() {} };
   const { SingleBar, Presets } = await import('cli-progress');

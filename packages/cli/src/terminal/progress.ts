@@ -10,7 +10,7 @@ const BAR = '{bar} {percentage}%  {acknowledged} records, {size}, {speed}/s, {et
 export interface Counts {
   readonly sent: number;
   readonly acknowledged: number;
-  /** Read from standard input. */
+  /** The number of bytes read from standard input. */
   readonly bytes: number;
 }
 

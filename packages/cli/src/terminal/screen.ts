@@ -17,11 +17,11 @@ export class Screen {
   }
 
   draw(lines: readonly string[]): void {
-    // The cursor stands on a line of its own below.
+    // Reserve the last line for the cursor.
     const room = Math.max(1, (this.terminal.rows || DEFAULT_ROWS) - 1);
     const shown =
       lines.length <= room ? lines : [...lines.slice(0, room - 1), `… ${lines.length - room + 1} more lines`];
-    // A line that the terminal broke in two would be counted as one when the cursor goes up again.
+    // Truncate long lines, because a wrapped line would be counted only once when the cursor moves back up.
     const cut = shown.map((line) => line.slice(0, this.columns));
     const up = this.#drawn === 0 ? '' : `\u001B[${this.#drawn}A`;
     this.write(`${up}\r\u001B[J${cut.join('\n')}\n`);

@@ -14,7 +14,7 @@ export function stopRequest({ terminal }: CommandContext, withStdin: boolean): P
     const orphan = () => resolve('orphaned');
     terminal.stdin.once('end', orphan).once('close', orphan).once('error', orphan);
     terminal.stdin.resume();
-    // Reading keeps a process alive; only the node should.
+    // Reading standard input would keep the process alive, which only the node should do.
     (terminal.stdin as Readable & { unref?(): void }).unref?.();
   });
 }

@@ -3,7 +3,7 @@ import { stripVTControlCharacters } from 'node:util';
 
 type Row = readonly string[];
 
-/** What a table is made of. */
+/** The header, rows and essential columns of a table. */
 export type TableParts = readonly [head: Row, rows: readonly Row[], essential?: Row];
 
 const GAP = '  ';
@@ -30,7 +30,7 @@ export function columnWidths(head: Row, rows: readonly Row[]): readonly number[]
   );
 }
 
-/** One row, in several lines if a cell has some. */
+/** Formats one row, which spans several lines if any of its cells does. */
 export function formatRow(cells: Row, widths: readonly number[], isRight: readonly boolean[] = []): string {
   const parts = widths.map((_, column) => (cells[column] ?? '').split('\n'));
   const height = parts.reduce((most, { length }) => Math.max(most, length), 1);

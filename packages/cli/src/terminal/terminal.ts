@@ -12,9 +12,9 @@ export interface Terminal {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Aborted by the first Ctrl-C or SIGTERM, which asks the command to stop gracefully. */
   readonly interrupted: AbortSignal;
-  /** A person types standard input. */
+  /** Whether standard input is interactive. */
   readonly stdinIsTerminal?: boolean;
-  /** A person watches standard output, or standard error. */
+  /** Whether standard output and standard error, respectively, are terminals. */
   readonly stdoutIsTerminal: boolean;
   readonly stderrIsTerminal: boolean;
 }

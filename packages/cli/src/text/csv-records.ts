@@ -124,7 +124,7 @@ function memberOf(object: unknown, name: string): unknown {
   return isThere ? (object as Fields)[name] : undefined;
 }
 
-/** `a.b` is the field of that name, or `b` within `a`. */
+/** `a.b` is either the field with that exact name or the field `b` nested in `a`. */
 function fieldAt(fields: Fields, path: string): unknown {
   return memberOf(fields, path) ?? path.split('.').reduce<unknown>(memberOf, fields);
 }

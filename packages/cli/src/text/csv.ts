@@ -7,16 +7,16 @@ export class CsvError extends Error {
 }
 
 export interface CsvRow {
-  /** Of its first line in the file, from 1. */
+  /** The 1-based number of the row's first line in the file. */
   readonly line: number;
-  /** Without the blanks around them. Empty ones at the end are left out. */
+  /** Trimmed of surrounding whitespace. Trailing empty cells are omitted. */
   readonly cells: readonly string[];
 }
 
 const SEPARATORS = [',', ';', '\t', '|'] as const;
 const LINE_END = /\r\n|\r|\n/g;
 
-/** Rows that are not empty. Throws a CsvError and nothing else. */
+/** Returns the non-empty rows. Throws only CsvError. */
 export function parseCsv(text: string): readonly CsvRow[] {
   // Excel reads the separator from a first line like this.
   const told = /^\s*"?sep=([^\r\n"])"?[ \t]*(?:\r\n|\r|\n|$)/i.exec(text);
@@ -26,7 +26,7 @@ export function parseCsv(text: string): readonly CsvRow[] {
   return rows.filter(({ cells }) => cells.length > 0);
 }
 
-/** The one that cuts most lines into three fields or more. */
+/** Picks the separator that splits the most lines into at least three fields. */
 function likeliestSeparator(text: string): string {
   const lines = text.replaceAll(/"[^"]*"/g, '').split(LINE_END);
   const score = (separator: string) => lines.filter((line) => line.split(separator).length >= 3).length;
@@ -43,7 +43,7 @@ function rowsOf(text: string, separator: string, firstLine: number): CsvRow[] {
   });
 }
 
-/** A whole number from 0, as spreadsheets may write it too: 1.2E1, but not 1.2E5, which has lost digits. */
+/** Parses a non-negative integer. Accepts spreadsheet notation such as 1.2E1, but not 1.2E5, which has lost digits. */
 export function wholeNumberCell(cell: string): number | undefined {
   if (/^\d{1,15}$/.test(cell)) return Number(cell);
   const [, digits = '', fraction = '', exponent = ''] = /^(\d)(?:[.,](\d+))?E\+?(\d{1,2})$/i.exec(cell) ?? [];

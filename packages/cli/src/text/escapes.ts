@@ -4,11 +4,11 @@ const ESCAPES: Readonly<Record<string, number>> = { n: 0x0a, t: 0x09, r: 0x0d, '
 
 export interface Escape {
   readonly byte: number;
-  /** Characters that it takes in the text. */
+  /** The length of the escape sequence in characters. */
   readonly length: number;
 }
 
-/** The escape that begins with the backslash at `at`; undefined if it is none. */
+/** Reads the escape sequence that starts with the backslash at `at`. Returns undefined if it is not valid. */
 export function readEscape(text: string, at: number): Escape | undefined {
   const letter = text[at + 1];
   const byte = letter !== undefined && Object.hasOwn(ESCAPES, letter) ? ESCAPES[letter] : undefined;
@@ -17,7 +17,7 @@ export function readEscape(text: string, at: number): Escape | undefined {
   return hex === null ? undefined : { byte: Number.parseInt(hex[1] ?? '', 16), length: 4 };
 }
 
-/** The bytes of a text with escapes. A backslash that begins none is a backslash. */
+/** Converts a string with escape sequences to bytes. A backslash that does not start a valid sequence is literal. */
 export function unescapeBytes(text: string): Buffer {
   const pieces: Buffer[] = [];
   let from = 0;

@@ -22,7 +22,7 @@ const MARK_STARTS = new Set([0xef, 0xfe, 0xff, 0]);
 /** This many bytes of characters paired with NULs identify UTF-16. */
 const SURE_BYTES = 8;
 
-/** The name of an encoding in its usual spelling; undefined if there is none of this name. */
+/** Returns the canonical name of an encoding, or undefined if it is unknown. */
 export function encodingOf(name: string): string | undefined {
   return name === 'auto' || name === 'binary' ? name : encodingNamed(name);
 }
@@ -41,7 +41,7 @@ export class InputLines {
   /** The first line that is text but not valid UTF-8, or 0 if there is none. */
   #firstForeign = 0;
 
-  /** `encoding` as encodingOf gives it. */
+  /** `encoding` is a name returned by encodingOf. */
   constructor(
     private readonly encoding: string,
     maxLineBytes: number,
@@ -52,12 +52,12 @@ export class InputLines {
     else this.#beginText(encoding);
   }
 
-  /** Lines given out so far. */
+  /** The number of lines returned so far. */
   get lines(): number {
     return this.#splitter.lines;
   }
 
-  /** The lines that end in this chunk. Must be iterated to its end before the next call. */
+  /** Yields the lines that end in this chunk. The generator must be exhausted before the next call. */
   *push(chunk: Buffer): Generator<Buffer, void, undefined> {
     const bytes = this.#decoded(chunk, false);
     for (const line of this.#splitter.push(bytes)) yield this.#looked(this.#withoutReturn(line));
@@ -74,7 +74,7 @@ export class InputLines {
     yield this.#looked(last);
   }
 
-  /** What the person should know of how the input was read. */
+  /** Notes for the user about how the input was read. */
   remarks(): readonly string[] {
     const remarks: string[] = [];
     if (this.#kept > 0) {
@@ -166,7 +166,7 @@ function mayTellMore(start: Buffer): boolean {
   return start.length < SURE_BYTES && unmarkedUtf16(start) !== undefined;
 }
 
-/** UTF-16 without a mark, if each character so far is one of ASCII with a NUL beside it. */
+/** Detects UTF-16 without a byte order mark: every character so far is an ASCII byte paired with a NUL. */
 function unmarkedUtf16(start: Buffer): UnicodeEncoding | undefined {
   const alternates = (letters: 0 | 1) =>
     start.every((byte, index) => (index % 2 === letters ? byte >= 0x20 && byte < 0x7f : byte === 0));

@@ -1,7 +1,7 @@
 /** Validates user-supplied JSON against a schema, and reports an error in one line with its location. */
 import type { z } from 'zod';
 
-/** `refuse` makes the error from what is wrong. */
+/** `refuse` builds the error from a description of the problem. */
 export function parseJson<Schema extends z.ZodType>(
   text: string,
   schema: Schema,

@@ -7,7 +7,7 @@
 
 const NEWLINE = 0x0a;
 
-/** A line grew past the limit before its newline came. */
+/** A line exceeded the length limit before its newline arrived. */
 export class LineTooLongError extends Error {
   override readonly name = 'LineTooLongError';
   constructor(
@@ -20,7 +20,7 @@ export class LineTooLongError extends Error {
 
 export class LineSplitter {
   readonly #maxLineBytes: number;
-  /** The beginning of a line whose newline has not come yet, in pieces. */
+  /** The fragments of a line whose newline has not arrived yet. */
   #pieces: Buffer[] = [];
   #pieceBytes = 0;
   #lines = 0;
@@ -29,12 +29,12 @@ export class LineSplitter {
     this.#maxLineBytes = maxLineBytes;
   }
 
-  /** Lines given out so far. */
+  /** The number of lines returned so far. */
   get lines(): number {
     return this.#lines;
   }
 
-  /** The lines that end in this chunk. Must be iterated to its end before the next call. */
+  /** Yields the lines that end in this chunk. The generator must be exhausted before the next call. */
   *push(chunk: Buffer): Generator<Buffer, void, undefined> {
     let from = 0;
     for (let end = chunk.indexOf(NEWLINE); end !== -1; end = chunk.indexOf(NEWLINE, from)) {

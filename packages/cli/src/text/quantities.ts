@@ -2,7 +2,7 @@
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB'] as const;
 
-/** Decimal units, three digits at least: `12 B`, `1.25 MB`. */
+/** Uses decimal units and at least three digits: `12 B`, `1.25 MB`. */
 export function formatBytes(bytes: number): string {
   let value = bytes;
   let unit = 0;

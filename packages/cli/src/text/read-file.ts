@@ -18,7 +18,10 @@ export interface NamedText {
   readonly where: string;
 }
 
-/** The text of a file, or of standard input for `-`. Messages say `what` it is and how to `make` such a file. */
+/**
+ * Reads a file, or standard input for `-`. Error messages use `what` to describe the file, and `make` to explain how to
+ * create one.
+ */
 export async function readText(
   { terminal }: CommandContext,
   file: string,
@@ -40,7 +43,7 @@ export async function readText(
   throw new CliError(`Cannot read ${what} ${where}: ${problem}`);
 }
 
-/** Undefined, without reading further, if the stream has more bytes. */
+/** Returns undefined, without reading further, if the stream exceeds `maxBytes`. */
 export async function readAtMost(stream: Readable, maxBytes: number): Promise<Buffer | undefined> {
   const chunks: Buffer[] = [];
   let length = 0;

@@ -12,7 +12,7 @@ import { toJsonRecord } from '@barnabas/protocol';
 import { UsageError } from '../errors.js';
 import { readEscape } from './escapes.js';
 
-/** What printing needs to know of a record. */
+/** The fields of a record that are needed to print it. */
 export interface PrintedRecord {
   readonly offset: number;
   readonly timestamp: number;
@@ -22,7 +22,7 @@ export interface PrintedRecord {
   readonly deliveryCount?: number;
 }
 
-/** Where a record was read. */
+/** The topic and partition from which a record was read. */
 export interface Place {
   readonly topic: string;
   readonly partition: number;
@@ -36,7 +36,7 @@ export interface ByteSink {
   text(value: string): void;
 }
 
-/** The format string has something that is not a format. */
+/** The format string is invalid. */
 export class FormatError extends Error {
   override readonly name = 'FormatError';
 }
@@ -95,7 +95,7 @@ export function compileFormat(format: string): RecordWriter {
   };
 }
 
-/** The writer for a command's --format; without one, JSON with --json, and otherwise values. */
+/** Returns the writer for a command's --format. The default is JSON with --json, and otherwise just the values. */
 export function recordWriter(format: string | undefined, isJson: boolean): RecordWriter {
   if (format === undefined) return isJson ? compileFormat('json') : writeValueLine;
   try {
@@ -113,7 +113,7 @@ function field(letter: string | undefined): RecordWriter {
   throw new FormatError(`%${letter ?? ''} is not a record field. Use ${names.join(' ')}, or %% for a percent sign.`);
 }
 
-/** A backslash that begins no escape is a mistake in a format. */
+/** In a format string, a backslash that does not start an escape sequence is an error. */
 export function escapeAt(format: string, at: number): { readonly byte: number; readonly length: number } {
   const escape = readEscape(format, at);
   if (escape !== undefined) return escape;
@@ -122,14 +122,16 @@ export function escapeAt(format: string, at: number): { readonly byte: number; r
   );
 }
 
-/** The common case, a value and a newline, without going through parts. */
+/** The fast path for the common case: a value followed by a newline. */
 export const writeValueLine: RecordWriter = (record, sink) => {
   if (record.value !== null) sink.bytes(record.value);
   sink.bytes(NEWLINE);
 };
 const NEWLINE = Buffer.from('\n');
 
-/** One JSON object a line. Bytes that are UTF-8 become `key` and `value`; others `keyBase64` and `valueBase64`. */
+/**
+ * Writes one JSON object per line, with `key` and `value` for valid UTF-8, and `keyBase64` and `valueBase64` otherwise.
+ */
 const writeJson: RecordWriter = (record, sink, { topic, partition }) => {
   const { deliveryCount } = record;
   const delivery = deliveryCount === undefined ? {} : { deliveryCount };

@@ -10,19 +10,19 @@ import { FormatError, escapeAt } from './record-format.js';
 import { RecordInputError, parseJson, readJsonRecord, shortenedJson, stringifyJson } from '@barnabas/protocol';
 import type { InputHeader, InputRecord } from '@barnabas/protocol';
 
-/** Undefined for a line that is to be skipped, because it is empty among lines with several fields. */
+/** Returns undefined to skip an empty line in a format with several fields. */
 export type RecordReader = (line: Buffer) => InputRecord | undefined;
 
 export interface InputFormat {
   readonly keySeparator?: string | undefined;
   readonly format?: string | undefined;
-  /** Lines are JSON, and this field of each is the key; a.b is b within a. */
+  /** Lines are JSON, and this field is the record key. `a.b` is the field `b` nested in `a`. */
   readonly keyField?: string | undefined;
-  /** A key, value or header that is this text is null. */
+  /** A key, value or header that equals this string is null. */
   readonly nullMarker?: string | undefined;
 }
 
-/** Throws a FormatError for a format that cannot be read back. */
+/** Throws a FormatError if the format cannot be used for parsing. */
 export function compileInputFormat({ keySeparator, format, keyField, nullMarker }: InputFormat): RecordReader {
   const marker = nullMarker === undefined ? undefined : Buffer.from(nullMarker);
   const orNull = (bytes: Buffer): Buffer | null => (marker?.equals(bytes) === true ? null : bytes);
@@ -41,7 +41,7 @@ function isBlank(line: Buffer): boolean {
   return line.every((byte) => byte === 0x20 || byte === 0x09 || byte === 0x0d);
 }
 
-/** The value is the line as it is. */
+/** The record's value is the unmodified line. */
 function jsonReader(field: string): (line: Buffer) => InputRecord {
   const names = field.split('.');
   return (line) => {
@@ -65,7 +65,7 @@ function parsedLine(line: Buffer): unknown {
   }
 }
 
-/** A name with dots may be that of one field. */
+/** A dotted name may also be the literal name of a single field. */
 function fieldOf(object: unknown, whole: string, names: readonly string[]): unknown {
   const own = memberOf(object, whole);
   return own === undefined ? names.reduce(memberOf, object) : own;
@@ -88,7 +88,7 @@ function keyedReader(keySeparator: string, orNull: (bytes: Buffer) => Buffer | n
   };
 }
 
-// ---- fields with a text between them
+// ---- delimited fields
 
 type Draft = { -readonly [Key in keyof InputRecord]: InputRecord[Key] };
 type FieldReader = (draft: Draft, field: Buffer) => void;
@@ -120,7 +120,7 @@ function partitionOf(text: string): number {
 interface Field {
   readonly letter: string;
   readonly read: FieldReader;
-  /** What ends it; undefined: the end of the line. */
+  /** The field's terminator, or undefined for the end of the line. */
   end: Buffer | undefined;
 }
 
@@ -159,7 +159,7 @@ function parseFields(
     else if (text.length > 0) last.end = text;
     return text;
   };
-  // A newline at the end is the line's own.
+  // A trailing newline in the format is the line terminator.
   const text = format.replace(/(\\r)?\\n$/, '');
   for (let at = 0; at < text.length; ) {
     const letter = text[at + 1] ?? '';

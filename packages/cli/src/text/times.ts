@@ -9,7 +9,9 @@ const STEPS = [
   [Number.POSITIVE_INFINITY, 86_400_000, 'd'],
 ] as const;
 
-/** `0`, `850ms`, `12.3s`, `5.2m`, `3.1h`, `4.0d`: one word, so that columns stay columns. */
+/**
+ * `0`, `850ms`, `12.3s`, `5.2m`, `3.1h`, `4.0d`. The result has no spaces, so that columns can be split at whitespace.
+ */
 export function formatDuration(ms: number): string {
   if (ms === 0) return '0';
   const [, unit, name] = STEPS.find(([below]) => ms < below) ?? STEPS[4];

@@ -7,7 +7,7 @@ const MAX_CHARACTERS = 1_000_000;
 
 /** Returns fewer lines if the input ends first. Reads no further than needed, since the writer may continue. */
 export async function typedLines(terminal: Terminal, count: number): Promise<readonly string[]> {
-  // What is typed comes line by line, and an empty line is too short to tell an encoding.
+  // Typed input arrives line by line, and an empty line is too short to detect an encoding.
   const reader = new TextReader(terminal.stdinIsTerminal === true ? 'utf-8' : 'auto');
   let text = '';
   try {

@@ -5,7 +5,7 @@ import { CliError, UsageError } from '../errors.js';
 
 const IS_PATTERN = /[^\w.-]/;
 
-/** Without names all topics; `internal` says whether the internal ones are among them. Each topic comes once. */
+/** Returns distinct topics. Without names, returns all topics, including internal ones if `internal` is set. */
 export async function chosenTopics(
   admin: Admin,
   names: readonly string[],
@@ -25,10 +25,10 @@ export async function chosenTopics(
   return [...named, ...matching];
 }
 
-/** Whether an argument is a pattern; one that names partitions, as clicks:0,2 does, is none. */
+/** Whether an argument is a pattern. An argument that names partitions, such as clicks:0,2, is not. */
 export const isPattern = (argument: string): boolean => !argument.includes(':') && IS_PATTERN.test(argument);
 
-/** The arguments, with the topics that match now in the place of patterns. */
+/** Replaces each pattern in the arguments with the topics that currently match it. */
 export async function withoutPatterns(
   admin: Admin,
   args: readonly string[],
@@ -40,10 +40,10 @@ export async function withoutPatterns(
   return [...new Set([...args.filter((arg) => !isPattern(arg)), ...matching.map(({ name }) => name)])];
 }
 
-/** As in Kafka's tools a comma stands for or. */
+/** As in Kafka's tools, a comma separates alternatives. */
 export const patternText = (argument: string): string => argument.replaceAll(',', '|');
 
-/** Of whole names. */
+/** The pattern must match the whole name. */
 function toPattern(text: string): RegExp {
   try {
     return new RegExp(`^(?:${patternText(text)})$`, 'u');

@@ -13,7 +13,7 @@ const schema = z.object({
           .int()
           .min(0)
           .max(2 ** 31 - 1),
-        // -1: all that there are.
+        // -1 deletes all records.
         offset: z.int().min(-1),
       }),
     )
@@ -26,7 +26,7 @@ export interface RecordsToDelete {
   readonly beforeOffset: number;
 }
 
-/** `where` names the file in messages. Throws a CliError and nothing else. */
+/** `where` identifies the file in error messages. Throws only CliError. */
 export function parseRecordsToDelete(text: string, where: string): readonly RecordsToDelete[] {
   const refuse = (problem: string) => {
     const form = '{"partitions":[{"topic":"t","partition":0,"offset":100}],"version":1}';

@@ -1,7 +1,7 @@
 /** Classifies a partition's replication problems for `topics describe` and `cluster health`. */
 import type { Admin, AdminCallOptions, PartitionDescription, TopicDescription } from '@barnabas/client';
 
-/** As Kafka counts: replicas that a reassignment adds are not missed yet. */
+/** As in Kafka, replicas that a reassignment is adding do not count as missing. */
 export function isUnderReplicated({ replicas, isr, addingReplicas }: PartitionDescription): boolean {
   return isr.length < replicas.length - addingReplicas.length;
 }

@@ -15,7 +15,7 @@ export interface ConfigChange {
   readonly ops: readonly AlterConfigOp[];
 }
 
-/** The keys that can delete records, with their built-in defaults. Brokers have each with the prefix `log.`. */
+/** The keys that can delete records, with their built-in defaults. The broker keys have the prefix `log.`. */
 const DEFAULTS = {
   'cleanup.policy': 'delete',
   'retention.ms': '604800000',
@@ -27,12 +27,15 @@ type Key = keyof typeof DEFAULTS;
 type Settings = Record<Key, string>;
 const KEYS = Object.keys(DEFAULTS) as Key[];
 
-/** Records that would expire within this time count as deleted by the change: nobody would notice the slip before. */
+/**
+ * Records that would expire within this time count as deleted by the change, since a mistake would not be noticed
+ * sooner.
+ */
 const HORIZON_MS = 3_600_000;
 const LOOK = { timeoutMs: 5_000 };
 const MAX_SHOWN = 10;
 
-/** Throws unless the person agrees. Looks at the cluster only if there is somebody to ask. */
+/** Throws unless the user confirms. Queries the cluster only if it can prompt. */
 export async function confirmRecordLoss(
   context: CommandContext,
   admin: Admin,
@@ -84,7 +87,10 @@ function settingsOf(entries: readonly ConfigEntry[], prefix: string): Settings {
   return settings;
 }
 
-/** The values that apply once those of the resource are removed. A broker's own file is not visible behind a default. */
+/**
+ * The values that apply once the resource's overrides are removed. A broker's static configuration is not visible if a
+ * dynamic default overrides it.
+ */
 async function fallbacksOf(admin: Admin, { type, name }: ConfigResource): Promise<Settings> {
   if (name === '') return DEFAULTS;
   const broker = type === 'broker' ? '' : String((await admin.describeCluster()).brokers[0]?.id ?? '');

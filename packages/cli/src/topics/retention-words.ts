@@ -60,7 +60,10 @@ export function noteRetention(
   }
 }
 
-/** The same for `--set` of a node. Only at a terminal: elsewhere standard error carries the node's log in JSON. */
+/**
+ * The same for a node's `--set`. Prints only on a terminal, because otherwise standard error carries the node's JSON
+ * log.
+ */
 export function noteNodeRetention(context: CommandContext, assignments: readonly string[] = []): void {
   if (!context.terminal.stderrIsTerminal) return;
   const pairs = assignments.map((text) => typedAssignment(text).split('='));

@@ -13,7 +13,7 @@ import type { KeyEvent, Side } from './unmatched-keys.js';
 /** A range of offsets in which the replicas differ. */
 export interface Difference {
   readonly fromOffset: number;
-  /** The last one. */
+  /** Inclusive. */
   readonly toOffset: number;
   readonly why: string;
 }
@@ -32,7 +32,7 @@ interface Entry {
 
 interface Progress {
   readonly entries: Entry[];
-  /** Everything below has been read. */
+  /** All lower offsets have been read. */
   nextOffset: number;
 }
 
@@ -51,7 +51,7 @@ export class ReplicaComparison {
     };
   }
 
-  /** In order of offsets; neighbours with the same reason are one. */
+  /** In offset order. Adjacent differences with the same reason are merged. */
   get differences(): readonly Difference[] {
     const ofKeys = this.#unmatched.records.map(({ offset, side }) => {
       const other = side === 'leader' ? 'replica' : 'leader';
@@ -68,7 +68,7 @@ export class ReplicaComparison {
     return this.#unmatched.records.length > 0;
   }
 
-  /** Takes committed batches beyond the compared range. One side may already have been compacted with their keys. */
+  /** Adds committed batches beyond the compared range, whose keys may already have been used to compact one side. */
   addLater(batches: Buffer): void {
     for (const { header, bytes } of splitBatches(batches)) {
       for (const record of iterateRecords(bytes)) {
@@ -131,7 +131,7 @@ export class ReplicaComparison {
     replica.entries.splice(0, r);
   }
 
-  /** What the leader and the replica have at one offset; at least one of them has something. */
+  /** Compares the leader's and the follower's entries at one offset. At least one of them exists. */
   #judge(mine: Entry | undefined, other: Entry | undefined): void {
     const fromOffset = (mine ?? other)?.offset ?? 0;
     const toOffset = Math.max(mine?.lastOffset ?? 0, other?.lastOffset ?? 0);

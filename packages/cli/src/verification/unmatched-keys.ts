@@ -10,7 +10,7 @@ import { CliError } from '../errors.js';
 
 export type Side = 'leader' | 'replica';
 
-/** What a record means for the state of its key. */
+/** A record's effect on the state of its key. */
 export type KeyEvent =
   | { readonly kind: 'value' | 'tombstone'; readonly key: string; readonly producerId: number | undefined }
   | { readonly kind: 'commit' | 'abort'; readonly producerId: number };
@@ -24,7 +24,7 @@ export interface Unmatched {
 /** About 300 MB. */
 const MAX_KEYS = 2_000_000;
 
-/** Undefined for a record that compaction always removes, or never. */
+/** Returns undefined for a record that compaction either always or never removes. */
 export function keyEventOf(header: BatchHeader, record: StoredRecord): KeyEvent | undefined {
   const { producerId, isControl, isTransactional } = header;
   if (isControl) {

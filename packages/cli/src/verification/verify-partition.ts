@@ -9,34 +9,37 @@ import type { Difference } from './replica-comparison.js';
 
 export interface PartitionToVerify {
   readonly leader: number;
-  /** The leader among them. */
+  /** Includes the leader. */
   readonly replicas: readonly number[];
   readonly fromOffset: number;
   /** The high watermark when the comparison began. */
   readonly endOffset: number;
   readonly isCompacted: boolean;
-  /** Returns the high watermark now. */
+  /** Returns the current high watermark. */
   readonly latestOffset: () => Promise<number>;
-  /** A follower whose log starts after `fromOffset` is reported, and not taken for a race with retention. */
+  /**
+   * If true, a follower whose log starts after `fromOffset` is reported instead of being treated as a race with
+   * retention.
+   */
   readonly isLastAttempt: boolean;
 }
 
 /** How one follower compares with its leader. */
 export interface ReplicaVerdict {
   readonly brokerId: number;
-  /** It was compared up to here. */
+  /** The offset up to which the follower was compared. */
   readonly comparedTo: number;
-  /** Committed records that it did not send in time. */
+  /** The number of committed records that the follower did not send in time. */
   readonly lag: number;
   readonly differences: readonly Difference[];
-  /** Why it could not be read. */
+  /** Why the follower could not be read. */
   readonly error?: Error;
 }
 
 /** Streams a broker's batches from an offset until the broker stops sending. */
 export type ReadReplica = (brokerId: number, offset: number) => AsyncIterable<ReplicaBatches>;
 
-/** Rejects where the leader cannot be read, and with OFFSET_OUT_OF_RANGE if records were deleted before they were read. */
+/** Rejects if the leader cannot be read, and with OFFSET_OUT_OF_RANGE if records were deleted before they were read. */
 export async function verifyPartition(
   partition: PartitionToVerify,
   read: ReadReplica,
@@ -70,7 +73,8 @@ export async function verifyPartition(
   }
   const doubtful = followers.map(({ comparison }) => comparison).filter(({ hasUnmatchedKeys }) => hasUnmatchedKeys);
   if (doubtful.length > 0) {
-    // From where the shortest comparison ended: a replica may be compacted with records that it did not send in time.
+    // Start where the shortest comparison ended: a replica may have been compacted using records that it did not send
+    // in time.
     const from = Math.min(
       endOffset,
       ...followers.filter(({ comparison }) => doubtful.includes(comparison)).map(({ source }) => source.nextOffset),
@@ -106,7 +110,7 @@ async function readLaterRecords(
 class Source {
   nextOffset: number;
   hasAnswered = false;
-  /** It has sent what is wanted, or sends nothing more. */
+  /** The replica has sent the requested range, or has stopped sending. */
   isOver = false;
   error: Error | undefined;
   readonly #messages: AsyncIterator<ReplicaBatches>;
@@ -120,7 +124,7 @@ class Source {
     this.#messages = messages[Symbol.asyncIterator]();
   }
 
-  /** Undefined if there is no other. */
+  /** Returns undefined if there are no more batches. */
   async next(): Promise<ReplicaBatches | undefined> {
     try {
       const { done, value } = await this.#messages.next();
