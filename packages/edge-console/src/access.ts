@@ -7,37 +7,37 @@ import type { Admitted, LocalServer, HttpCaller } from '@barnabas/edge/local-ser
 import type { RecentChanges } from './recent-changes.js';
 
 const CLIENT_ID = 'console';
-/** A page waits no longer. */
+/** The maximum time that a page waits. */
 const TIMEOUT_MS = 15_000;
 
-/** The REST interface of Connect's workers. */
+/** The REST API of the Connect workers. */
 export interface ConnectWorkers {
-  /** Without a slash at its end. */
+  /** Without a trailing slash. */
   readonly url: string;
-  /** USER:PASSWORD, if they ask for them. */
+  /** USER:PASSWORD, if the workers require authentication. */
   readonly login: string | undefined;
   /** The URL was not configured, so a worker there may belong to another cluster. */
   readonly isDefault?: boolean;
 }
 
-/** The gateway as one caller sees it, for the time of one request. */
+/** One caller's view of the gateway, for the duration of one request. */
 export interface CallerView {
   readonly principal: string;
-  /** False: the gateway asks for no credentials. */
+  /** False if the gateway does not require credentials. */
   readonly isSignedIn: boolean;
   readonly client: BarnabasClient;
   readonly log: ServiceClient<v1.LogServiceDefinition>;
   readonly history: ServiceClient<v1.HistoryServiceDefinition>;
-  /** What has changed in the cluster, as this gateway has seen it: `permits` says what of it the caller may know. */
+  /** The cluster changes that this gateway has observed. `permits` determines which of them the caller may see. */
   readonly changes: Pick<RecentChanges, 'sinceMs' | 'all'>;
   readonly permits: Admitted['permits'];
   readonly connect: ConnectWorkers;
-  /** Throws once the credentials have ended: for what takes long. */
+  /** Throws once the credentials have expired. Long-running requests call it. */
   check(): void;
   close(): Promise<void>;
 }
 
-/** Throws SASL_AUTHENTICATION_FAILED without valid credentials, where they are asked for. */
+/** Throws SASL_AUTHENTICATION_FAILED if credentials are required and are missing or invalid. */
 export async function viewOf(
   localServer: LocalServer,
   from: HttpCaller,

@@ -15,14 +15,14 @@ export interface Decoded {
   readonly json: string;
 }
 
-/** undefined for bytes without a schema that is known here, or that do not fit it. */
+/** Returns undefined if the bytes have no known schema or do not match it. */
 export type Decode = (bytes: Uint8Array | undefined) => Decoded | undefined;
 
-/** The newest of each topic's subjects. */
+/** The maximum number of schemas preloaded from a topic's subjects. The newest are chosen. */
 const MAX_LOADED = 50;
 
 export async function decodingOfTopic(client: BarnabasClient, topic: string): Promise<Decode> {
-  // A registry that does not answer must not keep records from being shown.
+  // Records must still be shown if the registry does not respond.
   const versions = await client
     .admin()
     .schemas()

@@ -4,7 +4,7 @@ import type { ConsoleConfig } from './config.js';
 import { RecentChanges } from './recent-changes.js';
 import { ConsoleSite } from './site.js';
 
-/** Where `barnabas connect start` listens unless it is configured otherwise. */
+/** The default address of `barnabas connect start`. */
 const DEFAULT_CONNECT_URL = 'http://127.0.0.1:8083';
 
 export function makeConsole(parts: EdgeParts, { config }: EdgeSettings<ConsoleConfig>): Edge {

@@ -1,7 +1,10 @@
 /** The fields of JSON values by their dotted paths, for filters and for table columns. Pure. */
 import { stringifyJson } from '@barnabas/protocol';
 
-/** The values at a path, one for each item of a list on the way. Names may contain dots, and letter case is ignored. */
+/**
+ * Returns the values at a path, one for each element of any array along it. Names may contain dots, and case is
+ * ignored.
+ */
 export function valuesAt(value: unknown, path: string): readonly unknown[] {
   if (Array.isArray(value)) return value.flatMap((item) => valuesAt(item, path));
   if (!isObject(value)) return [];
@@ -17,7 +20,7 @@ const MAX_FIELDS = 40;
 const MAX_FIELD_TEXT = 200;
 const MAX_DEPTH = 3;
 
-/** The fields of an object and of the objects within it, as `[path, text]`. A list is one text. */
+/** Flattens an object and its nested objects to `[path, text]` pairs. An array becomes a single string. */
 export function fieldsOf(value: unknown, maxText = MAX_FIELD_TEXT): readonly (readonly [path: string, text: string])[] {
   const fields: (readonly [string, string])[] = [];
   const add = (members: object, prefix: string, depth: number): void => {

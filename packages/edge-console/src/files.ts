@@ -15,7 +15,7 @@ export interface PageFile {
   readonly content: Buffer;
 }
 
-/** By the path below the console's: `/console.css`; `/` is the page. */
+/** Indexed by path relative to the console's root, such as `/console.css`. `/` is the page itself. */
 export function readFiles(): ReadonlyMap<string, PageFile> {
   const files = new Map<string, PageFile>();
   for (const name of readdirSync(DIRECTORY)) {

@@ -5,7 +5,7 @@
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { CallerView } from './access.js';
 
-/** One for each interval; null where nothing was measured. */
+/** One value per interval, or null if nothing was measured. */
 export type Values = readonly (number | null)[];
 
 export interface History {
@@ -21,7 +21,7 @@ export interface HistoryQuestion {
   readonly sinceMs: number;
 }
 
-/** Brokers that do not answer are left out, unless none does. */
+/** Skips brokers that do not respond, and fails only if none does. */
 export async function historyOf(
   view: Pick<CallerView, 'history'>,
   { subject, names = [], sinceMs }: HistoryQuestion,
@@ -36,7 +36,7 @@ export async function historyOf(
   return merged(answers, isCounted ? (one, other) => one + other : Math.max);
 }
 
-/** Of a page: one that has stopped must not hold up the rest. */
+/** Shorter than the page's timeout, so that one stalled broker does not delay the others. */
 const TIMEOUT_MS = 5_000;
 
 export function merged(
@@ -64,10 +64,13 @@ export function merged(
   return { startMs, intervalMs, series };
 }
 
-/** Of the interval that is not over: less says nothing of a rate. */
+/** The minimum elapsed part of the current interval that gives a meaningful rate. */
 const SHORTEST_MS = 10_000;
 
-/** Amounts as so many a second; `passedMs` after the first interval began, and `every` intervals become one. */
+/**
+ * Converts amounts to per-second rates, combining `every` intervals into one. `passedMs` is the time since the first
+ * interval started.
+ */
 export function ratesOf(values: Values, intervalMs: number, passedMs: number, every = 1): Values {
   const rates: (number | null)[] = [];
   for (let at = 0; at < values.length; at += every) {
@@ -81,12 +84,12 @@ export function ratesOf(values: Values, intervalMs: number, passedMs: number, ev
   return rates;
 }
 
-/** The newest value that there is. */
+/** The most recent known value. */
 export function newestOf(values: Values | undefined): number | undefined {
   return values?.findLast((value) => value !== null) ?? undefined;
 }
 
-/** How a value grows, in units a second, over all of the time that is given; undefined where there is too little to say. */
+/** A value's growth per second over the whole period, or undefined if there is too little data. */
 export function slopeOf(values: Values, intervalMs: number): number | undefined {
   const first = values.findIndex((value) => value !== null);
   const last = values.findLastIndex((value) => value !== null);
@@ -95,7 +98,7 @@ export function slopeOf(values: Values, intervalMs: number): number | undefined 
   return ((to - from) * 1_000) / ((last - first) * intervalMs);
 }
 
-/** Of a value that grows, how fast: so many a second, null where it fell or is not known. */
+/** The per-second growth of an increasing value. Null where the value decreased or is unknown. */
 export function growthOf(values: Values, intervalMs: number): Values {
   return values.map((value, index) => {
     const before = values[index - 1] ?? null;

@@ -8,20 +8,20 @@ import type { Decode } from './decoding.js';
 import { fieldsOf, valuesAt } from './fields.js';
 import type { ShownRecord } from './shapes.js';
 
-/** Undefined: whatever there is. */
+/** An undefined filter matches everything. */
 export interface Filters {
-  /** The whole key. */
+  /** Must match the whole key. */
   readonly key: string | undefined;
-  /** Stands in the key, the value or a header, in whatever case. */
+  /** Must appear in the key, the value or a header. Case is ignored. */
   readonly text: string | undefined;
   /** An SQL condition on the fields. */
   readonly where: string | undefined;
 }
 
-/** Larger values have no columns. */
+/** No columns are extracted from larger values. */
 const MAX_PARSED_BYTES = 64 * 1024;
 
-/** The fields of a value that is JSON, for columns. */
+/** Adds the fields of a JSON value, for display as columns. */
 export function withFields(
   shown: ShownRecord,
   { value }: v1.ConsumedRecord,
@@ -33,7 +33,7 @@ export function withFields(
   return fields.length === 0 ? shown : { ...shown, fields };
 }
 
-/** Undefined for what is no JSON. */
+/** Returns undefined if the text is not valid JSON. */
 function jsonIn(text: Buffer | string): unknown {
   const isObject = typeof text === 'string' ? /^\s*[{[]/.test(text) : BRACKETS.has(text.find((byte) => byte > 0x20));
   if (!isObject) return undefined;
@@ -49,7 +49,7 @@ const BRACKETS = new Set<number | undefined>([0x7b, 0x5b]);
 
 export interface Matcher {
   readonly matches: (record: v1.ConsumedRecord) => boolean;
-  /** Fields of the condition that none of the records tested so far had: they may be misspelled. */
+  /** The fields in the condition that no record tested so far contained. They may be misspelled. */
   readonly missingFields: () => readonly string[];
 }
 
@@ -76,7 +76,7 @@ export function matcherOf({ key, text, where }: Filters, decode: Decode, nowMs: 
   };
 }
 
-/** Whether bytes have a text in them, ignoring case. Bytes are read one to a character where the text has no others. */
+/** Returns a case-insensitive substring test. If the text is ASCII, the bytes are read as Latin-1 instead of UTF-8. */
 function finderOf(text: string, decode: Decode): (bytes: Buffer | undefined) => boolean {
   const isPlain = /^[\x20-\x7e]*$/.test(text);
   const pattern = new RegExp(text.replaceAll(/[$()*+./?[\\\]^{|}]/g, String.raw`\$&`), isPlain ? 'i' : 'iu');

@@ -9,21 +9,21 @@ import type { ShownRecord } from './shapes.js';
 
 export type Order = 'newest' | 'oldest';
 
-/** One partition: offsets that are left to be read, and what was found and is not given yet. */
+/** The state of one partition: the offsets left to read, and the matches that have not been emitted yet. */
 export interface Cursor {
   readonly partition: number;
   from: number;
   to: number;
-  /** In the order of the search. */
+  /** In search order. */
   found: ShownRecord[];
-  /** Time of the last record that was read; undefined: none was. */
+  /** The timestamp of the last record read, or undefined if none has been read. */
   edgeMs: number | undefined;
-  /** Of the time that is being given now: records that were given, and all that are known. */
+  /** For the timestamp currently being emitted: the number of records emitted (`turns`) and known in total (`ties`). */
   turns: number;
   ties: number;
 }
 
-/** Where the next record of a cursor stands among those of its time, from 0 to 1. */
+/** The relative position, from 0 to 1, of a cursor's next record among its records with the same timestamp. */
 const shareOf = ({ turns, ties }: Cursor): number => (turns + 0.5) / Math.max(1, ties);
 
 export class Merge {
@@ -34,7 +34,10 @@ export class Merge {
     private readonly order: Order,
   ) {}
 
-  /** At most so many. `inOrder` false: also what a partition that is behind in its reading may come before. */
+  /**
+   * Takes up to `wanted` records. If `inOrder` is false, does not wait for lagging partitions that may hold preceding
+   * records.
+   */
   take(wanted: number, inOrder = true): ShownRecord[] {
     const taken: ShownRecord[] = [];
     this.#countTies();
@@ -55,12 +58,12 @@ export class Merge {
     return taken;
   }
 
-  /** Those that have to be read before more can be given. */
+  /** The cursors that must be read further before more records can be emitted. */
   get unread(): readonly Cursor[] {
     return this.#blocking(this.#next()?.found[0]?.timestamp);
   }
 
-  /** Where each partition goes on after what was given; those that are done are left out. */
+  /** The offset at which each partition resumes after the emitted records. Finished partitions are omitted. */
   get places(): readonly (readonly [partition: number, offset: number])[] {
     const isNewest = this.order === 'newest';
     return this.cursors
@@ -90,7 +93,7 @@ export class Merge {
     return best;
   }
 
-  /** Undefined: nothing was found yet. */
+  /** `timeMs` is undefined if nothing has been found yet. */
   #blocking(timeMs: number | undefined): readonly Cursor[] {
     return this.cursors.filter(({ from, to, found, edgeMs }) => {
       if (found.length > 0 || from >= to) return false;
@@ -98,7 +101,7 @@ export class Merge {
     });
   }
 
-  /** Above 0: the first time comes first. */
+  /** Positive if `oneMs` comes first in the search order. */
   #lead(oneMs: number, otherMs: number): number {
     return this.order === 'newest' ? oneMs - otherMs : otherMs - oneMs;
   }

@@ -6,12 +6,15 @@ import type { z } from 'zod';
 import type { Parameters } from '@barnabas/edge/http';
 import type { CallerView } from './access.js';
 
-/** What a part of the API takes and gives. */
+/** The handler of an API query. */
 export type Page = (view: CallerView, parameters: Parameters) => Promise<unknown>;
-/** Takes the body of a request; undefined: there is nothing to tell but that it is done. */
+/**
+ * The handler of a mutation, which receives the request body. Resolves to undefined if it has nothing to report but
+ * success.
+ */
 export type Change = (view: CallerView, body: unknown) => Promise<unknown>;
 
-/** A change whose body is checked first: what is wrong with it is an INVALID_REQUEST that names the place. */
+/** Defines a mutation whose body is validated first. An invalid body causes an INVALID_REQUEST that names the field. */
 export function change<T>(schema: z.ZodType<T>, run: (view: CallerView, body: T) => Promise<unknown>): Change {
   return async (view, body) => {
     const read = schema.safeParse(body);
@@ -25,7 +28,7 @@ export function change<T>(schema: z.ZodType<T>, run: (view: CallerView, body: T)
   };
 }
 
-/** A part of an answer, or why it is not there. */
+/** A section of a response, or the error that explains why it is missing. */
 export type Part<T> = { readonly value: T } | { readonly error: string; readonly message: string };
 
 export async function part<T>(work: Promise<T>): Promise<Part<T>> {

@@ -12,12 +12,12 @@ import type { BrokerImage, ImageChanges, MetadataImage, MetadataPublisher } from
 
 export interface RecentChange {
   readonly atMs: number;
-  /** At most MAX_NAMED; empty: it is about a broker or the cluster. */
+  /** At most MAX_NAMED topics. Empty if the change concerns a broker or the cluster. */
   readonly topics: readonly string[];
-  /** Topics that are not named. */
+  /** The number of additional topics that are not listed. */
   readonly moreTopics: number;
   readonly broker: number | undefined;
-  /** Goes on after the name: `was created with 6 partitions`. */
+  /** The text that follows the name, such as `was created with 6 partitions`. */
   readonly text: string;
 }
 
@@ -34,17 +34,17 @@ export class RecentChanges implements MetadataPublisher {
 
   constructor(private readonly clock: Pick<Clock, 'now'>) {}
 
-  /** What comes from now on is new. */
+  /** Starts recording changes. */
   begin(): void {
     this.#sinceMs = this.clock.now();
   }
 
-  /** undefined: it has not begun. */
+  /** Undefined until recording has started. */
   get sinceMs(): number | undefined {
     return this.#sinceMs;
   }
 
-  /** The newest first. */
+  /** Newest first. */
   get all(): readonly RecentChange[] {
     return [...this.#changes].reverse();
   }
@@ -81,7 +81,7 @@ export class RecentChanges implements MetadataPublisher {
   #settingsChanged({ base, changedTopicConfigs }: ImageChanges, { configs, topics }: MetadataImage): void {
     for (const topic of changedTopicConfigs) {
       const before = base.topics.named(topic);
-      // A topic that is new or gone is told of as such.
+      // A created or deleted topic is reported as such, not as a configuration change.
       if (
         before === undefined ||
         topics.named(topic)?.id !== before.id ||

@@ -22,32 +22,35 @@ import type { Extent, ShownRecord } from './shapes.js';
 
 export interface Search extends Filters {
   readonly topic: string;
-  /** Undefined: all. */
+  /** Undefined means all partitions. */
   readonly partition: number | undefined;
   readonly order: 'newest' | 'oldest';
   readonly limit: number;
-  /** The first offset, of each partition. */
+  /** The first offset to read in each partition. */
   readonly fromOffset: number | undefined;
-  /** Records from this time on, in milliseconds since 1970, and before the other. */
+  /** The time range in epoch milliseconds: `since` is inclusive and `until` is exclusive. */
   readonly since: number | undefined;
   readonly until: number | undefined;
-  /** Where an earlier search of the same kind stopped: partitions that are not here are done. */
+  /**
+   * The positions at which an earlier search with the same parameters stopped. Partitions that are not listed are
+   * finished.
+   */
   readonly next: ReadonlyMap<number, number> | undefined;
 }
 
 export type SearchNews =
   | { readonly records: readonly ShownRecord[] }
-  /** Offsets passed, and how many there are to pass. */
+  /** The number of offsets scanned, and the total to scan. */
   | { readonly progress: { readonly read: number; readonly total: number } }
   /**
-   * By partition, where to go on: `next` with this search, and empty when everything has been read; `newer` with what
-   * is written from now on, the oldest first.
+   * Resume positions by partition. `next` continues this search, and is empty once everything has been read. `newer`
+   * reads the records written from now on, oldest first.
    */
   | { readonly end: { readonly next: Places; readonly newer: Places; readonly missingFields?: readonly string[] } };
 
 type Places = Readonly<Record<string, number>>;
 
-/** A stretch of a partition that is read at once. */
+/** A range of a partition that is read in one step. */
 interface Window {
   readonly from: number;
   readonly to: number;
@@ -57,10 +60,10 @@ const FIRST_WINDOW = 1_000;
 const LARGEST_WINDOW = 100_000;
 const AT_ONCE = 4;
 const PROGRESS_MS = 250;
-/** What was found waits for partitions that are behind in their reading, but no longer. */
+/** The maximum time that matches are held back for lagging partitions. */
 const PATIENCE_MS = 3_000;
 
-/** Resolves at the end, and when `signal` is aborted. Rejects with what keeps the topic from being read. */
+/** Resolves when the search ends or `signal` is aborted. Rejects if the topic cannot be read. */
 export async function search(
   view: CallerView,
   asked: Search,
@@ -139,7 +142,7 @@ async function cursorsOf(client: BarnabasClient, asked: Search): Promise<Cursor[
   ]);
   return partitions.map((one, index) => {
     const end = ends[index] ?? 0;
-    // -1: no record is so young.
+    // -1 means that no record is that recent.
     const [first = 0, last = end] = [sinces[index], untils[index]].map((offset) => (offset === -1 ? end : offset));
     const goesOnAt = next?.get(one);
     const from = Math.max(starts[index] ?? 0, first, fromOffset, order === 'oldest' ? (goesOnAt ?? 0) : 0);
@@ -157,7 +160,7 @@ interface Reading {
   readonly signal: AbortSignal;
 }
 
-/** Reads on where the cursor stopped, for so many offsets, and keeps as many records as are wanted. */
+/** Reads the next window of offsets from the cursor's position, and keeps up to the requested number of records. */
 async function readWindow(view: CallerView, { topic, order }: Search, cursor: Cursor, reading: Reading): Promise<void> {
   const isNewest = order === 'newest';
   const window: Window = {
@@ -188,12 +191,12 @@ async function readWindow(view: CallerView, { topic, order }: Search, cursor: Cu
   try {
     await readRecords(view, { topic, partition: cursor.partition, ...window }, isRead, reading.signal);
   } catch (error) {
-    // Retention has taken the records since the search began.
+    // Retention has deleted the records since the search started.
     if (!(error instanceof BarnabasError && error.errorName === 'OFFSET_OUT_OF_RANGE')) throw error;
   }
   if (isNewest || !isFull) reading.passed(window.to - at);
   if (isNewest) found.reverse();
-  // The last one that was kept is where a full window ends.
+  // A full window ends at the last record that was kept.
   const last = isFull ? found.at(-1) : undefined;
   cursor.found = found;
   cursor.edgeMs = last?.timestamp ?? (isNewest ? firstMs : lastMs) ?? cursor.edgeMs;
@@ -208,7 +211,10 @@ interface Stretch {
   readonly to: number;
 }
 
-/** Hands over the records of a partition from `from` on, until `isEnough`, the abortion, or the partition's end. */
+/**
+ * Delivers a partition's records starting at `from`, until `isEnough` is true, the signal is aborted, or the partition
+ * ends.
+ */
 export function readRecords(
   { log }: CallerView,
   { topic, partition, from, to }: Stretch,
@@ -240,7 +246,8 @@ export function readRecords(
           resolve();
           return;
         }
-        // Records of a role in this process come without a pause: others, and the news of this search, take turns.
+        // Records from a role in the same process arrive without a pause. Yield, so that other work and this search's
+        // updates can run.
         stream.pause();
         setImmediate(() => stream.resume());
       },
@@ -252,10 +259,10 @@ export function readRecords(
   });
 }
 
-/** For one window. */
+/** The timeout for reading one window. */
 const READ_MS = 60_000;
 
-/** One record, as much of it as `extent` says. */
+/** Reads one record, truncated according to `extent`. */
 export async function readOne(
   view: CallerView,
   place: Omit<Stretch, 'from' | 'to'> & { readonly offset: number },

@@ -6,16 +6,16 @@ import { isUtf8 } from 'node:buffer';
 import type { v1 } from '@barnabas/protocol';
 import type { Decode, Decoded } from './decoding.js';
 
-/** A key, a value or a header's value. Null is Kafka's null. */
+/** A key, a value or a header value. Null represents a Kafka null. */
 export type Cell = {
-  /** Of the whole, in bytes. */
+  /** The size in bytes before truncation. */
   readonly size: number;
-  /** Absent for what is no text. */
+  /** Absent if the data is not text. */
   readonly text?: string;
   readonly hex?: string;
-  /** There is more than is shown. */
+  /** The data was truncated. */
   readonly cut?: true;
-  /** By its registered schema, as JSON, cut as texts are. */
+  /** The data decoded to JSON with its registered schema, and truncated like text. */
   readonly decoded?: Decoded;
 } | null;
 
@@ -26,9 +26,9 @@ export interface ShownRecord {
   readonly key: Cell;
   readonly value: Cell;
   readonly headers: readonly (readonly [name: string, value: Cell])[];
-  /** Of a value that is JSON: see fieldsOf. */
+  /** The fields of a JSON value. See fieldsOf. */
   readonly fields?: readonly (readonly [path: string, text: string])[];
-  /** Headers that are left out. */
+  /** The number of omitted headers. */
   readonly moreHeaders?: number;
 }
 
@@ -62,7 +62,7 @@ function withDecoded(cell: Cell, decoded: Decoded | undefined, extent: Extent): 
   return { ...cell, decoded: { schema: decoded.schema, json: isCut ? `${text}…` : text } };
 }
 
-/** Control characters that text has not; tab, line feed and carriage return are text. */
+/** Control characters that do not occur in text. Tab, line feed and carriage return count as text. */
 
 const CONTROL = /[\u0000-\u0008\u000b\u000c\u000e-\u001a\u001c-\u001f]/;
 
@@ -71,7 +71,7 @@ export function showBytes(bytes: Uint8Array | undefined, extent: Extent): Cell {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   const size = buffer.length;
   if (isUtf8(buffer)) {
-    // A character has 4 bytes at most: no more than needed is decoded.
+    // A character takes at most 4 bytes, so decode no more than needed.
     const begin = buffer.subarray(0, Math.min(size, extent.characters * 4 + 4)).toString('utf8');
     const { text, isCut } = cutText(begin, extent);
     if (!CONTROL.test(text)) return { size, text, ...(isCut && { cut: true }) };

@@ -24,7 +24,7 @@ import type { SearchNews } from './search.js';
 
 export interface ConsoleOptions {
   readonly localServer: LocalServer;
-  /** Host names that browsers may use, beside IP addresses and localhost. */
+  /** The host names that browsers may use, in addition to IP addresses and localhost. */
   readonly hosts: readonly string[];
   readonly changes: RecentChanges;
   readonly connect: ConnectWorkers;
@@ -42,10 +42,10 @@ const HEADERS = {
   'cache-control': 'no-store',
 };
 const API = '/api/';
-/** Searches read whole topics: this many at once, over all callers. */
+/** The maximum number of concurrent searches across all callers, since a search can read a whole topic. */
 const MAX_SEARCHES = 8;
 const MAX_RECORDS = 1_000;
-/** A record by hand, in hexadecimal, with room for the largest that brokers take by default. */
+/** Large enough for a manually produced record in hexadecimal, at the brokers' default maximum record size. */
 const MAX_BODY_BYTES = 4 * 1024 * 1024;
 
 export class ConsoleSite implements HttpSite {

@@ -29,7 +29,7 @@ import { fail, OriginGuard, Parameters, readBody, sendJson, textOf } from '@barn
 
 export interface HttpApiOptions {
   readonly localServer: LocalServer;
-  /** Host names that callers may use, beside IP addresses and localhost. */
+  /** The host names that callers may use, in addition to IP addresses and localhost. */
   readonly hosts: readonly string[];
 }
 
@@ -43,9 +43,9 @@ const CLIENT_ID = 'http';
 const MAX_BODY_BYTES = 16 * 1024 * 1024;
 const MAX_LINES = 10_000;
 const TIMEOUT_MS = 30_000;
-/** An answer that goes on ends so soon after its caller's credentials, as a stream of gRPC does. */
+/** As with gRPC streams, a streaming response ends within this time after the caller's credentials expire. */
 const CHECK_MS = 5_000;
-/** Streams that follow topics, over all callers. */
+/** The maximum number of streams that follow topics, across all callers. */
 const MAX_FOLLOWERS = 1_000;
 
 export class HttpApi implements HttpSite {
@@ -53,7 +53,7 @@ export class HttpApi implements HttpSite {
   readonly #localServer: LocalServer;
   readonly #guard: OriginGuard;
   readonly #timers: Timers;
-  /** Answers that go on. */
+  /** The streaming responses in progress. */
   readonly #reading = new Set<() => void>();
 
   constructor({ localServer, hosts }: HttpApiOptions) {
@@ -132,7 +132,10 @@ export class HttpApi implements HttpSite {
     });
   }
 
-  /** Writes what comes of a stream, until it ends or the caller is gone. `begins`: the answer begins before there is a line. */
+  /**
+   * Writes a stream's messages until it ends or the caller disconnects. With `begins`, the response starts before the
+   * first line is available.
+   */
   async #follow<T>(
     stream: MessageStream<T, never>,
     linesOf: (message: T) => string,
@@ -179,7 +182,7 @@ export class HttpApi implements HttpSite {
       begin();
       response.end();
     } catch (error) {
-      // What has begun cannot say more than that it is not whole.
+      // Once the response has started, aborting it is the only way to signal that it is incomplete.
       if (response.headersSent) response.destroy();
       throw error;
     } finally {
@@ -223,7 +226,7 @@ function toLine({ key, value, headers, timestampMs: timestamp, ...place }: v1.Co
   return `${JSON.stringify(toJsonRecord(record))}\n`;
 }
 
-/** With the header `idempotency-key` a request that is sent again writes nothing twice. */
+/** With the `idempotency-key` header, a retried request writes no duplicates. */
 async function produce(log: Log, topic: string, given: Parameters, request: IncomingMessage): Promise<object> {
   const [key, partition] = [given.optional('key'), given.optionalInteger('partition', 2 ** 31 - 1)];
   const requestId = request.headers['idempotency-key'];

@@ -17,17 +17,17 @@ import { countOf, halvesOf, OTLP_SIGNALS, partsOf, valueOf } from './records.js'
 import type { OtlpEncoding, TelemetryPart } from './records.js';
 
 export interface OtlpSettings {
-  /** Empty: that signal is not taken. */
+  /** An empty name disables that signal. */
   readonly topics: Readonly<Record<otlp.Signal, string>>;
   readonly encoding: OtlpEncoding;
-  /** Those whose records have keys. */
+  /** The signals whose records have keys. */
   readonly keyed: readonly otlp.Signal[];
 }
 
 export interface OtlpServiceParts {
   readonly settings: OtlpSettings;
   readonly clock: Clock;
-  /** Undefined: the gateway cannot check callers, and refuses all exports. */
+  /** Returns undefined if the gateway cannot authenticate callers, in which case all exports are rejected. */
   readonly localServer: () => LocalServer | undefined;
   readonly onFault: FaultListener;
 }
@@ -102,13 +102,13 @@ interface Written {
   readonly timeoutMs: number;
 }
 
-/** Why records were not written, by their index. */
+/** Returns the errors of the records that were not written, by record index. */
 async function produce(
   log: ServiceClient<v1.LogServiceDefinition>,
   { topic, records, timeoutMs }: Written,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<number, BarnabasError>> {
-  // An entry for each record, as long as a request takes them: records of one entry share the text of an error.
+  // Use one entry per record, up to the request's limit, because the records of an entry share one error message.
   const size = Math.ceil(records.length / MAX_ENTRIES);
   const entries = Array.from({ length: Math.ceil(records.length / size) }, (_, at) => {
     const payload = { $case: 'records' as const, records: { records: records.slice(at * size, (at + 1) * size) } };

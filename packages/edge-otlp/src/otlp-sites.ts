@@ -14,7 +14,7 @@ import { beginFailure, OriginGuard, readBody, send } from '@barnabas/edge/http';
 
 export interface OtlpSitesOptions {
   readonly localServer: LocalServer;
-  /** Host names that callers may use, beside IP addresses and localhost. */
+  /** The host names that callers may use, in addition to IP addresses and localhost. */
   readonly hosts: readonly string[];
   readonly signals: readonly otlp.Signal[];
 }
@@ -22,7 +22,7 @@ export interface OtlpSitesOptions {
 const PROTOBUF = 'application/x-protobuf';
 const JSON_TYPE = 'application/json';
 const CLIENT_ID = 'otlp';
-/** Packed and unpacked; a call over gRPC has as many. */
+/** Applies both before and after decompression. gRPC calls have the same limit. */
 const MAX_BODY_BYTES = 16 * 1024 * 1024;
 
 export function otlpSites({ localServer, hosts, signals }: OtlpSitesOptions): readonly HttpSite[] {

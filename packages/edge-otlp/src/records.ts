@@ -9,7 +9,7 @@ export const OTLP_ENCODINGS = ['otlp_proto', 'otlp_json'] as const;
 export type OtlpEncoding = (typeof OTLP_ENCODINGS)[number];
 export const OTLP_SIGNALS = ['logs', 'metrics', 'traces'] as const satisfies readonly otlp.Signal[];
 
-/** What one record holds. */
+/** The contents of one record. */
 export interface TelemetryPart {
   readonly key: Buffer | undefined;
   readonly resources: readonly Uint8Array[];
@@ -28,7 +28,7 @@ export function partsOf(signal: otlp.Signal, resources: readonly Uint8Array[], h
   return Array.from(traces, ([id, items]) => ({ key: Buffer.from(id), resources: otlp.resourcesOf(items) }));
 }
 
-/** Sixteen bytes, as in the exporter, though not the same ones. */
+/** A 16-byte key, as in the exporter, although the bytes differ from the exporter's. */
 function keyOfResource(resource: Uint8Array): Buffer {
   const hash = createHash('sha256');
   for (const attribute of otlp.attributesOf(resource)) hash.update(attribute);
@@ -40,7 +40,7 @@ export function valueOf(signal: otlp.Signal, { resources }: TelemetryPart, encod
   return encoding === 'otlp_proto' ? bytes : Buffer.from(otlp.toOtlpJson(signal, bytes));
 }
 
-/** The same in two records; undefined for one item, which cannot be divided. */
+/** Splits a part across two records. Returns undefined for a single item, which cannot be split. */
 export function halvesOf({ key, resources }: TelemetryPart): readonly TelemetryPart[] | undefined {
   const items = otlp.itemsOf(resources);
   if (items.length < 2) return undefined;
@@ -48,7 +48,7 @@ export function halvesOf({ key, resources }: TelemetryPart): readonly TelemetryP
   return [items.slice(0, middle), items.slice(middle)].map((half) => ({ key, resources: otlp.resourcesOf(half) }));
 }
 
-/** Log records, spans or data points: what OTLP counts as refused. */
+/** Counts log records, spans or data points, the units in which OTLP reports rejected data. */
 export function countOf(signal: otlp.Signal, { resources }: TelemetryPart): number {
   const items = otlp.itemsOf(resources);
   if (signal !== 'metrics') return items.length;

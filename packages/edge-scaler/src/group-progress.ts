@@ -64,7 +64,10 @@ class Asking {
     return [...places.flatMap((place) => byPlace.get(keyOf(place)) ?? []), ...ends];
   }
 
-  /** Those that the trigger is about. Topics that a group has consumed may be gone; one that is named must be there. */
+  /**
+   * The partitions that the trigger covers. A topic that the group has consumed may have been deleted, but a named
+   * topic must exist.
+   */
   async #partitionsOf(names: Iterable<string>): Promise<readonly Place[]> {
     const request = v1.GetMetadataRequest.create({ topics: [...names] });
     if (request.topics.length === 0) return [];
@@ -80,7 +83,7 @@ class Asking {
     throw new BarnabasError('INVALID_REQUEST', `partitionLimitation matches no partition of ${named.join(', ')}`);
   }
 
-  /** Without places: all that the group has committed. */
+  /** If `places` is empty, returns all of the group's committed offsets. */
   async #committed(places: readonly Place[]): Promise<readonly (Place & { readonly offset: number })[]> {
     const partitions = places.map((place) => v1.GroupPartition.create(place));
     const request = v1.FetchOffsetsRequest.create({ groupId: this.trigger.group, partitions });
@@ -132,7 +135,7 @@ class Asking {
   }
 }
 
-/** Of one request. */
+/** The maximum number of entries per request. */
 const MAX_ENTRIES = 10_000;
 
 const keyOf = ({ topic, partition }: Place) => `${topic}:${partition}`;

@@ -4,19 +4,19 @@ import type { Trigger } from './trigger.js';
 export interface PartitionState {
   readonly topic: string;
   readonly partition: number;
-  /** The next record that the group consumes; undefined: it has not begun. */
+  /** The next offset that the group will consume, or undefined if it has not started. */
   readonly offset: number | undefined;
-  /** Records that are there for the group, from its offset or from the log's start. */
+  /** The number of records available to the group, counted from its offset or from the start of the log. */
   readonly records: number;
 }
 
 export interface Work {
-  /** What workers are counted by: their number is this by `lagThreshold`. */
+  /** The scaling metric. The number of workers is this value divided by `lagThreshold`. */
   readonly metric: number;
   readonly isActive: boolean;
 }
 
-/** `isStuck`: the group's offset there is the one of the last look. */
+/** `isStuck` tests whether the group's offset in a partition is unchanged since the previous poll. */
 export function workOf(
   trigger: Trigger,
   partitions: readonly PartitionState[],
@@ -34,7 +34,7 @@ export function workOf(
 function lagOf(trigger: Trigger, { offset, records }: PartitionState): number {
   if (offset !== undefined) return records;
   if (trigger.ignoresNewPartitions) return 0;
-  // A first worker has to come, or the group would never begin.
+  // At least one worker must be started, or the group would never begin consuming.
   return trigger.startsAt === 'latest' ? 1 : records;
 }
 
@@ -57,13 +57,13 @@ function limited({ limit, lagThreshold }: Trigger, lags: readonly number[]): num
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((left, right) => left + right, 0);
 
-/** Offsets of the last look, for `excludePersistentLag`. Forgets the triggers that were not asked about for longest. */
+/** The offsets at the previous poll, for `excludePersistentLag`. Evicts the least recently polled triggers. */
 export class LastOffsets {
   readonly #triggers = new Map<string, ReadonlyMap<string, number | undefined>>();
 
   constructor(private readonly maxTriggers = 1_000) {}
 
-  /** Remembers the offsets, and tells of each partition whether it had the same before. */
+  /** Stores the offsets, and returns a test for whether a partition's offset is unchanged. */
   look(trigger: string, partitions: readonly PartitionState[]): (one: PartitionState) => boolean {
     const before = this.#triggers.get(trigger);
     this.#triggers.delete(trigger);

@@ -26,7 +26,7 @@ type Stream = ResponseStream<keda.IsActiveResponse>;
 
 export interface ScalerParts {
   readonly timers: Timers;
-  /** Undefined: the gateway cannot check callers, and refuses all of KEDA's calls. */
+  /** Returns undefined if the gateway cannot authenticate callers, in which case all of KEDA's calls are rejected. */
   readonly localServer: () => LocalServer | undefined;
   readonly onFault: FaultListener;
 }
@@ -61,13 +61,16 @@ export class ScalerService {
     this.registration = service(keda.ExternalScalerDefinition, handlers, parts.onFault);
   }
 
-  /** Ends the streams in good order: KEDA opens them again at once, at another gateway. */
+  /** Ends the streams gracefully, so that KEDA immediately reopens them on another gateway. */
   stop(): void {
     for (const stream of this.#streams) stream.end();
     this.#streams.clear();
   }
 
-  /** `scaled`: who counts workers by the answer; undefined: it is only asked whether there is work. */
+  /**
+   * `scaled` identifies the object that is scaled by the result. It is undefined if KEDA asks only whether there is
+   * work.
+   */
   async #look(metadata: Metadata, context: CallContext, scaled?: string): Promise<Work> {
     const trigger = readTrigger(metadata);
     const localServer = this.#parts.localServer();
@@ -103,7 +106,7 @@ export class ScalerService {
         told = isActive;
       } catch (error) {
         const refusal = toBarnabasError(error);
-        // KEDA waits longer after each stream that has failed, so one that has begun outlives an election.
+        // KEDA backs off further after each failed stream, so an established stream stays open during an election.
         if (told === undefined || !refusal.retriable) return stream.end(refusal);
       }
       if (!isOver) this.#parts.timers.after(LOOK_EVERY_MS, () => void (isOver || look()));

@@ -6,32 +6,34 @@
 import { BarnabasError } from '@barnabas/protocol';
 
 export interface Trigger {
-  /** Whose lag, or depth, is measured. */
+  /** The group whose lag or queue depth is measured. */
   readonly group: string;
   readonly isShareGroup: boolean;
-  /** Empty: all that the group has consumed. */
+  /** If empty, all topics that the group has consumed. */
   readonly topics: readonly string[];
-  /** Of the topic; undefined: all. */
+  /** The partitions of the topic, or undefined for all of them. */
   readonly partitions: ReadonlySet<number> | undefined;
   readonly lagThreshold: number;
   readonly activationLagThreshold: number;
-  /** Where a group begins that has no offset. */
+  /** The starting position of a group that has no committed offset. */
   readonly startsAt: 'latest' | 'earliest';
-  /** No offset counts as no lag. */
+  /** A partition without a committed offset counts as having no lag. */
   readonly ignoresNewPartitions: boolean;
-  /** Partitions whose offset has not moved between two looks ask for no workers. */
+  /** Partitions whose offset has not advanced between two polls need no workers. */
   readonly excludesStuckPartitions: boolean;
-  /** How many workers there may be at most. */
+  /** The upper bound on the number of workers. */
   readonly limit: 'partitions' | 'partitions-with-lag' | 'even' | 'none';
 }
 
-/** KEDA's own keys: how it reaches the gateway, and how its Kafka trigger would reach brokers. */
+/** Keys for KEDA itself: its connection to the gateway, and the broker connection of its Kafka trigger. */
 const UNUSED = [
   ...['scalerAddress', 'enableTLS', 'bootstrapServers', 'version', 'fullMetadata'],
   ...['caCert', 'tlsClientCert', 'tlsClientKey', 'tlsCertFile'],
   ...['tls', 'unsafeSsl', 'sasl', 'saslTokenProvider', 'awsRegion'],
 ];
-/** Consumers of a share group share partitions, and the coordinator counts deliveries. */
+/**
+ * These keys do not apply to share groups, whose consumers share partitions and whose coordinator counts deliveries.
+ */
 const FOR_CONSUMER_GROUPS = [
   'allowIdleConsumers',
   'excludePersistentLag',
@@ -43,12 +45,12 @@ const KEYS = [
   ...['offsetResetPolicy', 'scaleToZeroOnInvalidOffset'],
   ...FOR_CONSUMER_GROUPS,
 ];
-/** KEDA hands these over with the value of the variable that they name. */
+/** KEDA passes keys with this suffix with the value of the environment variable that they name. */
 const FROM_ENVIRONMENT = 'FromEnv';
 const DEFAULT_LAG = 10;
 const MAX_PARTITIONS = 100_000;
 
-/** Throws INVALID_REQUEST for the first key or value that is wrong. */
+/** Throws INVALID_REQUEST for the first invalid key or value. */
 export function readTrigger(metadata: Readonly<Record<string, string>>): Trigger {
   const given = new Map<string, string>();
   for (const [key, value] of Object.entries(metadata)) {
@@ -83,11 +85,11 @@ export function readTrigger(metadata: Readonly<Record<string, string>>): Trigger
   return trigger;
 }
 
-/** As KEDA's trigger for Apache Kafka names its metric. */
+/** Uses the same metric name as KEDA's Apache Kafka trigger. */
 export function metricName({ group, topics }: Trigger): string {
   const [topic] = topics;
   const name = topic !== undefined && topics.length === 1 ? `kafka-${topic}` : `kafka-${group}-topics`;
-  // It becomes a part of a path in Kubernetes.
+  // The name becomes part of a Kubernetes API path.
   return name.replaceAll(/[^\w-]/g, '-');
 }
 
@@ -105,7 +107,7 @@ function readLimit(isTrue: (key: string) => boolean): Trigger['limit'] {
   return first?.[1] ?? 'partitions';
 }
 
-/** Share groups begin with the oldest record, consumer groups with the next one. */
+/** By default, share groups start at the oldest record, and consumer groups at the next new one. */
 function readStart(value: string | undefined, isShareGroup: boolean): Trigger['startsAt'] {
   if (value === undefined || value === '') return isShareGroup ? 'earliest' : 'latest';
   if (value === 'latest' || value === 'earliest') return value;

@@ -22,7 +22,7 @@ import type { Fields } from './wire.js';
 
 export interface Asked {
   readonly schemas: ServiceClient<v1.SchemaServiceDefinition>;
-  /** The decoded path segments that `*` stands for. */
+  /** The decoded path segments that match `*`. */
   readonly names: readonly string[];
   readonly given: Parameters;
   /** For parameters that may be repeated. */
@@ -139,7 +139,7 @@ async function register(asked: Asked): Promise<unknown> {
   const format = formatOf(given);
   const request = { subject: subjectOf(asked), schema: schemaOf(fields), ...numbersOf(fields) };
   const registered = await schemas.registerSchema(request, options);
-  // Serializers run the rules that come back, which may be inherited. Without any, they keep the schema that they sent.
+  // Serializers run the returned rules, which may be inherited. If there are none, they keep the schema that they sent.
   const { metadata, ruleSet } = registered.schema ?? {};
   if (metadata !== undefined || ruleSet !== undefined) return entity(await formatted(asked, registered, format));
   return { id: registered.version?.id, version: registered.version?.version };
@@ -258,7 +258,7 @@ async function check(asked: Asked): Promise<unknown> {
 
 // --- settings ---
 
-/** The configuration that the subject has itself; undefined: none. */
+/** The subject-level configuration, or undefined if there is none. */
 function ownConfig(subject: string, found: v1.GetSchemaConfigResponse): Fields | undefined {
   const { compatibility, hasCompatibility, ownOptions } = found;
   const level = subject === '' || hasCompatibility ? { compatibilityLevel: compatibility } : undefined;
@@ -282,7 +282,7 @@ async function putConfig(asked: Asked): Promise<unknown> {
       registryCode: 42203,
     });
   }
-  // Some clients send null for every setting that they leave as it is.
+  // Some clients send null for every setting that they leave unchanged.
   const set = Object.fromEntries(Object.entries(others).filter(([, value]) => value !== null));
   const compatibility = typeof level === 'string' ? level.toUpperCase() : undefined;
   if (compatibility === undefined && Object.keys(set).length === 0) {
@@ -295,7 +295,7 @@ async function putConfig(asked: Asked): Promise<unknown> {
   return { ...set, compatibility };
 }
 
-/** Responds with what was set. */
+/** Responds with the previous configuration. */
 async function deleteConfig(asked: Asked): Promise<unknown> {
   const subject = subjectOf(asked);
   const found = await asked.schemas.getSchemaConfig({ subject }, options);
@@ -328,7 +328,7 @@ async function putMode(asked: Asked): Promise<unknown> {
   return { mode: mode.toUpperCase() };
 }
 
-/** Responds with what was set. */
+/** Responds with the previous mode. */
 async function deleteMode(asked: Asked): Promise<unknown> {
   const subject = subjectOf(asked);
   if (subject === '' && flag(asked.given, 'recursive')) {

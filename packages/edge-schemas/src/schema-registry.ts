@@ -14,7 +14,7 @@ import type { Fields } from './wire.js';
 
 export interface SchemaRegistrySitesOptions {
   readonly localServer: LocalServer;
-  /** Host names that callers may use, beside IP addresses and localhost. */
+  /** The host names that callers may use, in addition to IP addresses and localhost. */
   readonly hosts: readonly string[];
 }
 
@@ -22,10 +22,10 @@ const ROOTS = ['/subjects', '/schemas', '/compatibility', '/config', '/mode', '/
 const CONTENT_TYPE = 'application/vnd.schemaregistry.v1+json';
 const CLIENT_ID = 'schema-registry';
 const MAX_BODY_BYTES = 4 * 1024 * 1024;
-/** Confluent's numbers for what has none of its own, by HTTP status. */
+/** Confluent's error codes by HTTP status, for errors that have no specific code. */
 const CODES: Readonly<Record<number, number>> = { 400: 400, 401: 40101, 403: 40301, 404: 404, 429: 42901, 503: 50002 };
 
-/** One for each path that the interface has. */
+/** Returns one site for each path of the API. */
 export function schemaRegistrySites({ localServer, hosts }: SchemaRegistrySitesOptions): readonly HttpSite[] {
   const guard = new OriginGuard(hosts);
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
@@ -88,7 +88,7 @@ async function fieldsOf(request: IncomingMessage): Promise<Fields> {
   try {
     fields = parseJson(text);
   } catch {
-    // Said below.
+    // Reported below.
   }
   if (typeof fields === 'object' && fields !== null && !Array.isArray(fields)) return fields as Fields;
   throw new BarnabasError('INVALID_REQUEST', 'The request body must be a JSON object');
@@ -106,7 +106,7 @@ function fail(response: ServerResponse, error: BarnabasError): void {
   const own = error.facts?.['registryCode'];
   const status = typeof own === 'number' ? Number(String(own).slice(0, 3)) : statusOf(error);
   if (status === 401) response.setHeader('www-authenticate', 'Basic realm="Barnabas"');
-  // A body that was not read to its end would be taken for the next request.
+  // The unread rest of the body would be parsed as the next request.
   if (!response.req.complete) response.setHeader('connection', 'close');
   const body = { error_code: own ?? CODES[status] ?? 50001, message: error.message };
   send(response, status, CONTENT_TYPE, Buffer.from(JSON.stringify(body)));

@@ -8,7 +8,7 @@ const TYPES = ['AVRO', 'JSON', 'PROTOBUF'] as const;
 const MAX_NUMBER = 2 ** 31 - 1;
 const TAG_FIELDS = ['schemaTagsToAdd', 'schemaTagsToRemove', 'propagateSchemaTags'];
 
-/** For a feature of Confluent's registry that this one lacks. */
+/** The error for a feature of Confluent's registry that is not supported here. */
 export function unsupported(what: string, remedy: string, registryCode = 42205): BarnabasError {
   return new BarnabasError('INVALID_REQUEST', `This registry does not support ${what}. ${remedy}`, { registryCode });
 }
@@ -91,7 +91,7 @@ export function entity({ version: at, schema }: Pick<v1.GetSchemaVersionResponse
   return { subject, version, id, ...content(schema), ...(deleted === true ? { deleted } : {}) };
 }
 
-/** -1: the latest. */
+/** Returns -1 for the latest version. */
 export function versionNumber(text: string): number {
   if (text.toLowerCase() === 'latest' || text === '-1') return -1;
   if (/^\d{1,10}$/.test(text) && Number(text) > 0 && isInt32(Number(text))) return Number(text);

@@ -12,7 +12,7 @@ class SqlEdge implements Edge {
   readonly services;
   port: EdgePort | undefined;
   readonly #sql: SqlSite;
-  /** Of PostgreSQL's clients. */
+  /** The access settings for PostgreSQL clients. */
   readonly #access: Partial<PortAccess>;
   #postgres: PostgresListener | undefined;
   #hasStopped = false;
@@ -42,7 +42,7 @@ class SqlEdge implements Edge {
     this.#sql.start(localServer, callers, services());
     const listener = this.settings.config['postgres.listener'];
     if (listener === null) return;
-    // Most gateways do without it.
+    // Loaded lazily, because most gateways do not need it.
     const { PostgresListener: Listener } = await import('./postgres/postgres-listener.js');
     if (this.#hasStopped) return;
     const access = { ...accessOf(callers), ...this.#access };

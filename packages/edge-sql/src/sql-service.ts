@@ -21,7 +21,10 @@ export interface SqlServiceParts {
   readonly router: ClusterRouter;
   readonly environment: Environment;
   readonly makeTopic: () => Promise<void>;
-  /** Where kept queries have their state; undefined: in a directory that goes with this process. */
+  /**
+   * The state directory of persistent queries. If undefined, a temporary directory is used for the lifetime of this
+   * process.
+   */
   readonly stateDirectory: string | undefined;
   readonly maxQueryBytes: number;
   readonly onFault: FaultListener;
@@ -30,10 +33,10 @@ export interface SqlServiceParts {
 const newId = (): string => randomBytes(6).toString('hex');
 const CLIENT_ID = 'sql';
 const PRINCIPAL = 'User:barnabas';
-/** Rows that share a message, at most. */
+/** The maximum number of rows per message. */
 const MAX_ROWS = 500;
 
-/** Loaded with the first statement, or where there are queries to run: most nodes start without it. */
+/** Loaded with the first statement, or if there are persistent queries to run, so most nodes start without it. */
 type SqlModule = typeof sqlModule;
 
 interface Running {
@@ -43,12 +46,12 @@ interface Running {
   readonly localServer: LocalServer;
 }
 
-/** SQL for one caller. */
+/** The SQL session of one caller. */
 export interface SqlSession {
   readonly engine: SqlEngine;
   readonly module: SqlModule;
   readonly client: BarnabasClient;
-  /** For a statement, which ends with the signal. */
+  /** Returns the caller for one statement, which the signal cancels. */
   caller(signal: AbortSignal): Caller;
   close(): Promise<void>;
 }
@@ -77,7 +80,7 @@ export class SqlSite {
     );
   }
 
-  /** `services` are those of the gateway: kept queries use them without access rules, as a part of the node. */
+  /** `services` are the gateway's services. Persistent queries call them as part of the node, so no ACLs apply. */
   start(localServer: LocalServer, access: CallerAccess, services: readonly ServiceRegistration[]): void {
     const { isEnabled, router } = this.#parts;
     if (!isEnabled) return;
@@ -86,7 +89,7 @@ export class SqlSite {
     const look = (): void => {
       if (router.view.topic(SQL_TOPIC) === undefined) return;
       this.#stopLooking?.();
-      // Who asks next is told why it does not work.
+      // The next caller receives the error.
       this.#run(around).catch(() => undefined);
     };
     this.#stopLooking = router.onChange(look);
@@ -154,7 +157,9 @@ export class SqlSite {
     }
   }
 
-  /** For statements of one caller, which reads and writes with its own rights and quotas. To be closed by who opens it. */
+  /**
+   * Opens a session whose statements read and write with the caller's permissions and quotas. The opener must close it.
+   */
   async open(who: Parameters<LocalServer['open']>[0], known?: CallContext['caller']): Promise<SqlSession> {
     const around = this.#around;
     if (around === undefined) {
@@ -207,7 +212,7 @@ export class SqlSite {
   }
 }
 
-/** Puts answers on the wire: rows that are there at once share a message, and a caller that does not read is waited for. */
+/** Sends responses. Rows that are ready together share a message, and sending waits while the caller is not reading. */
 class AnswerStream {
   #columns: Extract<Answer, { kind: 'columns' }>['columns'] = [];
   #waiting = v1.ExecuteResponse.create();

@@ -26,7 +26,9 @@ interface List {
   readonly items: readonly Resource[];
 }
 
-/** Backoff as in client-go's reflector: jitter up to doubles each pause, and it resets after two quiet minutes. */
+/**
+ * Backoff as in client-go's reflector: jitter can double each pause, and the backoff resets after two quiet minutes.
+ */
 const PAUSE = { minMs: 800, maxMs: 30_000 };
 const RESET_MS = 120_000;
 /** A watch that ends sooner without an event has failed. */

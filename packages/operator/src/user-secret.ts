@@ -4,7 +4,7 @@ import type { Resource } from './core/index.js';
 import { isStatus } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
 
-/** How clients reach the cluster, under the keys of Kafka's clients, without who they are. */
+/** The settings with which clients connect to the cluster, under Kafka's client keys, without credentials. */
 export type ClientSettings = Readonly<Record<string, string>>;
 
 export interface SecretResource {
@@ -19,13 +19,13 @@ export interface SecretResource {
 
 export const secretNameOf = ({ metadata }: Resource): string => `${metadata.name}-barnabas`;
 
-/** 32 letters and digits: fit for properties, JAAS and URLs. */
+/** 32 letters and digits, which need no escaping in properties files, JAAS configuration or URLs. */
 export const makePassword = (): string => randomBytes(24).toString('base64url').replaceAll(/[-_]/g, 'x');
 
 export interface OwnSecretOptions {
   readonly api: KubernetesApi;
   readonly namespace: string;
-  /** As they are now: authorities are renewed. */
+  /** Returns the current settings, which change when a CA is renewed. */
   readonly settings: () => ClientSettings;
 }
 
@@ -34,8 +34,8 @@ export type SecretValues = Readonly<Record<string, string | Buffer>>;
 export const MANAGED = { 'app.kubernetes.io/managed-by': 'barnabas' } as const;
 
 /**
- * Gives the user's Secret what `make` makes of what it has, and nothing else. Rejects where a Secret of that name belongs to
- * something else.
+ * Replaces the contents of the user's Secret with the values that `make` derives from the current ones. Rejects if a
+ * Secret with that name has another owner.
  */
 export async function keepSecret<Values extends SecretValues>(
   resource: Resource,
@@ -65,7 +65,7 @@ export async function keepSecret<Values extends SecretValues>(
     uid,
     controller: true,
   };
-  // Those of the user, by which others select it, such as its cluster.
+  // Copy the user's labels, such as its cluster, so that the same selectors match the Secret.
   const labels = { ...resource.metadata.labels, ...MANAGED, 'barnabas.internal/kind': 'User' };
   const metadata = { name, labels, ownerReferences: [owner] };
   if (found === undefined) {
@@ -84,7 +84,7 @@ export function findSecret(api: KubernetesApi, path: string): Promise<SecretReso
   });
 }
 
-/** Of a user that declares no password. */
+/** Returns the generated password of a user that declares none. */
 export async function ownPassword(user: string, resource: Resource, options: OwnSecretOptions): Promise<string> {
   const settings = options.settings();
   const { password } = await keepSecret(resource, options, (has) => {
@@ -102,7 +102,10 @@ export async function ownPassword(user: string, resource: Resource, options: Own
   return password;
 }
 
-/** The operator's own mechanism is one that the listener takes; of SCRAM, the user's credential is for SHA-512. */
+/**
+ * Uses the operator's own mechanism, which the listener is known to accept. For SCRAM, the user's credential is
+ * SHA-512.
+ */
 function loginOf(user: string, password: string, settings: ClientSettings): ClientSettings {
   if (settings['security.protocol']?.startsWith('SASL_') !== true) return {};
   const isPlain = settings['sasl.mechanism'] === 'PLAIN';
@@ -114,7 +117,7 @@ function loginOf(user: string, password: string, settings: ClientSettings): Clie
   };
 }
 
-/** As Java reads them. */
+/** Formats the settings as a Java properties file. */
 export function propertiesOf(settings: ClientSettings): string {
   const escaped = (text: string) => text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n');
   return Object.entries(settings)

@@ -10,7 +10,7 @@ interface Due {
 }
 
 export interface WorkQueueOptions {
-  /** After which what is done comes again. */
+  /** The delay after which a completed item is due again. */
   readonly intervalMs: number;
 }
 
@@ -22,7 +22,7 @@ export class WorkQueue {
 
   constructor(private readonly options: WorkQueueOptions) {}
 
-  /** At once, whatever was planned. */
+  /** Makes the item due immediately, regardless of its schedule. */
   add(name: string, now: number): void {
     this.#due.set(name, { at: now, failures: 0, isBusy: this.#due.get(name)?.isBusy ?? false });
     this.#wake();
@@ -32,7 +32,10 @@ export class WorkQueue {
     this.#due.delete(name);
   }
 
-  /** The work that has waited longest. It is busy until `succeeded` or `failed`, and due again after the interval. */
+  /**
+   * Takes the item that has waited longest. It is in progress until `succeeded` or `failed`, and due again after the
+   * interval.
+   */
   take(now: number): string | undefined {
     const next = this.#next();
     if (next === undefined || next[1].at > now) return undefined;
@@ -49,7 +52,7 @@ export class WorkQueue {
     this.#wake();
   }
 
-  /** Work that was added again meanwhile keeps its time. */
+  /** An item that was added again in the meantime keeps its due time. */
   failed(name: string, now: number): void {
     const due = this.#due.get(name);
     if (due === undefined) return;
@@ -60,13 +63,13 @@ export class WorkQueue {
     this.#wake();
   }
 
-  /** Milliseconds until something is due, unless more is added. */
+  /** Milliseconds until the next item is due, unless more are added. */
   waitMs(now: number): number {
     const next = this.#next();
     return next === undefined ? this.options.intervalMs : Math.max(0, next[1].at - now);
   }
 
-  /** Resolves when something is added or done. */
+  /** Resolves when an item is added or completed. */
   changed(): Promise<void> {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }

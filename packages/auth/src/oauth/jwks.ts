@@ -55,7 +55,7 @@ export class JwkSet {
   }
 }
 
-/** EdDSA stands for the algorithm of the key's curve. */
+/** Resolves EdDSA to the algorithm of the key's curve. */
 export function exactName(algorithm: string, key: KeyObject): string {
   if (algorithm !== 'EdDSA') return algorithm;
   return key.asymmetricKeyType === 'ed448' ? 'Ed448' : 'Ed25519';

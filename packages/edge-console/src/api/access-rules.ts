@@ -36,11 +36,11 @@ const rule = z.strictObject({
     ...['CLUSTER_ACTION', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS', 'ALL'],
   ] as const),
 });
-/** null: the default of all that have no quota of their own. */
+/** Null selects the default for entities that have no quota of their own. */
 const name = text.nullable().optional();
 
 export const changes: Readonly<Record<string, Change>> = {
-  /** The password is hashed here and goes no further. */
+  /** The password is hashed here and is not forwarded. */
   'set-password': change(
     z.strictObject({ name: text, password: text, mechanism: z.enum(SCRAM_MECHANISMS).default('SCRAM-SHA-512') }),
     async ({ client }, { name: user, password, mechanism }) => {
@@ -60,7 +60,7 @@ export const changes: Readonly<Record<string, Change>> = {
   'delete-rule': change(z.strictObject({ rule }), ({ client }, given) =>
     changeRules(client, [{ key: ruleKey(given.rule), op: 'delete' }]),
   ),
-  /** null takes a quota away. */
+  /** Null removes a quota. */
   'set-quotas': change(
     z.strictObject({
       entity: z.strictObject({ user: name, clientId: name, ip: name }),

@@ -14,13 +14,13 @@ import type { Change, Page } from '../pages.js';
 import type { RecentChange } from '../recent-changes.js';
 
 const MINUTE_MS = 60_000;
-/** The longest that brokers keep. */
+/** The longest history that brokers retain. */
 const MAX_MINUTES = 360;
-/** A chart has up to so many points. */
+/** The maximum number of points in a chart. */
 const MAX_POINTS = 360;
 const SHOWN = 5;
 const SHOWN_CHANGES = 12;
-/** How long a pace is measured. */
+/** The window over which rates are measured. */
 export const PACE_MS = 5 * MINUTE_MS;
 
 export const pages: Readonly<Record<string, Page>> = {
@@ -40,7 +40,7 @@ export const pages: Readonly<Record<string, Page>> = {
 
 export const changes: Readonly<Record<string, Change>> = {};
 
-/** Lines of a chart, as so many a second. */
+/** The series of a chart, as per-second rates. */
 export interface Rates {
   readonly startMs: number;
   readonly intervalMs: number;
@@ -71,16 +71,16 @@ export function trafficRates({ startMs, intervalMs, series }: History, name: str
 
 interface Disk {
   readonly brokerId: number;
-  /** Why the broker does not answer; then it has no directory here. */
+  /** Why the broker did not respond. In that case, the entry has no directory. */
   readonly problem?: string;
   readonly directory?: string;
   readonly usedBytes?: number | undefined;
   readonly totalBytes?: number | undefined;
-  /** Bytes a second, once there is an hour to judge by. */
+  /** Bytes per second, available once there is an hour of history. */
   readonly growth?: number | undefined;
 }
 
-/** By broker, since two may have directories of one name. */
+/** Disks are kept separate by broker, because two brokers may have directories with the same name. */
 async function disksOf(view: CallerView, sinceMs: number): Promise<readonly Disk[]> {
   const request = v1.DescribeHistoryRequest.create({ subject: v1.HistorySubject.DISK, sinceMs });
   const { brokers } = await view.history.describeHistory(request, { timeoutMs: 5_000 });
@@ -106,12 +106,12 @@ async function disksOf(view: CallerView, sinceMs: number): Promise<readonly Disk
   });
 }
 
-/** Records a second over the last minutes, by topic. */
+/** Each topic's records per second over the last few minutes. */
 export async function topicPaces(view: Pick<CallerView, 'history'>, now: number) {
   const recent = await historyOf(view, { subject: v1.HistorySubject.TOPIC, sinceMs: now - PACE_MS });
   const paceOf = (values: Values | undefined) => {
     const known = (values ?? []).filter((value) => value !== null);
-    // The last interval is under way.
+    // The last interval is still in progress.
     const seconds = Math.max(10, (now - recent.startMs) / 1_000);
     return known.reduce((sum, value) => sum + value, 0) / seconds;
   };
@@ -162,21 +162,21 @@ async function slowestGroups(view: CallerView, sinceMs: number, now: number) {
   return { shown, behind: behind.length, all: listed.length };
 }
 
-/** What is known of a group: nothing before its coordinator has looked at it. */
+/** A group's recorded progress, which is empty until its coordinator has sampled it. */
 export function progressIn({ series }: History, groupId: string) {
   const metrics = series.get(groupId);
   const lags = metrics?.get('lag') ?? [];
   return { lags, committed: metrics?.get('committed') ?? [], lag: newestOf(lags) };
 }
 
-/** How fast a group reads, and how fast its topics are written. */
+/** A group's consume rate, and the produce rate of its topics. */
 export function groupPace(lags: Values, committed: Values, intervalMs: number) {
   const ends = committed.map((offset, index) => {
     const lag = lags[index] ?? null;
     return offset === null || lag === null ? null : offset + lag;
   });
   const [read, written] = [slopeOf(committed, intervalMs), slopeOf(ends, intervalMs)];
-  // Offsets that were set back or forgotten say nothing of a pace.
+  // Offsets that were rewound or deleted give no meaningful rate.
   const isPace = read !== undefined && written !== undefined && read >= 0 && written >= 0;
   return { read: isPace ? read : undefined, written: isPace ? written : undefined };
 }

@@ -79,13 +79,13 @@ async function overview(admin: Admin) {
   };
 }
 
-/** Partitions whose leaders say that nobody can write to them; none for callers who may not ask. */
+/** The partitions that their leaders report as offline. Empty if the caller is not authorized to query them. */
 export async function offlineOf(admin: Admin): Promise<ReadonlySet<string>> {
   const found = await part(listOfflinePartitions(admin));
   return new Set('value' in found ? found.value.map(({ topic, partition }) => nameOf(topic, partition)) : []);
 }
 
-/** Counts of what is wrong. */
+/** Counts the problems by kind. */
 export function health(topics: readonly TopicDescription[], offline: ReadonlySet<string>) {
   const counts = { offline: 0, underReplicated: 0 };
   for (const { name, partitions } of topics) {

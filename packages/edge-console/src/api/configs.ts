@@ -16,6 +16,6 @@ export const configValues = z.record(z.string().min(1), z.string());
 /** Durations and sizes may have units, as on the command line. */
 export const typedConfigValues = configValues.transform((values) => typedValues(values));
 
-/** `set` gives keys values, `reset` takes theirs away. */
+/** `set` assigns values to keys, and `reset` removes their overrides. */
 export const configChange = (name: z.ZodType<string>) =>
   z.strictObject({ name, set: typedConfigValues.default({}), reset: z.array(z.string().min(1)).default([]) });

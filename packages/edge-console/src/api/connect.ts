@@ -53,7 +53,7 @@ export const changes: Readonly<Record<string, Change>> = {
     await mayAlter(view);
     await call(view, 'POST', `${pathOf(connector)}/tasks/${task}/restart`);
   }),
-  /** Makes the connector where there is none. */
+  /** Creates the connector if it does not exist. */
   'set-connector': change(z.strictObject({ name, config: configValues }), async (view, { name: connector, config }) => {
     await mayAlter(view);
     await call(view, 'PUT', `${pathOf(connector)}/config`, config);
@@ -62,7 +62,7 @@ export const changes: Readonly<Record<string, Change>> = {
 
 const pathOf = (connector: string) => `connectors/${encodeURIComponent(connector)}`;
 
-/** Calls that change nothing, and need the right: without it they are refused. */
+/** Permissions are checked with calls that change nothing, but are rejected if the caller lacks the permission. */
 const mayDescribe = ({ client }: CallerView) => client.admin().listPartitionReassignments();
 async function mayAlter(view: CallerView): Promise<void> {
   await view.client.admin().alterPartitionReassignments([]);

@@ -15,7 +15,7 @@ const MAX_LAGS = 200;
 
 export const pages: Readonly<Record<string, Page>> = {
   groups: (view) => groups(view),
-  /** Of some groups: records behind, by the group's name. */
+  /** The lag in records of the requested groups, by group id. */
   lags: async ({ client }, parameters) => {
     const found = await client.admin().groupLag(parameters.names('groups', MAX_LAGS));
     return Object.fromEntries(found.map(({ groupId, partitions }) => [groupId, sumOf(partitions)]));
@@ -39,7 +39,10 @@ const target = z.discriminatedUnion('to', [
 type Target = z.infer<typeof target>;
 
 export const changes: Readonly<Record<string, Change>> = {
-  /** Tells where offsets go; with `execute` they are there. Without a topic: all that the group has committed. */
+  /**
+   * Returns the new offsets, and commits them if `execute` is set. Without a topic, covers all of the group's committed
+   * offsets.
+   */
   'reset-offsets': change(
     z.strictObject({
       group: groupId,
@@ -90,7 +93,7 @@ async function group(view: CallerView, id: string) {
   return { ...found, now, history, lag, partitions, why };
 }
 
-/** With what the last minutes say of each, where brokers have looked at it. */
+/** Lists the groups, each with figures for the last few minutes if the brokers have sampled it. */
 async function groups(view: CallerView) {
   const sinceMs = view.client.router.environment.clock.now() - PACE_MS;
   const [listed, recent] = await Promise.all([
@@ -108,7 +111,7 @@ async function groups(view: CallerView) {
 
 const HISTORY_MS = 6 * 3_600_000;
 
-/** How far behind the group was, and how fast its topics were written and read. */
+/** The history of the group's lag, and of the produce and consume rates of its topics. */
 async function progressOf(view: CallerView, id: string, now: number) {
   const sinceMs = now - HISTORY_MS;
   const found = await historyOf(view, { subject: v1.HistorySubject.GROUP, names: [id], sinceMs });
@@ -174,12 +177,12 @@ async function planReset(
 interface Places {
   readonly start: number;
   readonly end: number;
-  /** -1: no record is so young. */
+  /** -1 if no record is that recent. */
   readonly found: number | undefined;
   readonly committed: number | undefined;
 }
 
-/** Before it is brought within the log. Undefined: a shift of what is not committed. */
+/** The target offset before it is clamped to the log. Undefined for a shift of a partition with no committed offset. */
 function offsetOf(to: Target, { start, end, found = -1, committed }: Places): number | undefined {
   switch (to.to) {
     case 'earliest':
@@ -196,17 +199,20 @@ function offsetOf(to: Target, { start, end, found = -1, committed }: Places): nu
 }
 
 const INTERNAL = /-(changelog|repartition|KTABLE-FK-JOIN-SUBSCRIPTION-(?:REGISTRATION|RESPONSE)-\d{10}-topic)$/;
-/** Instances that answer queries say where, at the end of their client ids. */
+/** Instances that serve queries append their address to their client id. */
 const QUERY_ADDRESS = /@([^@\s/]+:\d{1,5})$/;
 
-/** Groups with topics that only the streams library makes. An application that keeps no state looks like any group. */
+/**
+ * Finds the groups with topics that only the streams library creates. A stateless application is indistinguishable from
+ * any other group.
+ */
 async function applications(admin: Admin) {
   const [groups, topics] = await Promise.all([admin.listGroups(), admin.listTopics()]);
   const ids = new Set(groups.map((one) => one.groupId));
   const internal = new Map<string, string[]>();
   for (const { name } of topics) {
     if (!INTERNAL.test(name)) continue;
-    // The longest name of a group that the topic's begins with.
+    // Find the longest group id that is a prefix of the topic name.
     for (let at = name.lastIndexOf('-'); at > 0; at = name.lastIndexOf('-', at - 1)) {
       const owner = name.slice(0, at);
       if (!ids.has(owner)) continue;

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 
-/** Described in one call. */
+/** The maximum number of groups described in one call. */
 const MAX_DESCRIBED = 1_000;
 
 export const pages: Readonly<Record<string, Page>> = {
@@ -57,7 +57,7 @@ async function queue(admin: Admin, groupId: string) {
   return { ...found, deadLetters };
 }
 
-/** Records in the topic, of which a redrive sends back what it has not yet: other groups may share the topic. */
+/** Counts the records in the dead letter topic that have not been redriven yet. Other groups may share the topic. */
 async function lettersOf(admin: Admin, groupId: string, topic: string) {
   const [described] = await admin.describeTopics([topic]);
   const ask = (spec: 'earliest' | 'latest') =>

@@ -42,7 +42,7 @@ async function hotKeys(view: CallerView, topic: string, partition: number) {
   return { sampled, keys: [...counts.values()].sort((one, other) => other.records - one.records).slice(0, HOT_KEYS) };
 }
 
-/** Text, or bytes in hexadecimal; null is Kafka's null. */
+/** Text, bytes in hexadecimal, or null for a Kafka null. */
 const bytes = z.union([
   z.strictObject({ text: z.string() }),
   z.strictObject({ hex: z.string().regex(/^([0-9a-f]{2})*$/i, 'must be an even number of hexadecimal digits') }),

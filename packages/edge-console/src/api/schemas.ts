@@ -5,7 +5,7 @@ import type { Change, Page } from '../pages.js';
 export const pages: Readonly<Record<string, Page>> = {
   schemas: async ({ client }) => {
     const versions = await client.admin().schemas().list();
-    // The latest of each subject, which comes last.
+    // Keep the latest version of each subject, which is listed last.
     return [...new Map(versions.map((one) => [one.subject, one])).values()];
   },
   schema: async ({ client }, parameters) => {

@@ -6,12 +6,12 @@ import { change } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 
 const MAX_ROWS = 1_000;
-/** Below the time that a request of the page has. */
+/** Shorter than the timeout of the page's request. */
 const MAX_MS = 12_000;
 
 interface Result {
   readonly columns: readonly SqlColumn[];
-  /** Texts, and null. */
+  /** Each cell is a string or null. */
   readonly rows: (readonly (string | null)[])[];
 }
 
@@ -41,7 +41,7 @@ export const changes: Readonly<Record<string, Change>> = {
       }
     } finally {
       timer.cancel();
-      // Not awaited: it waits for the row under way, and ends with the client.
+      // Not awaited, because it waits for the pending row. It completes when the client is closed.
       void rows.return();
     }
     return { results, messages, isCut };

@@ -15,7 +15,7 @@ import { inTurns } from './in-turns.js';
 
 export const pages: Readonly<Record<string, Page>> = {
   topics: (view) => topics(view),
-  /** Of topics that brokers have not used since they started: finding out opens their logs. */
+  /** Record counts for topics that brokers have not used since they started. Counting opens their logs. */
   'topic-records': async ({ client }, parameters) => {
     const admin = client.admin();
     const found = await inTurns(parameters.names('topics', MAX_COUNTED), 2, async (name) => {
@@ -68,7 +68,7 @@ export const changes: Readonly<Record<string, Change>> = {
     ];
     await client.admin().incrementalAlterConfigs([{ resource: { type: 'topic', name: changed }, ops }]);
   }),
-  /** Without a partition: of all. Without an offset: everything there is. */
+  /** Without a partition, applies to all partitions. Without an offset, deletes all records. */
   'delete-records': change(
     z.strictObject({ topic: name, partition: partition.optional(), beforeOffset: z.int().min(0).optional() }),
     async ({ client }, { topic: cut, partition: only, beforeOffset = -1 }) => {
@@ -118,7 +118,7 @@ interface Sized {
   readonly sizeBytes?: number | undefined;
 }
 
-/** What is not known of one partition is not known of the topic. */
+/** If a value is unknown for one partition, it is unknown for the topic. */
 function sizesOf(partitions: readonly Sized[]) {
   const isCounted = partitions.every(({ highWatermark }) => highWatermark >= 0);
   const isSized = partitions.every(({ sizeBytes }) => sizeBytes !== undefined && sizeBytes >= 0);
@@ -153,8 +153,9 @@ async function topic(admin: Admin, topicName: string) {
   ]);
   const [found] = described;
   const places = found?.partitions ?? [];
-  // A broker opens a log at its first use, and reports no offsets before. Asking for the log's ends opens it; then the
-  // replicas are read again. Callers that may not describe the cluster see only the ends.
+  // A broker opens a log on first use, and reports no offsets until then. Listing the log's offsets opens it, after
+  // which the replicas are described again. Callers that may not describe the cluster see only the start and end
+  // offsets.
   const unknown = places.filter(
     ({ partition: at, leader }) => leader >= 0 && (before.get(at)?.highWatermark ?? -1) < 0,
   );
@@ -186,7 +187,7 @@ async function topic(admin: Admin, topicName: string) {
   };
 }
 
-/** By partition; nothing for callers that may not describe the cluster. */
+/** Indexed by partition. Empty for callers that may not describe the cluster. */
 async function replicasOf(admin: Admin, topicName: string) {
   const replicas = await part(admin.describeReplicas({ topics: [{ topic: topicName }] }));
   return new Map('value' in replicas ? replicas.value.map((one) => [one.partition, one] as const) : []);
@@ -202,19 +203,19 @@ async function endsOf(admin: Admin, topicName: string, partitions: readonly numb
   );
 }
 
-/** Groups whose offsets are asked for: each costs a call. */
+/** The maximum number of groups whose offsets are fetched, since each needs its own call. */
 const MAX_GROUPS = 500;
 const AT_ONCE = 8;
 const LAG_TIMEOUT_MS = 1_000;
 
-/** Which groups have read the topic, and how far. */
+/** The groups that have consumed the topic, and their progress. */
 async function consumers(client: BarnabasClient, topicName: string) {
   const admin = client.admin();
   const groups = await admin.listGroups();
   const [described] = await admin.describeTopics([topicName]);
   const partitions = (described?.partitions ?? []).map((one) => ({ topic: topicName, partition: one.partition }));
   const found = await inTurns(groups.slice(0, MAX_GROUPS), AT_ONCE, async ({ groupId, state, members }) => {
-    // A group that goes meanwhile, or may not be seen, is left out.
+    // Skip a group that has since been deleted, or that the caller may not see.
     const offsets = await part(admin.listGroupOffsets(groupId, { partitions }));
     const committed = 'value' in offsets ? offsets.value.filter(({ offset }) => offset >= 0) : [];
     if (committed.length === 0) return [];

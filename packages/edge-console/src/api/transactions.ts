@@ -8,7 +8,7 @@ const HANGING_MS = 15 * 60_000;
 export const pages: Readonly<Record<string, Page>> = {
   transactions: ({ client }) => client.admin().transactions().list({}),
   transaction: ({ client }, parameters) => client.admin().transactions().describe(parameters.text('id')),
-  /** Of one topic: every partition's leader is asked. */
+  /** Finds the hanging transactions of one topic by querying the leader of each partition. */
   hanging: async ({ client }, parameters) => {
     const admin = client.admin();
     const [topic] = await admin.describeTopics([parameters.text('topic')]);

@@ -13,18 +13,18 @@ import type { Run, Step } from './run.js';
 import type { Settings } from './settings.js';
 import { TEXT } from './types.js';
 
-/** What these statements act on. */
+/** The session state that these statements act on. */
 export interface CommandContext {
   state: TransactionState;
   readonly settings: Settings;
-  /** The client is told of a setting. */
+  /** Reports a setting to the client. */
   told(name: string, value: string): void;
-  /** Undefined for all. */
+  /** Undefined deallocates all prepared statements. */
   deallocate(name: string | undefined): void;
   closeCursor(name: string | undefined): void;
-  /** Begins a query that stands in the statement, behind `shift` characters. */
+  /** Starts a query that is embedded in the statement after `shift` characters. */
   begin(query: string, shift: number): Promise<Run>;
-  /** Keeps a query whose rows FETCH takes. */
+  /** Registers a cursor, whose rows are read with FETCH. */
   declare(name: string, run: Run): void;
   hasCursor(name: string): boolean;
   cursor(name: string): Run;
@@ -42,7 +42,7 @@ const MAX_FETCHED = 2 ** 31 - 1;
 const plainName = (name = ''): string =>
   name.startsWith('"') ? name.slice(1, -1).replaceAll('""', '"') : name.toLowerCase();
 
-/** `'value'`, `"value"` or a word; several are separated by commas. */
+/** Parses `'value'`, `"value"` or a bare word, or a comma-separated list of these. */
 function plainValue(text: string): string {
   const parts = text.match(/'(?:[^']|'')*'|"(?:[^"]|"")*"|[^,\s]+/g) ?? [];
   return parts
@@ -193,7 +193,7 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
   ],
 ];
 
-/** Undefined for a statement that is none of these. */
+/** Returns undefined if the statement is not one of these commands. */
 export function commandOf(text: string): ((context: CommandContext) => Run | Promise<Run>) | undefined {
   for (const [pattern, command] of COMMANDS) {
     const found = pattern.exec(text);
@@ -202,14 +202,14 @@ export function commandOf(text: string): ((context: CommandContext) => Run | Pro
   return undefined;
 }
 
-/** The query that stands in a statement of these; undefined in all others. */
+/** Returns the query embedded in one of these commands, or undefined for any other statement. */
 export function queryInside(text: string): string | undefined {
   const declared = DECLARE.exec(text)?.[2];
   if (declared !== undefined || !/^COPY\b/i.test(text)) return declared;
   return copyOf(text).query;
 }
 
-/** Whether a transaction block that has failed still takes it. */
+/** Whether the statement is allowed in a failed transaction block. */
 export const endsBlock = (text: string): boolean => /^(COMMIT|END|ROLLBACK|ABORT)\b/i.test(text);
 
 /** The next rows of a cursor, which stays open. */

@@ -28,11 +28,11 @@ export interface ConnectionParts {
   readonly timers: Timers;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Goes on over TLS, as a new connection. */
+  /** Upgrades to TLS and continues as a new connection. */
   readonly secure: () => void;
-  /** Another connection wants the statement of that number to end. */
+  /** Handles a request to cancel the statement of the connection with this key. */
   readonly cancel: (key: Buffer) => void;
-  /** Who may cancel the statements of this one. */
+  /** The key with which this connection's statements can be cancelled. */
   readonly key: Buffer;
   readonly openSql: (who: LoggedIn, applicationName: string) => Promise<SqlSession>;
 }
@@ -41,7 +41,7 @@ const [SSL_REQUEST, GSS_REQUEST, CANCEL_REQUEST] = [80_877_103, 80_877_104, 80_8
 const MAJOR_VERSION = 3;
 /** PostgreSQL's own limit. */
 const MAX_FIRST_BYTES = 10_000;
-/** A statement has a million characters at most; parameters may be longer. */
+/** A statement is limited to a million characters, but parameters may be longer. */
 const MAX_MESSAGE_BYTES = 16 * 1024 * 1024;
 const LOGIN_MS = 30_000;
 
@@ -49,7 +49,7 @@ export class Connection {
   readonly #inbox: Inbox;
   readonly #out: Output;
   #session: Session | undefined;
-  /** Undefined before the login is over. */
+  /** Undefined until authentication has completed. */
   who: LoggedIn | undefined;
 
   constructor(private readonly parts: ConnectionParts) {
@@ -61,12 +61,12 @@ export class Connection {
     this.#session?.cancel();
   }
 
-  /** Tells the client why, and ends the connection. */
+  /** Sends the error to the client and closes the connection. */
   end(why: PostgresError): void {
     this.#out.end(send.errorResponse(why));
   }
 
-  /** Resolves with the end of the connection, or when another one goes on with it. */
+  /** Resolves when the connection closes, or when a new connection object takes it over. */
   async serve(): Promise<void> {
     const { socket, timers, logger, peer } = this.parts;
     const late = timers.after(LOGIN_MS, () => socket.destroy());
@@ -89,7 +89,7 @@ export class Connection {
     }
   }
 
-  /** What the client says of itself; undefined where it wanted something else. */
+  /** Returns the client's startup parameters, or undefined if the client made another kind of request. */
   async #begin(): Promise<ReadonlyMap<string, string> | undefined> {
     const { secure, isSecure, socket, access } = this.parts;
     for (;;) {
@@ -103,7 +103,7 @@ export class Connection {
         return undefined;
       }
       if (code === SSL_REQUEST && !isSecure && access.tls !== undefined) {
-        // What comes before the handshake could be anyone's.
+        // Data received before the handshake could have been injected by anyone.
         if (this.#inbox.leave() > 0) throw malformed('the client sent data before the response to its TLS request');
         socket.write(send.TLS_ACCEPTED);
         secure();
@@ -178,7 +178,7 @@ export class Connection {
 
 const NOT_SETTINGS = new Set(['user', 'database', 'options', 'replication']);
 
-/** `-c name=value --name=value`, where a backslash stands before a space that ends nothing. */
+/** Parses `-c name=value --name=value`. A space that is escaped with a backslash is not a separator. */
 function optionsOf(text: string): readonly (readonly [string, string])[] {
   const words = text.match(/(?:\\.|[^\\\s])+/g) ?? [];
   const all = words.map((word) => word.replace(/\\(.)/g, '$1')).join('\0');

@@ -8,14 +8,17 @@ interface Format {
   readonly isCsv: boolean;
   readonly hasHeader: boolean;
   readonly delimiter: string;
-  /** What stands for NULL. */
+  /** The string that represents NULL. */
   readonly nothing: string;
   readonly quote: string;
 }
 
 interface CopyStatement {
   readonly query: string;
-  /** Characters before the query; where COPY names a table, of what makes a query of it. */
+  /**
+   * The number of characters before the query. If COPY names a table, it is adjusted for the text added to form a
+   * query.
+   */
   readonly shift: number;
   readonly format: Format;
 }
@@ -24,7 +27,7 @@ const NAME = '(?:"(?:[^"]|"")+"|[\\p{L}_][\\p{L}\\p{N}_$]*)';
 const TABLE = new RegExp(`^COPY\\s+(${NAME}(?:\\s*\\.\\s*${NAME})?)\\s*(?:\\(([^()]*)\\)\\s*)?(TO|FROM)\\s+`, 'iu');
 const TARGET = /^STDOUT\b\s*(?:WITH\b)?\s*/i;
 const OPTION = /\s*(\w+)\s*(?:=|AS\b)?\s*([eE]?'(?:[^']|'')*'|\w+)?\s*(?:,|$)?/y;
-/** Words of the old form that have no value, such as CSV HEADER. */
+/** Options in the legacy syntax, where keywords such as CSV and HEADER have no value. */
 const OLD_OPTION = /\s*(?:(CSV|HEADER|BINARY)\b|(DELIMITER|NULL|QUOTE|ESCAPE)\s*(?:AS\b)?\s*([eE]?'(?:[^']|'')*'))/iy;
 
 const refused = (why: string, at: number, state: string = SQLSTATE.syntax): PostgresError =>
@@ -51,7 +54,7 @@ export function copyOf(text: string): CopyStatement {
 
 const PIECE = /'(?:[^']|'')*'|"(?:[^"]|"")*"|--[^\n]*|\/\*[\s\S]*?\*\/|[()]|[^'"()/-]+|[\s\S]/g;
 
-/** Where the bracket is closed that was opened before `start`. */
+/** Finds the closing parenthesis that matches the one opened before `start`. */
 function closing(text: string, start: number): number {
   let depth = 1;
   PIECE.lastIndex = start;
@@ -88,7 +91,7 @@ function formatOf(text: string, at: number): Format {
   return format;
 }
 
-/** `(FORMAT csv, HEADER)`, or in the old form `CSV HEADER DELIMITER ';'`. */
+/** Parses `(FORMAT csv, HEADER)`, or the legacy syntax `CSV HEADER DELIMITER ';'`. */
 function optionsIn(text: string, start: number): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   const isNew = text[start] === '(';
@@ -115,7 +118,7 @@ function plain(value: string): string {
 
 const ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t', '\\': '\\\\' };
 
-/** The rows of a query as lines. */
+/** Converts the rows of a query to lines. */
 export function copied(run: Run, format: Format): Run {
   const { columns = [] } = run;
   let count = 0;
@@ -159,7 +162,7 @@ function lineOf(values: readonly (string | null)[], { isCsv, delimiter, nothing,
         .replace(/[\n\r\t\\]/g, (one) => ESCAPES[one] ?? one)
         .replaceAll(delimiter, (one) => (one === '\t' ? one : `\\${one}`));
     }
-    // What would be read as NULL, or as the end of the data, is quoted too.
+    // Also quote a value that would be read as NULL or as the end-of-data marker.
     const isPlain =
       value !== nothing && value !== '\\.' && ![delimiter, quote, '\n', '\r'].some((one) => value.includes(one));
     return isPlain ? value : `${quote}${value.replaceAll(quote, quote + quote)}${quote}`;

@@ -41,9 +41,9 @@ export const SQLSTATE = {
 
 export interface PostgresErrorDetails {
   readonly hint?: string;
-  /** Where in the statement, in characters from its start. */
+  /** The character offset of the error in the statement. */
   readonly at?: number;
-  /** The connection cannot go on. */
+  /** The connection must be closed. */
   readonly isFatal?: boolean;
 }
 
@@ -59,7 +59,7 @@ export class PostgresError extends Error {
   }
 }
 
-/** Those of the table that say more than that something went wrong. */
+/** The errors in the error table that have a specific SQLSTATE. */
 const STATES: Partial<Record<ErrorName, string>> = {
   INVALID_REQUEST: SQLSTATE.syntax,
   UNKNOWN_TOPIC_OR_PARTITION: SQLSTATE.noTable,
@@ -86,10 +86,10 @@ const MISSING: Readonly<Record<string, string>> = {
   value: SQLSTATE.invalidText,
 };
 
-/** `text`: of the statement that failed. */
+/** `text` is the statement that failed. */
 export function toPostgresError(error: unknown, text = ''): PostgresError {
   if (error instanceof PostgresError) return error;
-  // Operators that follow each other are computed inside of each other.
+  // A chain of operators is evaluated recursively, and can overflow the stack.
   if (error instanceof RangeError && error.message.includes('call stack')) {
     return new PostgresError(SQLSTATE.tooDeep, 'the expression is nested too deeply');
   }
@@ -99,7 +99,7 @@ export function toPostgresError(error: unknown, text = ''): PostgresError {
   if (typeof line !== 'number' || typeof column !== 'number') return new PostgresError(state, known.message);
   const before = text.split('\n').slice(0, line - 1);
   const at = before.reduce((sum, { length }) => sum + length + 1, column - 1);
-  // The client shows the place by itself.
+  // The client displays the position itself.
   return new PostgresError(
     state,
     known.message.replace(/^line \d+, column \d+, at (?:"(?:[^"\\]|\\.)*"|the end): /, ''),

@@ -7,7 +7,7 @@
 import { PostgresError, SQLSTATE } from './errors.js';
 
 export interface Message {
-  /** A letter; empty for the first messages of a connection. */
+  /** A letter, or empty for startup messages. */
   readonly type: string;
   readonly body: Buffer;
 }
@@ -21,7 +21,7 @@ export class Frames {
   #pieces: Buffer[] = [];
   #size = 0;
 
-  /** What has come and is not taken. */
+  /** The number of bytes received but not yet consumed. */
   get size(): number {
     return this.#size;
   }
@@ -31,7 +31,7 @@ export class Frames {
     this.#size += piece.length;
   }
 
-  /** The next message once it is whole. Throws where it would have more than `maxBytes`, before they are there. */
+  /** Returns the next message once it is complete. Throws as soon as its declared length exceeds `maxBytes`. */
   take(isFirst: boolean, maxBytes: number): Message | undefined {
     const typeBytes = isFirst ? 0 : 1;
     const headerBytes = typeBytes + LENGTH_BYTES;
@@ -48,7 +48,7 @@ export class Frames {
     return { type: whole.toString('latin1', 0, typeBytes), body: whole.subarray(headerBytes, end) };
   }
 
-  /** The first piece, which has so many bytes at least. */
+  /** Returns the first buffer, merging the buffers if it is shorter than `bytes`. */
   #whole(bytes: number): Buffer {
     const [first = Buffer.alloc(0)] = this.#pieces;
     if (first.length >= bytes) return first;
@@ -58,7 +58,7 @@ export class Frames {
   }
 }
 
-/** Reads the fields of one message. Throws where it is over too early. */
+/** Reads the fields of one message. Throws if the message is truncated. */
 export class Fields {
   #at = 0;
 
@@ -84,7 +84,7 @@ export class Fields {
     return this.#take(1).toString('latin1');
   }
 
-  /** Up to a zero byte. */
+  /** Reads a null-terminated string. */
   text(): string {
     const end = this.body.indexOf(0, this.#at);
     if (end === -1) throw malformed('a string in the message is not terminated');
@@ -93,7 +93,7 @@ export class Fields {
     return text;
   }
 
-  /** Behind its length; null for -1. */
+  /** Reads a length-prefixed value. Returns null for a length of -1. */
   value(): Buffer | null {
     const length = this.int32();
     return length === -1 ? null : this.#take(length);
@@ -108,7 +108,7 @@ export class Fields {
   }
 
   list<T>(count: number, read: () => T): T[] {
-    // Each item has a byte at least: a false count ends before it takes memory.
+    // Each item takes at least one byte, so an invalid count is rejected before any memory is allocated.
     if (count > this.body.length - this.#at) throw malformed(`the message is too short for ${count} items`);
     return Array.from({ length: count }, read);
   }

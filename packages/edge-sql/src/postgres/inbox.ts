@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { Frames } from './frames.js';
 import type { Message } from './frames.js';
 
-/** What may wait behind the message that is being answered. */
+/** The maximum number of bytes queued after the message that is being handled. */
 const MAX_WAITING_BYTES = 1024 * 1024;
 
 export class Inbox {
@@ -27,7 +27,7 @@ export class Inbox {
     socket.on('data', this.#onData).on('end', this.#onEnd).on('close', this.#onEnd);
   }
 
-  /** Undefined when the client has gone. Rejects for a message that cannot be one. */
+  /** Returns undefined once the client has disconnected. Rejects for a malformed message. */
   async next(isFirst: boolean, maxBytes: number): Promise<Message | undefined> {
     for (;;) {
       const message = this.#frames.take(isFirst, maxBytes);
@@ -39,7 +39,9 @@ export class Inbox {
     }
   }
 
-  /** Leaves the connection to another reader. Returns how many bytes are left that it will not see. */
+  /**
+   * Hands the connection over to another reader. Returns the number of buffered bytes, which that reader will not see.
+   */
   leave(): number {
     this.socket.off('data', this.#onData).off('end', this.#onEnd).off('close', this.#onEnd).pause();
     return this.#frames.size;

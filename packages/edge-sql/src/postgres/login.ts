@@ -31,10 +31,10 @@ export interface LoggedIn {
 
 const MECHANISM = 'SCRAM-SHA-256';
 const MAX_MESSAGE_BYTES = 64 * 1024;
-/** As for Kafka's clients: it slows down who guesses. */
+/** As for Kafka clients, the delay slows down password guessing. */
 const REFUSAL_DELAY_MS = 100;
 
-/** Throws a fatal error for who is not let in. */
+/** Throws a fatal error if the client is rejected. */
 export async function login(user: string, parts: LoginParts): Promise<LoggedIn> {
   const { access, peer, isSecure, timers } = parts;
   let refusal: unknown;

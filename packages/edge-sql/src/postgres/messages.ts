@@ -2,14 +2,14 @@
 import type { PostgresError } from './errors.js';
 import type { Column } from './types.js';
 
-/** `T`: in a transaction block; `E`: in one that has failed. */
+/** `T` is inside a transaction block, and `E` inside a failed one. */
 export type TransactionState = 'I' | 'T' | 'E';
 
 type Part = Buffer | string | number;
 
 const HEADER_BYTES = 5;
 
-/** Numbers are int32, and texts end with a zero byte. */
+/** Numbers are encoded as int32, and strings are null-terminated. */
 function message(type: string, ...parts: readonly Part[]): Buffer {
   const buffers = parts.map((part) => {
     if (typeof part === 'string') return Buffer.from(`${part}\0`);
@@ -44,14 +44,14 @@ export const saslContinue = (data: Buffer): Buffer => message('R', 11, data);
 export const saslFinal = (data: Buffer): Buffer => message('R', 12, data);
 
 export const parameterStatus = (name: string, value: string): Buffer => message('S', name, value);
-/** By which another connection cancels a statement of this one. */
+/** The key with which another connection can cancel this connection's statement. */
 export const backendKeyData = (key: Buffer): Buffer => message('K', key);
 export const readyForQuery = (state: TransactionState): Buffer => message('Z', Buffer.from(state));
 
 /** As PostgreSQL sends it: the major version in the upper half, and the minor one in the lower. */
 const NEWEST_VERSION = 3 << 16;
 
-/** What the client asked for beyond version 3.0 is not there. */
+/** Reports that the features that the client requested beyond protocol version 3.0 are not supported. */
 export const negotiateVersion = (unknown: readonly string[]): Buffer =>
   message('v', NEWEST_VERSION, unknown.length, ...unknown);
 
@@ -74,7 +74,7 @@ export function rowDescription(columns: readonly Column[], formats: readonly num
   return message('T', int16(columns.length), ...parts);
 }
 
-/** One buffer for the whole row: results may have millions. */
+/** Allocates one buffer for the whole row, because a result may have millions of rows. */
 export function dataRow(columns: readonly Column[], values: readonly unknown[], formats: readonly number[]): Buffer {
   let length = HEADER_BYTES + 2;
   const encoded = columns.map(({ type }, at): Buffer | null => {
@@ -101,10 +101,10 @@ const encode = (type: Column['type'], value: unknown, format: number): Buffer =>
 export const copyOut = (columns: number): Buffer =>
   message('H', Buffer.from([0]), int16(columns), ...Array.from({ length: columns }, () => int16(0)));
 export const copyData = (line: string): Buffer => message('d', Buffer.from(line));
-/** Behind the last line. */
+/** Sent after the last line. */
 export const copyDone = (): Buffer => message('c');
 
-/** `shift`: characters of the query before the statement that failed. */
+/** `shift` is the number of characters in the query before the statement that failed. */
 export function errorResponse(error: PostgresError, place?: { readonly text: string; readonly shift: number }): Buffer {
   const { sqlState, message: text, details } = error;
   const severity = details.isFatal === true ? 'FATAL' : 'ERROR';
@@ -121,5 +121,5 @@ function fields(given: Readonly<Record<string, string | undefined>>): Part[] {
   return [...there.map(([name, value]) => `${name}${value?.replaceAll('\0', '') ?? ''}`), Buffer.alloc(1)];
 }
 
-/** Clients count characters from 1, and not the halves of those that take two in a JavaScript string. */
+/** Clients count positions from 1, in code points rather than UTF-16 code units. */
 const positionOf = (text: string, at: number): string => String([...text.slice(0, at)].length + 1);

@@ -40,7 +40,7 @@ export class Output {
     if (this.socket.writable) this.socket.write(bytes);
   }
 
-  /** Undefined where there is room. Resolves with the end of the connection too. */
+  /** Returns undefined if the buffer has capacity. The promise also resolves when the connection closes. */
   drained(): Promise<void> | undefined {
     if (!this.socket.writableNeedDrain || this.socket.destroyed) return undefined;
     return new Promise((resolve) => (this.#drained = resolve));

@@ -12,7 +12,7 @@ const EPOCH_MS = 946_684_800_000;
 const DAY_MS = 86_400_000;
 
 interface ParameterType {
-  /** `NULL`: that of its place. */
+  /** `NULL` means that the type is inferred from the parameter's context. */
   readonly type: SqlType['kind'];
   readonly bytes?: number;
   readonly binary?: (bytes: Buffer) => unknown;
@@ -41,7 +41,7 @@ function json(text: string): unknown {
   }
 }
 
-/** Digits in groups of four (NUMERIC's binary form): count, weight of the first, sign, digits behind the point. */
+/** NUMERIC's binary format, with digits in groups of four: group count, weight of the first group, sign, and scale. */
 function numeric(bytes: Buffer): unknown {
   if (bytes.length < 8 || bytes.length !== 8 + 2 * bytes.readUInt16BE(0)) return undefined;
   const [count, weight, sign] = [bytes.readUInt16BE(0), bytes.readInt16BE(2), bytes.readUInt16BE(4)];
@@ -75,11 +75,14 @@ const TYPES: ReadonlyMap<number, ParameterType> = new Map<number, ParameterType>
   [1114, TIME],
   [1184, TIME],
   [1700, { type: 'DOUBLE', binary: numeric }],
-  // The version of its binary form stands before it.
+  // The binary format starts with a version byte.
   [3802, { type: 'JSON', binary: (bytes) => json(utf8(bytes.subarray(1))), text: json }],
 ]);
 
-/** `number`: from 1, for errors. Readers return undefined for what is no value of their type. */
+/**
+ * `number` is the 1-based parameter number for error messages. Readers return undefined for a value that is invalid for
+ * their type.
+ */
 export function parameterOf(oid: number, isBinary: boolean, bytes: Buffer | null, number: number): ParameterValue {
   const element = SCALARS.find(({ arrayOid }) => arrayOid === oid);
   if (element !== undefined) return arrayParameter(element.oid, isBinary, bytes, number);
@@ -102,7 +105,10 @@ export function parameterOf(oid: number, isBinary: boolean, bytes: Buffer | null
   );
 }
 
-/** In binary: dimensions, whether there are NULLs, the type, then length and start of each dimension, and the items. */
+/**
+ * The binary format has the dimension count, a has-NULLs flag, the element type, each dimension's length and lower
+ * bound, and the elements.
+ */
 function arrayParameter(oid: number, isBinary: boolean, bytes: Buffer | null, number: number): ParameterValue {
   const type: SqlType = { kind: 'ARRAY', element: parameterOf(oid, false, null, number).type };
   if (bytes === null) return { type, value: null };
@@ -126,7 +132,10 @@ function arrayParameter(oid: number, isBinary: boolean, bytes: Buffer | null, nu
   return { type, value: items.map(read) };
 }
 
-/** A text without a type, as PostgreSQL has it for that of its place: `t` is true, and `{1,2}` an array. */
+/**
+ * Converts untyped text to the type that its context requires, as PostgreSQL does: `t` is true, and `{1,2}` is an
+ * array.
+ */
 function ofPlace(text: string, type: SqlType): unknown {
   if (type.kind !== 'BOOLEAN' && type.kind !== 'BYTES' && type.kind !== 'ARRAY') {
     return cast(text, { kind: 'VARCHAR' }, type) ?? undefined;
@@ -134,7 +143,7 @@ function ofPlace(text: string, type: SqlType): unknown {
   try {
     return parameterOf(typeOf(type).oid, false, Buffer.from(text), 0).value;
   } catch (error) {
-    // Whoever asks knows the place.
+    // The caller reports the error, because it knows the context.
     if (error instanceof PostgresError) return undefined;
     throw error;
   }

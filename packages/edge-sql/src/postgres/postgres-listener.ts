@@ -22,9 +22,9 @@ export interface PostgresListenerOptions {
   readonly sql: Pick<SqlSite, 'open'>;
 }
 
-/** Connections are looked through this often for credentials that have ended. */
+/** The interval at which connections are checked for expired credentials. */
 const REVIEW_MS = 5_000;
-/** Who has left without a word is found out so. */
+/** TCP keepalive detects clients that disappear without closing the connection. */
 const KEEP_ALIVE_MS = 60_000;
 
 interface Served {
@@ -34,7 +34,7 @@ interface Served {
 
 export class PostgresListener {
   readonly #server: ConnectionServer;
-  /** By the key that cancels their statements: a number for the connection, and a secret. */
+  /** Indexed by cancellation key, which consists of a connection number and a secret. */
   readonly #served = new Map<string, Served>();
   #connections = 0;
   #review: Timer | undefined;
@@ -51,7 +51,7 @@ export class PostgresListener {
     });
   }
 
-  /** Resolves with the port. Rejects with INVALID_CONFIG where it cannot be had. */
+  /** Resolves to the port. Rejects with INVALID_CONFIG if the port cannot be bound. */
   async start(): Promise<number> {
     const { access, listener, environment } = this.options;
     if (access.isOpen && !isLoopback(listener.host)) {

@@ -10,7 +10,7 @@ import type { Column } from './types.js';
 export type Step =
   | { readonly kind: 'row'; readonly row: readonly unknown[] }
   | { readonly kind: 'notice'; readonly text: string }
-  /** `SELECT 3`, as PostgreSQL's clients know it. */
+  /** `tag` is PostgreSQL's command tag, such as `SELECT 3`. */
   | { readonly kind: 'end'; readonly tag: string };
 
 export interface Copy {
@@ -21,13 +21,13 @@ export interface Copy {
 export interface Run {
   /** Undefined for a statement without rows. */
   readonly columns: readonly Column[] | undefined;
-  /** How its rows are sent, where they are no result. */
+  /** Set if the rows are sent as COPY data instead of a result set. */
   readonly copy?: Copy;
   next(): Promise<Step>;
   close(): void;
 }
 
-/** What is known at once. */
+/** A run whose result is available immediately. */
 export function answered(columns: readonly Column[] | undefined, steps: Iterable<Step>): Run {
   const left = steps[Symbol.iterator]();
   return {
@@ -49,7 +49,7 @@ export function* rowsThen(rows: Iterable<readonly unknown[]>, tag = 'SELECT'): G
   yield { kind: 'end', tag: `${tag} ${count}` };
 }
 
-/** A query that reads nothing. */
+/** Runs a query that reads no data. */
 export function runConstant({ columns, rows }: ConstantQuery): Run {
   const found = rows();
   let count = 0;
@@ -67,7 +67,7 @@ export function runConstant({ columns, rows }: ConstantQuery): Run {
 
 const WITH_ROWS = /^(SELECT|WITH|VALUES|SHOW|LIST|DESCRIBE|EXPLAIN)?$/;
 
-/** Whether a statement of the SQL engine answers rows, and so changes nothing. */
+/** Whether a statement of the SQL engine returns rows, and is therefore read-only. */
 export const hasRows = (text: string): boolean => WITH_ROWS.test(wordsOf(text, 1));
 
 export interface EngineStatement {
@@ -77,7 +77,10 @@ export interface EngineStatement {
   readonly connection: ConnectionInfo;
 }
 
-/** Runs a statement over topics. One that answers rows is begun, since its columns come first. */
+/**
+ * Runs a statement on topics. A statement that returns rows is started immediately, because its columns are needed
+ * first.
+ */
 export async function runByEngine(
   { text, ...options }: EngineStatement,
   session: SqlSession,
@@ -119,7 +122,7 @@ export async function runByEngine(
       }
       if (value.kind === 'columns') continue;
       written = value.written;
-      // Counted in the tag.
+      // The count of written rows is reported in the command tag.
       if (written === undefined) return { kind: 'notice', text: value.text };
     }
   };

@@ -5,17 +5,17 @@
 
 export interface StatementText {
   readonly text: string;
-  /** Where it begins in the whole query, in characters. */
+  /** The statement's character offset in the query string. */
   readonly start: number;
 }
 
-/** What may hold a semicolon that ends nothing. */
+/** Constructs in which a semicolon does not end the statement. */
 const ENCLOSED =
   /[eE]'(?:[^'\\]|\\[\s\S]|'')*'|'(?:[^']|'')*'|"(?:[^"]|"")*"|`(?:[^`]|``)*`|--[^\n]*|\/\*[\s\S]*?\*\/|\$([\p{L}_][\p{L}\p{N}_]*)?\$[\s\S]*?\$\1\$/uy;
 const PLAIN = /[\p{L}\p{N}_]+|[^;'"`$\-/\p{L}\p{N}_]+/uy;
 const COMMENTS = /^(?:\s+|--[^\n]*(?:\n|$)|\/\*[\s\S]*?\*\/)+/;
 
-/** Without empty ones. */
+/** Omits empty statements. */
 export function statementsIn(query: string): readonly StatementText[] {
   const found: StatementText[] = [];
   let [start, at] = [0, 0];
@@ -43,7 +43,7 @@ function lengthAt(pattern: RegExp, text: string, at: number): number {
   return pattern.exec(text)?.[0].length ?? 0;
 }
 
-/** The first words in capitals: `SET TIME ZONE`. */
+/** The leading words in uppercase, such as `SET TIME ZONE`. */
 export const wordsOf = (text: string, count: number): string =>
   text
     .replace(COMMENTS, '')

@@ -33,17 +33,17 @@ export interface SessionParts {
   readonly settings: Settings;
   readonly timers: Timers;
   readonly clock: Clock;
-  /** As the client calls it: there is one. */
+  /** The database name that the client gave. There is only one database. */
   readonly database: string;
   /** Called with the first statement that needs it. */
   readonly openSql: () => Promise<SqlSession>;
 }
 
 interface Prepared {
-  /** Undefined where there is none. */
+  /** Undefined for an empty query. */
   readonly statement: StatementText | undefined;
   readonly query: string;
-  /** What the client says; 0 where it leaves that to the statement. */
+  /** The parameter types that the client specified. 0 means that the type is inferred from the statement. */
   readonly oids: readonly number[];
   described?: Described;
 }
@@ -57,32 +57,32 @@ interface Portal {
   readonly prepared: Prepared;
   readonly parameters: readonly ParameterValue[];
   readonly formats: readonly number[];
-  /** Once it is begun. */
+  /** Set once execution has started. */
   run?: Run;
   isOver: boolean;
 }
 
-/** Texts of prepared statements, together. */
+/** The limit on the total text size of prepared statements. */
 const MAX_PREPARED_BYTES = 32 * 1024 * 1024;
 const MAX_PORTALS = 1_000;
-/** Parameters have numbers of 16 bits. */
+/** Parameter numbers are 16-bit. */
 const PARAMETER = /\$(\d{1,5})/g;
 
 export class Session {
   readonly #prepared = new Map<string, Prepared>();
   readonly #portals = new Map<string, Portal>();
   readonly #context: CommandContext;
-  /** For expressions that ask of it. */
+  /** For expressions that refer to the connection. */
   readonly #info: ConnectionInfo;
   #preparedBytes = 0;
   #isSkipping = false;
   #sql: Promise<SqlSession> | undefined;
-  /** The statement that runs. Its signal has the error that it ends with. */
+  /** The running statement. The signal's reason is the error with which the statement ends. */
   #running: AbortController | undefined;
-  /** Ends what is waited for. */
+  /** Rejects the pending wait. */
   #reject: ((why: unknown) => void) | undefined;
   #isClosed = false;
-  /** What is bound to the statement that begins, for a query inside of it. */
+  /** The parameters bound to the statement being started, for use by an embedded query. */
   #given: readonly ParameterValue[] = [];
 
   constructor(private readonly parts: SessionParts) {
@@ -91,7 +91,8 @@ export class Session {
       database,
       settings,
       version: `PostgreSQL ${SERVER_VERSION} (Barnabas)`,
-      // SET SESSION AUTHORIZATION is none, but the login may name another user than the client did.
+      // SET SESSION AUTHORIZATION is not supported, but the authenticated user may differ from the one that the client
+      // named.
       user: settings.get('session_authorization'),
     };
     this.#context = {
@@ -111,7 +112,7 @@ export class Session {
     return this.#context.state;
   }
 
-  /** Ends the statement that runs. */
+  /** Cancels the running statement. */
   cancel(why = new PostgresError(SQLSTATE.canceled, 'the statement was cancelled')): void {
     this.#running?.abort(why);
     this.#reject?.(why);
@@ -124,7 +125,7 @@ export class Session {
     await (await this.#sql?.catch(() => undefined))?.close();
   }
 
-  /** Throws where the connection cannot go on. */
+  /** Throws if the connection must be closed. */
   async handle({ type, body }: Message): Promise<void> {
     const { out } = this.parts;
     if (type === 'S') {
@@ -171,7 +172,7 @@ export class Session {
         'the function call message is not supported; call the function in a statement',
       );
     },
-    // What comes behind a COPY that was refused.
+    // Ignore the messages that follow a rejected COPY.
     d: () => undefined,
     c: () => undefined,
     f: () => undefined,
@@ -242,7 +243,7 @@ export class Session {
     const prepared = this.#preparedAs(statementName);
     about(prepared);
     const isBinary = (at: number): boolean => (formats.length === 1 ? formats[0] : formats[at]) === 1;
-    // Only the statement says what bytes without a type are.
+    // The type of an untyped binary parameter can only be inferred from the statement.
     const isUnclear = values.some((_, at) => isBinary(at) && (prepared.oids[at] ?? 0) === 0);
     const { oids } = isUnclear ? await this.#described(prepared) : (prepared.described ?? prepared);
     const parameters = values.map((bytes, at) => parameterOf(oids[at] ?? 0, isBinary(at), bytes, at + 1));
@@ -266,7 +267,7 @@ export class Session {
     const portal = this.#portal(name);
     about(portal.prepared);
     const { text } = portal.prepared.statement ?? {};
-    // What changes something is run when it is executed.
+    // A statement that modifies data does not run until Execute.
     const isBegun = text !== undefined && (hasRows(text) || commandOf(text) !== undefined);
     const columns = isBegun ? (await this.#whileRunning((signal) => this.#begun(portal, signal))).columns : undefined;
     out.write(columns === undefined ? send.noData() : send.rowDescription(columns, spread(portal.formats, columns)));
@@ -332,7 +333,7 @@ export class Session {
     return this.#sql;
   }
 
-  /** Returns whether the last row was sent; false where `limit` came first. 0: no limit. */
+  /** Returns true if the last row was sent, or false if `limit` was reached first. A limit of 0 means no limit. */
   async #send(run: Run, formats: readonly number[], limit: number): Promise<boolean> {
     const { out } = this.parts;
     const { columns = [] } = run;
@@ -359,7 +360,7 @@ export class Session {
     return false;
   }
 
-  /** Rejects as soon as the statement is cancelled, however long the work goes on. */
+  /** Rejects as soon as the statement is cancelled, even if the work continues. */
   #orCancelled<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#reject = reject;
@@ -369,7 +370,7 @@ export class Session {
     });
   }
 
-  /** What `work` waits for ends when it is cancelled, and when it takes longer than statement_timeout says. */
+  /** Runs `work`, and aborts it if the statement is cancelled or exceeds statement_timeout. */
   async #whileRunning<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     if (this.#isClosed)
       throw new PostgresError(SQLSTATE.connectionFailure, 'the client disconnected', { isFatal: true });
@@ -400,7 +401,7 @@ export class Session {
     throw new PostgresError(SQLSTATE.noCursor, `cursor or portal ${JSON.stringify(name)} does not exist`);
   }
 
-  /** The types of its parameters and columns, which are found out once. */
+  /** Determines the statement's parameter and column types, and caches them. */
   async #described(prepared: Prepared): Promise<Described> {
     prepared.described ??= await this.#whileRunning((signal) => this.#find(prepared, signal));
     return prepared.described;
@@ -428,7 +429,7 @@ export class Session {
       // DECLARE c CURSOR FOR SELECT … WHERE id < $1
       const inner = queryInside(text);
       if (inner !== undefined) await this.#columnsOf(inner, parameters, signal);
-      // Only these have rows, and they change nothing before they are read.
+      // Only these commands return rows, and they have no effect until the rows are read.
       if (!/^(SHOW|FETCH)\b/i.test(text)) return undefined;
       const run = await this.#begin(text, parameters, signal);
       run.close();
@@ -443,7 +444,7 @@ export class Session {
     return columns?.map(({ name, type }) => ({ name, type: typeOf(type) }));
   }
 
-  /** A query inside of a statement, behind `shift` characters. */
+  /** Starts a query that is embedded in a statement after `shift` characters. */
   async #beginInside(query: string, shift: number): Promise<Run> {
     if (!hasRows(query)) throw new PostgresError(SQLSTATE.syntax, 'expected a SELECT', { at: shift });
     try {
@@ -485,6 +486,6 @@ export class Session {
   }
 }
 
-/** One format may stand for all columns, and none for text. */
+/** A single format applies to all columns, and an empty list means text. */
 const spread = (formats: readonly number[], columns: readonly Column[]): readonly number[] =>
   formats.length === 1 ? columns.map(() => formats[0] ?? 0) : formats;

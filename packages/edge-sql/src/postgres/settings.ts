@@ -1,10 +1,10 @@
 /** Connection settings (SET, SHOW), limited to those that client programs set or query automatically. */
 import { PostgresError, SQLSTATE } from './errors.js';
 
-/** A release of PostgreSQL whose catalog and messages are like these. */
+/** The PostgreSQL release whose catalog and messages this server resembles. */
 export const SERVER_VERSION = '14.0';
 
-/** Told to the client at the start, and when they change. */
+/** Reported to the client at startup and whenever they change. */
 const REPORTED = [
   'application_name',
   'client_encoding',
@@ -62,7 +62,7 @@ const FIXED = new Set([
 
 const NAMES = new Map(Object.keys(DEFAULTS).map((name) => [name.toLowerCase(), name]));
 
-/** Values that mean something here; others are refused, as answers would not be as they say. */
+/** The supported values. Others are rejected, because responses would not honor them. */
 const TAKEN: Readonly<Record<string, RegExp>> = {
   'barnabas.from': /^(earliest|latest)$/,
   bytea_output: /^hex$/i,
@@ -82,12 +82,14 @@ export class Settings {
     this.#values.set('session_authorization', user);
   }
 
-  /** Who has logged in, whatever name the client gave before: its certificate may have another. */
+  /**
+   * Sets the authenticated user, which may differ from the name that the client gave if it comes from a certificate.
+   */
   logIn(principal: string): void {
     this.#values.set('session_authorization', principal.replace(/^User:/, ''));
   }
 
-  /** In the order of their names. */
+  /** Sorted by name. */
   get all(): readonly (readonly [string, string])[] {
     return [...this.#values].sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1));
   }
@@ -102,18 +104,18 @@ export class Settings {
     return value;
   }
 
-  /** How long a statement may take; 0: as long as it wants. */
+  /** The statement timeout. 0 means no limit. */
   get statementTimeoutMs(): number {
     const [, count, unit = 'ms'] = /^(\d+)\s*([a-z]*)$/.exec(this.get('statement_timeout')) ?? [];
     return Number(count) * (UNITS[unit] ?? 1);
   }
 
-  /** `undefined` for the default. Returns the setting's name and value where the client must be told. */
+  /** `undefined` restores the default. Returns the setting's name and value if the client must be notified. */
   set(given: string, value: string | undefined): readonly [string, string] | undefined {
     const name = nameOf(given);
     const before = this.#values.get(name);
     const next = value ?? DEFAULTS[name];
-    // Names with a point belong to programs.
+    // Names that contain a dot are application-defined settings.
     if (before === undefined && !name.includes('.')) throw unknown(given);
     if (FIXED.has(name)) throw new PostgresError('55P02', `${name} cannot be changed`);
     if (next === undefined) {
@@ -126,13 +128,13 @@ export class Settings {
     if (TAKEN[name]?.test(next) === false) {
       throw new PostgresError(SQLSTATE.invalidParameter, `value ${JSON.stringify(next)} is not supported for ${name}`);
     }
-    // Times are told in UTC, with their offset.
+    // Timestamps are always returned in UTC, with an explicit offset.
     if (name === 'TimeZone') return undefined;
     this.#values.set(name, name === 'client_encoding' ? 'UTF8' : next);
     return REPORTED.includes(name) && before !== next ? [name, this.get(name)] : undefined;
   }
 
-  /** Returns what the client must be told. */
+  /** Returns the settings that must be reported to the client. */
   reset(): readonly (readonly [string, string])[] {
     const changed = this.all.filter(([name, value]) => !FIXED.has(name) && DEFAULTS[name] !== value);
     return changed.map(([name]) => this.set(name, undefined)).filter((told) => told !== undefined);

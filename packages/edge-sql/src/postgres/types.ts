@@ -13,7 +13,7 @@ export interface Column {
   readonly type: PostgresType;
 }
 
-/** Times are counted from 2000 on, in microseconds. */
+/** Timestamps are in microseconds since the start of 2000. */
 const EPOCH_MS = 946_684_800_000;
 
 const fixed = (size: number, write: (bytes: Buffer, value: unknown) => void) => (value: unknown) => {
@@ -26,7 +26,10 @@ const utf8 = (text: (value: unknown) => string) => (value: unknown) => Buffer.fr
 
 const plain = (value: unknown): string => String(value);
 
-/** Large and small ones have an exponent of two digits: 1e+15, 1e-05. `Infinity` and `NaN` are as in JavaScript. */
+/**
+ * Very large and very small values have a two-digit exponent: 1e+15, 1e-05. `Infinity` and `NaN` are spelled as in
+ * JavaScript.
+ */
 function doubleText(value: unknown): string {
   const number = Number(value);
   const size = Math.abs(number);
@@ -45,7 +48,7 @@ function timeText(value: unknown): string {
     .slice(-20, -1)
     .replace('T', ' ')
     .replace(/\.(\d*?)0+$/, (_, digits: string) => (digits === '' ? '' : `.${digits}`));
-  // Years before 1 are counted from there, and years beyond 9999 have all their digits.
+  // Years before 1 are written as BC, and years after 9999 keep all their digits.
   const shown = String(year > 0 ? year : 1 - year).padStart(4, '0');
   return `${shown}${rest}+00${year > 0 ? '' : ' BC'}`;
 }
@@ -123,7 +126,7 @@ export const SCALARS: readonly PostgresType[] = [
 
 const QUOTED = /^$|[\s"\\{},]|^null$/i;
 
-/** `{1,2,NULL}`; in binary with the type of the elements before them. */
+/** `{1,2,NULL}` in text. In binary, the elements are preceded by their type. */
 export function arrayOf(element: PostgresType): PostgresType {
   const item = (value: unknown): string => {
     if (value === null || value === undefined) return 'NULL';
@@ -157,7 +160,7 @@ export function arrayOf(element: PostgresType): PostgresType {
   };
 }
 
-/** What has members is JSON, and so are arrays of arrays: PostgreSQL's must have items of one length. */
+/** Types with members map to JSON. So do nested arrays, because PostgreSQL requires subarrays of equal length. */
 export function typeOf(type: SqlType): PostgresType {
   const { oid } = numbersOf(type);
   const known = SCALARS.find((one) => one.oid === oid);

@@ -7,7 +7,7 @@ import { OWN_HEADER } from './guards.js';
 
 const JSON_TYPE = 'application/json; charset=utf-8';
 
-/** Throws `refusal` for more than so many bytes. */
+/** Throws `refusal` if the body exceeds the size limit. */
 export async function readBody(
   request: IncomingMessage,
   maxBytes: number,
@@ -23,7 +23,7 @@ export async function readBody(
   return Buffer.concat(chunks);
 }
 
-/** In whatever encoding it says it has: clients send files as they are. */
+/** Decodes the body in the encoding that it declares, because clients send files unmodified. */
 export function textOf(body: Buffer): string {
   try {
     return decodeText(body);
@@ -49,7 +49,10 @@ export function fail(response: ServerResponse, error: BarnabasError): void {
   if (status !== undefined) sendJson(response, status, { error: error.errorName, message: error.message });
 }
 
-/** Sets the headers of a failure, and gives its status. Breaks an answer off that has begun, and gives undefined. */
+/**
+ * Sets the headers of an error response and returns its status. If the response has already started, aborts it and
+ * returns undefined.
+ */
 export function beginFailure(response: ServerResponse, error: BarnabasError): number | undefined {
   if (response.headersSent) {
     response.destroy();
@@ -57,11 +60,12 @@ export function beginFailure(response: ServerResponse, error: BarnabasError): nu
   }
   const status = statusOf(error);
   if (status === 401) {
-    // The page has a form of its own; for Basic, browsers would open theirs, and keep the password until they end.
+    // The console has its own sign-in form. For Basic, browsers would open their own dialog and cache the password
+    // until they exit.
     const isPage = response.req.headers[OWN_HEADER] !== undefined;
     response.setHeader('www-authenticate', `${isPage ? 'Bearer' : 'Basic'} realm="Barnabas"`);
   }
-  // A body that was not read to its end would be taken for the next request.
+  // The unread rest of the body would be parsed as the next request.
   if (!response.req.complete) response.setHeader('connection', 'close');
   return status;
 }

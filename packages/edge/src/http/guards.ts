@@ -19,7 +19,7 @@ export const OWN_HEADER = 'x-barnabas-console';
 export class OriginGuard {
   readonly #hosts: ReadonlySet<string>;
 
-  /** Host names that browsers may use, beside IP addresses and localhost. */
+  /** The host names that browsers may use, in addition to IP addresses and localhost. */
   constructor(hosts: readonly string[]) {
     this.#hosts = new Set(['localhost', ...hosts.map((host) => host.toLowerCase())]);
   }

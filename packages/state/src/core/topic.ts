@@ -24,7 +24,7 @@ export interface TopicState {
   /** The topic's configuration overrides. */
   readonly config: Texts;
   readonly isInternal: boolean;
-  /** Undefined where this was not looked up. */
+  /** Undefined if this was not looked up. */
   readonly hasRecords?: boolean;
 }
 
