@@ -13,7 +13,7 @@ import { API_VERSIONS, METADATA, SASL_AUTHENTICATE, SASL_HANDSHAKE } from './req
 
 /** The security settings for connecting to brokers, from the link's configuration. */
 export interface KafkaSecurity {
-  /** PEM texts; undefined: plaintext. */
+  /** PEM contents, or undefined for plaintext. */
   readonly tls?: { readonly ca?: string; readonly keystore?: string; readonly checksHostName: boolean } | undefined;
   /** Undefined if SASL is not used. `secret` is a password, or the token for OAUTHBEARER. */
   readonly login?: { readonly mechanism: string; readonly username: string; readonly secret: string } | undefined;

@@ -33,7 +33,7 @@ export async function joinClassic(
     const answer = await groups.joinGroup({ ...asked, maxWaitMs: WAIT_MS });
     if (answer.error !== undefined) throw errorFromProto(answer.error);
     if (isOpen() && answer.waiting) continue;
-    // The client left before it heard its member id: the group would wait for a member that never syncs.
+    // The client disconnected before it received its member id, so the group would wait for a member that never syncs.
     if (!isOpen() && asked.begins) await leaveClassic(groups, { ...asked, generation: -1 });
     return answer;
   }

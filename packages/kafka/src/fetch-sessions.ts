@@ -21,7 +21,7 @@ export interface AskedPartition {
   readonly maxBytes: number;
 }
 
-/** What a request changes in the set of partitions that the client fetches. */
+/** A request's changes to the set of partitions that the client fetches. */
 export interface FetchTurn {
   /** 0 if there is no session. */
   readonly sessionId: number;

@@ -251,7 +251,7 @@ export class GroupMembers {
   }
 }
 
-/** Whether the coordinator has partitions for a member, or is about to assign. */
+/** Whether the coordinator has partitions for a member, or is about to compute an assignment. */
 async function isToGetSome(groups: Groups, member: GroupMember): Promise<boolean> {
   const found = await groups.describeGroups({ groupIds: [member.groupId] }).catch(() => undefined);
   const group = found?.groups[0];

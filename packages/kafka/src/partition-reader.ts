@@ -41,7 +41,7 @@ export class PartitionReader {
   /** No data will follow what is buffered. */
   hasEnded = false;
   error: BarnabasError | undefined;
-  /** Where the log diverges from what the client has read. */
+  /** The point at which the log diverges from the records that the client has read. */
   diverging: v1.DivergingLog | undefined;
   /** A replica that is nearer to the client. */
   preferredReplica: number | undefined;

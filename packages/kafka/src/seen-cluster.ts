@@ -32,7 +32,7 @@ export interface KafkaMetadata {
   readonly partitionsOf: (topic: string) => number;
   /** Absent if this node has no broker, and so represents all of them. */
   readonly brokers?: KafkaBrokers | undefined;
-  /** For a node without a broker. Absent or undefined if it knows no other gateway. */
+  /** Used by a node without a broker. Absent or undefined if the node knows no other gateway. */
   readonly gateways?: (() => KafkaGateways | undefined) | undefined;
 }
 

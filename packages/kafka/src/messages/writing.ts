@@ -6,7 +6,7 @@ import type { FieldFacts, FieldType } from './facts.js';
 
 export type Write = (writer: KafkaWriter, value: unknown) => void;
 
-/** Kafka's greatest 64-bit integer is `MAX_SAFE_INTEGER` here. */
+/** Kafka's maximum 64-bit integer, which Barnabas represents as `MAX_SAFE_INTEGER`. */
 const MAX_INT64 = Buffer.from('7fffffffffffffff', 'hex');
 
 const PLAIN: Readonly<Record<Exclude<FieldType, 'string' | 'bytes' | 'records' | 'struct'>, Write>> = {
