@@ -41,7 +41,7 @@ export async function connect(settings: Settings, onFailure: (error: Error) => v
   return connection;
 }
 
-/** Headers of records that stand for properties of messages, in both directions. */
+/** Record headers that map to message properties, in both directions. */
 export const PROPERTIES = {
   'amqp.content.type': 'contentType',
   'amqp.content.encoding': 'contentEncoding',

@@ -6,12 +6,12 @@
  * recognized here and only acknowledged.
  */
 export class Deliveries {
-  /** The newest last. */
+  /** Ordered from oldest to newest. */
   readonly #handed: Set<string>;
 
   constructor(
     stored: readonly string[],
-    /** The broker has at most so many without an acknowledgement, and those are the newest. */
+    /** The broker's limit on unacknowledged messages, which are always the newest ones. */
     private readonly most: number,
   ) {
     this.#handed = new Set(stored);

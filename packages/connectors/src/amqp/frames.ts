@@ -12,22 +12,22 @@ interface Frame {
 
 interface Internals {
   frameMax?: number;
-  /** Bytes that have come and are not read yet. */
+  /** Bytes received but not yet parsed. */
   rest?: Buffer;
   recvFrame?: (this: Internals) => Frame | false;
 }
 
 const internalsOf = (connection: ChannelModel): Internals => (connection.connection ?? {}) as Internals;
 
-/** Type, channel and length before a frame's payload, and a mark behind it. */
+/** A frame has its type, channel and length before the payload, and an end marker after it. */
 const [BEFORE, AROUND] = [7, 8];
 const HEADER_FRAME = 2;
 const BASIC = 60;
-/** Class, weight, size of the body, and flags of the properties. */
+/** The property flags follow the class, weight and body size. */
 const FLAGS_AT = 12;
 const FLAG = { contentType: 0x8000, contentEncoding: 0x4000, headers: 0x2000 };
 
-/** The most bytes of a message's properties and headers, which must be in one frame. */
+/** The maximum size of a message's properties and headers, which must fit in one frame. */
 export function mostHeaderBytes(connection: ChannelModel): number {
   return (internalsOf(connection).frameMax ?? Number.POSITIVE_INFINITY) - AROUND - FLAGS_AT - 2;
 }
@@ -41,7 +41,7 @@ export function keepHeaders(connection: ChannelModel): void {
     const frame = receive.call(this);
     if (frame === false || frame.id !== BASIC || frame.fields?.headers === undefined || bytes === undefined)
       return frame;
-    // When bytes are missing the library waits for them and calls this again: the inner call has the whole frame.
+    // If the frame is incomplete, the library waits for more bytes and calls this again with the whole frame.
     const isWhole =
       bytes.length >= BEFORE && bytes[0] === HEADER_FRAME && bytes.length >= AROUND + bytes.readUInt32BE(3);
     if (isWhole) frame.fields.headers = headersIn(bytes.subarray(BEFORE, BEFORE + bytes.readUInt32BE(3)));

@@ -14,20 +14,20 @@ export interface Publication {
   readonly options: Options.Publish & { readonly messageId: string };
 }
 
-/** By replies of a broker that closes the channel because of one message: it is too large, or its headers are wrong. */
+/** Reply codes with which the broker closes the channel because one message is too large or has invalid headers. */
 const ABOUT_MESSAGE = [311, 406];
-/** Methods of messages: a closed channel names the one that it was closed for. */
+/** The class id of message methods. A channel close identifies the method that caused it. */
 const BASIC = 60;
 
-/** The broker would take the message later, as a full queue does. */
+/** A retriable rejection, such as that of a full queue. */
 export class NotTaken extends Error {
   readonly retriable = true;
 }
 
 export class AmqpPublisher {
-  /** Why nothing more can be published. */
+  /** The error that made this publisher unusable. */
   failure: (Error & { readonly code?: number; readonly classId?: number }) | undefined;
-  /** Messages that no queue wanted, and how many of each. The broker says so before it confirms them. */
+  /** Counts of unroutable messages. The broker returns such a message before confirming it. */
   readonly #returned = new Map<string, number>();
 
   private constructor(
@@ -45,7 +45,7 @@ export class AmqpPublisher {
     });
   }
 
-  /** `onBlocked` is told why the broker takes nothing for now, and undefined when it does again. */
+  /** `onBlocked` receives the reason when the broker blocks the connection, and undefined when it unblocks it. */
   static async open(settings: Settings, onBlocked: (reason?: string) => void): Promise<AmqpPublisher> {
     const connection = await connect(settings, () => undefined);
     connection.on('blocked', onBlocked);
@@ -53,7 +53,7 @@ export class AmqpPublisher {
     return new AmqpPublisher(settings.text('amqp.exchange'), connection, await connection.createConfirmChannel());
   }
 
-  /** The most bytes of a message's properties and headers. */
+  /** The maximum size of a message's properties and headers. */
   get mostHeaderBytes(): number {
     return mostHeaderBytes(this.connection);
   }
@@ -63,13 +63,13 @@ export class AmqpPublisher {
     if (this.failure !== undefined) throw new NotTaken(this.failure.message, { cause: this.failure });
     const error = await new Promise<unknown>((resolve, reject) => {
       try {
-        // The reason for a closed channel comes by its event, before or after.
+        // The event that explains a channel close may arrive before or after this callback.
         this.channel.publish(this.exchange, routingKey, content, options, (told: unknown) =>
           setImmediate(() => resolve(told)),
         );
       } catch (thrown) {
         const isClosed = (thrown as Error).name === 'IllegalOperationError';
-        // The library has not sent what it cannot encode.
+        // The library does not send a message that it cannot encode.
         reject(isClosed ? new NotTaken('The AMQP channel is closed') : new RefusedMessage((thrown as Error).message));
       }
     });
@@ -96,7 +96,7 @@ export class AmqpPublisher {
     if (failure === undefined) return new NotTaken('The AMQP broker did not accept the message', { cause: error });
     const { code = 0, classId, message } = failure;
     const isAboutMessage = classId === BASIC && ABOUT_MESSAGE.includes(code);
-    // Neither a missing exchange nor missing rights are a message's fault.
+    // A missing exchange or missing permissions are not the message's fault.
     return classId === BASIC && !isAboutMessage ? failure : new BrokenOff(message, isAboutMessage);
   }
 }

@@ -32,12 +32,12 @@ const keys: readonly ConfigKey[] = [
   },
 ];
 
-/** Messages that wait for their confirmation. */
+/** Maximum unconfirmed messages. */
 const MOST_AT_ONCE = 1_000;
 
-/** What AMQP's short strings hold: routing keys, names of headers, and properties. */
+/** The size limit of AMQP short strings: routing keys, header names and properties. */
 const MOST_SHORT_BYTES = 255;
-/** The length of the headers, whether the message is kept, and its time. */
+/** The header table's length, the delivery mode and the timestamp. */
 const FIXED_PROPERTY_BYTES = 4 + 1 + 8;
 
 class AmqpSinkTask implements SinkTask {
@@ -111,14 +111,14 @@ export function publicationOf(record: SinkRecord, settings: Settings): Publicati
   };
 }
 
-/** Topic, partition and offset. The name of a topic may leave no room for the others. */
+/** Builds a message id from topic, partition and offset. The topic name is hashed if the id would be too long. */
 function placeOf({ original, offset }: SinkRecord): string {
   const id = `${original.topic}-${original.partition}-${offset}`;
   if (id.length <= MOST_SHORT_BYTES) return id;
   return `${createHash('sha256').update(original.topic).digest('base64url')}-${original.partition}-${offset}`;
 }
 
-/** Throws where the message is more than AMQP, or the broker, has room for. */
+/** Throws if the message exceeds the size limits of AMQP or the broker. */
 export function checkSizes({ routingKey, options }: Publication, mostHeaderBytes: number): void {
   const { headers, ...others } = options;
   const own = Object.entries((headers ?? {}) as Readonly<Record<string, ReturnType<typeof headerValue>>>);
@@ -138,7 +138,7 @@ function checkText(what: string, text: string): void {
     throw new Error(`${what} has ${bytes} bytes, but AMQP allows at most ${MOST_SHORT_BYTES}`);
 }
 
-/** Values that AMQP has no type for are text. */
+/** Values that have no AMQP type are sent as strings. */
 function valueOf(value: unknown): ReturnType<typeof headerValue> {
   const own = headerValue(value);
   return own === undefined ? (value instanceof Date ? value.toISOString() : writePayload(value).toString('utf8')) : own;

@@ -110,7 +110,7 @@ class AmqpSourceTask implements SourceTask {
     const signal = this.#context?.signal;
     if (signal === undefined) return [];
     if (this.#waiting.length === 0 && this.#failure === undefined) await this.#bell.wait(signal);
-    // What waits here comes again.
+    // Buffered messages are redelivered after the failure.
     if (this.#failure !== undefined && !signal.aborted) throw this.#failure;
     const batch = this.#waiting.splice(0);
     const offsets = new Map<string, SourceRecord['sourceOffset']>();
@@ -136,7 +136,7 @@ class AmqpSourceTask implements SourceTask {
   async stop(): Promise<void> {
     const connection = this.#connection;
     this.#connection = undefined;
-    // Acknowledgements on their way arrive first. A broken connection cannot be closed.
+    // In-flight acknowledgements arrive before the close. Closing a broken connection fails.
     await connection?.close().catch(() => undefined);
   }
 
@@ -162,7 +162,10 @@ class AmqpSourceTask implements SourceTask {
   }
 }
 
-/** With the content, as some give all messages one id. Short, since many of them are part of each offset. */
+/**
+ * Includes the content, because some publishers give all messages the same id. Kept short, because each offset holds
+ * many ids.
+ */
 function idOf({ properties, content }: ConsumeMessage): string[] {
   const id: unknown = properties.messageId;
   if (typeof id !== 'string' || id === '') return [];
@@ -207,7 +210,7 @@ export function recordOf(
   };
 }
 
-/** AMQP has seconds, and many publishers put milliseconds there. */
+/** AMQP specifies seconds, but many publishers send milliseconds. */
 function timeOf(seconds: number): number | undefined {
   if (!(seconds > 0)) return undefined;
   return seconds < 1e11 ? seconds * 1_000 : timeOfField(seconds);

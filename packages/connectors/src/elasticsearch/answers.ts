@@ -18,14 +18,14 @@ export interface Refusal {
 }
 
 export interface Verdict {
-  /** In the order of the request. */
+  /** The actions to retry, in request order. */
   readonly again: readonly Action[];
   readonly refused: readonly Refusal[];
-  /** Why documents are to be sent again. */
+  /** The reason for the retry. */
   readonly reason: string;
 }
 
-/** Throws where the answer does not fit the request. */
+/** Throws if the response does not match the request. */
 export function itemsOf(body: string, actions: readonly Action[]): Item[] {
   let answer: { readonly items?: readonly Readonly<Record<string, Item>>[] };
   try {
@@ -42,7 +42,7 @@ export function itemsOf(body: string, actions: readonly Action[]): Item[] {
   return items;
 }
 
-/** Throws where the fault is neither a document's nor one that may pass. */
+/** Throws if an error is neither specific to a document nor retriable. */
 export function judge(actions: readonly Action[], items: readonly Item[]): Verdict {
   const again: Action[] = [];
   const refused: Refusal[] = [];
@@ -52,7 +52,7 @@ export function judge(actions: readonly Action[], items: readonly Item[]): Verdi
     const item = items[place];
     if (item === undefined) continue;
     const name = `${action.index}/${action.id}`;
-    // Documents without versions are changed in order: what follows on one that waits is sent again after it.
+    // Unversioned changes must be applied in order, so later changes to a retried document are also retried.
     if (mayPass(action, item.status) || waiting.has(name)) {
       if (reason === '') reason = textOf(action, item);
       if (!action.isVersioned) waiting.add(name);
@@ -65,7 +65,7 @@ export function judge(actions: readonly Action[], items: readonly Item[]): Verdi
   return { again, refused, reason };
 }
 
-/** A conflict says that a newer version is there or, of `create`, the document itself. */
+/** A conflict means that a newer version exists or, for `create`, that the document already exists. */
 function isWritten({ kind }: Action, status: number): boolean {
   return (status >= 200 && status < 300) || status === 409 || (status === 404 && kind === 'delete');
 }
@@ -74,10 +74,10 @@ function mayPass({ kind }: Action, status: number): boolean {
   return status === 429 || status >= 500 || (status === 409 && kind === 'update');
 }
 
-/** Missing rights and indices are no fault of a document. */
+/** Missing permissions and missing indices are not document errors. */
 export const isOfDocument = (status: number): boolean => status === 400 || status === 413 || status === 422;
 
-/** Has the status 400, as a document at fault. */
+/** This error has status 400, like a document error. */
 const CLOSED = 'index_closed_exception';
 
 function textOf({ index, id }: Action, { status, error }: Item): string {

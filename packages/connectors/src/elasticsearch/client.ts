@@ -12,7 +12,7 @@ export interface Answer {
 
 export interface Request {
   readonly method: 'GET' | 'PUT' | 'POST';
-  /** Begins with a slash. */
+  /** Starts with a slash. */
   readonly path: string;
   readonly type?: string;
   readonly body?: string;
@@ -35,7 +35,7 @@ export class SearchClient {
     this.#timeoutMs = settings.number('read.timeout.ms');
   }
 
-  /** Any status is an answer. Throws where there is none. */
+  /** Resolves for any HTTP status. Throws if there is no response. */
   async request(request: Request, signal: AbortSignal): Promise<Answer> {
     const node = this.#nodes[this.#next++ % this.#nodes.length];
     if (node === undefined) throw new Error('connection.url must contain at least one URL');

@@ -17,20 +17,20 @@ export interface Action {
   readonly kind: 'index' | 'create' | 'update' | 'delete';
   readonly index: string;
   readonly id: string;
-  /** Whether the server knows by a version which of two changes is newer. */
+  /** Whether the server uses a version to decide which of two changes is newer. */
   readonly isVersioned: boolean;
-  /** The lines of the request, each with its end. */
+  /** The request lines, each terminated by a newline. */
   readonly lines: string;
 }
 
-/** The limit of all servers. With a longer id they refuse the whole request. */
+/** The limit on all servers. A longer id makes them reject the whole request. */
 const MOST_ID_BYTES = 512;
-/** Tries of the server itself when two requests update a document at once. */
+/** Server-side retries when two requests update a document concurrently. */
 const UPDATE_TRIES = 5;
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Undefined: there is nothing to write. Throws where the record itself is at fault. */
+/** Returns undefined if there is nothing to write. Throws if the record is invalid. */
 export function actionOf(record: SinkRecord, settings: Settings): Action | undefined {
   if (isStream(settings)) return streamAction(record, settings);
   const index = indexOf(record.topic);
@@ -50,7 +50,7 @@ export function actionOf(record: SinkRecord, settings: Settings): Action | undef
   return actionWith(record, 'index', { _index: index, _id: id, ...versionOf(record, settings) }, fields);
 }
 
-/** A data stream only grows: each record is a document, and one that is there already stays. */
+/** A data stream is append-only: each record becomes a document, and existing documents are left unchanged. */
 function streamAction(record: SinkRecord, settings: Settings): Action | undefined {
   if (record.value === undefined || record.value === null) {
     isSkipped(settings);
@@ -61,7 +61,7 @@ function streamAction(record: SinkRecord, settings: Settings): Action | undefine
   const name = names.find((one) => fields[one] !== undefined && fields[one] !== null);
   if (names.length > 0 && name === undefined) throw new Error(`The record value has no field ${names.join(' or ')}`);
   const given = name === undefined ? new Date(record.timestampMs) : fields[name];
-  // Elasticsearch takes every number for milliseconds.
+  // Elasticsearch interprets every number as milliseconds.
   const isNumber = typeof given === 'number' || given instanceof Number;
   const time = isNumber ? (timeOfField(given) ?? given) : given;
   const namespace = fill(settings.text('data.stream.namespace'), (part) => ({ topic: record.topic })[part]);
@@ -70,7 +70,7 @@ function streamAction(record: SinkRecord, settings: Settings): Action | undefine
   return actionWith(record, 'create', target, { ...fields, '@timestamp': time });
 }
 
-/** Throws where a record without a value is an error. */
+/** Throws if null values are configured to be an error. */
 function isSkipped(settings: Settings): boolean {
   const behavior = settings.text('behavior.on.null.values').toLowerCase();
   if (behavior === 'fail') {
@@ -93,7 +93,7 @@ export const isStream = (settings: Settings): boolean => settings.text('data.str
 
 const isUpsert = (settings: Settings): boolean => settings.text('write.method').toLowerCase() === 'upsert';
 
-/** Indices have no capital letters and do not begin with these signs, which topics may. */
+/** Unlike topic names, index names must be lowercase and cannot start with these characters. */
 export function indexOf(topic: string): string {
   return topic.toLowerCase().replace(/^[-_+]+/, '');
 }
@@ -102,7 +102,7 @@ function placeId({ original, offset }: SinkRecord): string {
   return `${original.topic}+${original.partition}+${offset}`;
 }
 
-/** A key with fields is the text of its JSON. */
+/** A structured key is serialized as JSON. */
 function keyId(key: unknown): string {
   if (key === undefined || key === null || key === '') {
     throw new Error('The record has no key. Set key.ignore=true to write each record as a separate document.');
@@ -131,7 +131,7 @@ function fieldsOf(value: unknown): Fields {
   return value;
 }
 
-/** Requests of at most so many actions and, unless one alone is larger, bytes; in order. */
+/** Splits actions into requests, in order, within the count and byte limits. An oversized action is sent alone. */
 export function requestsOf(actions: readonly Action[], mostActions: number, mostBytes: number): Action[][] {
   return portions(actions, ({ lines }) => Buffer.byteLength(lines), mostActions, mostBytes < 0 ? Infinity : mostBytes);
 }

@@ -23,10 +23,10 @@ const PLAIN = {
   bytes: 'binary',
 } as const;
 
-/** Longer texts are found by their words alone. */
+/** Longer strings are indexed only for full-text search. */
 const MOST_KEYWORD = 256;
 
-/** Servers refuse mappings that are deeper, and a schema may contain itself. */
+/** Servers reject deeper mappings, and a schema may be recursive. */
 const MOST_DEPTH = 20;
 
 export function mappingOf(schema: Schema, depth = 1): Mapping {
@@ -41,7 +41,7 @@ export function mappingOf(schema: Schema, depth = 1): Mapping {
       };
     }
     case 'array':
-      // A field may have several values of its type without more.
+      // Any field can hold multiple values, so an array needs no special mapping.
       return schema.values === undefined ? { type: 'object' } : mappingOf(schema.values, depth + 1);
     case 'map':
       return { type: 'object' };

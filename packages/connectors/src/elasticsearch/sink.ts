@@ -14,7 +14,7 @@ import type { Action } from './documents.js';
 import { keys } from './keys.js';
 import { mappingOf } from './mapping.js';
 
-/** Only what is read of an answer is sent. */
+/** Request only the response fields that are used. */
 const ITEM_FIELDS = ['status', 'error.type', 'error.reason', 'error.caused_by.reason'];
 const BULK = `/_bulk?filter_path=error,${ITEM_FIELDS.map((name) => `items.*.${name}`).join()}`;
 
@@ -22,7 +22,7 @@ class ElasticsearchSinkTask implements SinkTask {
   #settings = new Settings([], {});
   #context: SinkTaskContext | undefined;
   #client: SearchClient | undefined;
-  /** Indices that have a mapping, or get one from the server. */
+  /** Indices that already have a mapping, or that the server maps dynamically. */
   readonly #mapped = new Set<string>();
 
   start(config: ConnectorConfig, context: SinkTaskContext): Promise<void> {
@@ -50,7 +50,7 @@ class ElasticsearchSinkTask implements SinkTask {
     const refused: Refusal[] = [];
     const requests = requestsOf(actions, settings.number('batch.size'), settings.number('bulk.size.bytes'));
     for (const request of requests) refused.push(...(await this.#write(request, signal)));
-    // Records are reported after all others are written: had the task to begin again before, they would be twice.
+    // Report failures after all other records are written. Otherwise a restart in between would report them twice.
     for (const { record, error } of unfit) await this.#running.report(record, error);
     for (const refusal of refused) await this.#refuse(refusal);
   }
@@ -65,7 +65,7 @@ class ElasticsearchSinkTask implements SinkTask {
     return this.#context;
   }
 
-  /** Returns what the server has refused. */
+  /** Returns the documents that the server rejected. */
   async #write(actions: readonly Action[], signal: AbortSignal): Promise<Refusal[]> {
     const refused: Refusal[] = [];
     let left = actions;
@@ -90,7 +90,7 @@ class ElasticsearchSinkTask implements SinkTask {
     const [first] = left;
     if (left.length === 1 && first !== undefined)
       return [...refused, { record: first.record, error: errorOf(refusal) }];
-    // The request was refused as a whole: its halves are sent alone, until the documents at fault are found.
+    // The whole request was rejected. Bisect it to find the invalid documents.
     const middle = Math.ceil(left.length / 2);
     for (const half of [left.slice(0, middle), left.slice(middle)]) refused.push(...(await this.#write(half, signal)));
     return refused;
@@ -103,7 +103,7 @@ class ElasticsearchSinkTask implements SinkTask {
     else if (behavior === 'warn') this.#running.log(`Skipped a document: ${error.message}`);
   }
 
-  /** Gives an index without a mapping the one of the record's schema. */
+  /** Derives a mapping from the record's schema if the index has none. */
   async #map({ index, kind, record }: Action, signal: AbortSignal): Promise<void> {
     const { topic, valueSchema } = record;
     if (this.#mapped.has(index) || kind === 'delete' || valueSchema?.type !== 'struct') return;
@@ -116,12 +116,12 @@ class ElasticsearchSinkTask implements SinkTask {
       const mapping = mappingOf(valueSchema);
       if (found.status === 404) {
         const made = await this.#ask({ method: 'PUT', path, body: JSON.stringify({ mappings: mapping }) }, signal);
-        // Another task may have made the index. A name that is not allowed is refused with its documents.
+        // Another task may have created the index. An invalid name is reported when its documents are rejected.
         if (made.status !== 400) mustBeDone(made);
       } else if (found.status !== 400) {
         mustBeDone(found);
         if (isEmpty(found.body)) {
-          // A schema that the index cannot have is refused with its documents.
+          // A schema that the index cannot accept is reported when its documents are rejected.
           const put = { method: 'PUT', path: `${path}/_mapping`, body: JSON.stringify(mapping) } as const;
           const answer = await this.#ask(put, signal);
           if (answer.status !== 400) mustBeDone(answer);
@@ -142,7 +142,7 @@ class ElasticsearchSinkTask implements SinkTask {
     let reason: Error | undefined;
     const attempt = (): Promise<void> =>
       action().catch((error: Error) => {
-        // A try that the time has ended says nothing of the server.
+        // An attempt that was cut off by the timeout reveals nothing about the server.
         if (!signal.aborted) reason = error;
         throw error;
       });
@@ -156,7 +156,7 @@ class ElasticsearchSinkTask implements SinkTask {
   }
 }
 
-/** The answer has the mapping of each index that the name stands for. */
+/** The response contains the mapping of every index that the name resolves to. */
 function isEmpty(body: string): boolean {
   const indices = Object.values(JSON.parse(body) as Readonly<Record<string, { readonly mappings?: object }>>);
   return indices.every(({ mappings }) => Object.keys(mappings ?? {}).length === 0);

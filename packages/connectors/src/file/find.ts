@@ -36,7 +36,7 @@ async function below(folder: string, parts: readonly string[]): Promise<string[]
   return results.flat();
 }
 
-/** Says of names whether they match the pattern. */
+/** Returns a function that tests names against the pattern. */
 export function nameMatcher(pattern: string): (name: string) => boolean {
   const expression = pattern
     .replace(/[.+^${}()|[\]\\]/g, '\\$&')
@@ -67,7 +67,7 @@ async function entries(
         const place = path.join(folder, entry.name);
         if (entry.isFile()) return { path: place, isFile: true, isFolder: false };
         if (entry.isDirectory()) return { path: place, isFile: false, isFolder: true };
-        // A link, or a file system that does not tell.
+        // A symbolic link, or a file system that does not report entry types.
         return { path: place, ...(await kindOf(place)) };
       }),
   );
@@ -78,7 +78,7 @@ async function kindOf(place: string): Promise<Kind> {
   return { isFile: stat?.isFile() ?? false, isFolder: stat?.isDirectory() ?? false };
 }
 
-/** A file that is gone, or a folder that is none, is no fault while logs rotate; others, as EACCES, are. */
+/** Ignores ENOENT and ENOTDIR, which are normal during log rotation. Rethrows other errors, such as EACCES. */
 export function absent(error: NodeJS.ErrnoException): undefined {
   if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return undefined;
   throw error;

@@ -8,7 +8,7 @@ import { absent } from './find.js';
 import { logsOf } from './generations.js';
 
 interface Listing {
-  /** The folder itself and the time of its last change. */
+  /** The directory's identity and modification time. */
   readonly state: string;
   /** When this state was first seen, and when the listing began. */
   readonly seenMs: number;
@@ -17,12 +17,12 @@ interface Listing {
   readonly rotations: ReadonlyMap<string, readonly string[]>;
 }
 
-/** File systems that keep no times of change for folders are listed after this time all the same. */
+/** Directories are relisted after this time regardless, for file systems that do not track their modification times. */
 const MOST_AGE_MS = 5_000;
 
 /**
- * Two changes in so short a time may bear the same time: clocks of file systems tick some hundred times a second, and
- * some have whole seconds only.
+ * The timestamp granularity, within which two changes may get the same timestamp. File system clocks tick a few hundred
+ * times per second, and some have only whole seconds.
  */
 export function tickMs(modifiedNs: bigint): number {
   return modifiedNs % 1_000_000_000n === 0n ? 2_100 : 50;
@@ -30,14 +30,14 @@ export function tickMs(modifiedNs: bigint): number {
 
 export class Folders {
   readonly #listings = new Map<string, Listing>();
-  /** Looks at a folder that have begun, and those that begin once these are over. */
+  /** Directory checks in progress, and those queued after them. */
   readonly #running = new Map<string, Promise<unknown>>();
   readonly #waiting = new Map<string, Promise<Listing | undefined>>();
 
-  /** `monotonic`: milliseconds that only grow. */
+  /** `monotonic` is a monotonic clock in milliseconds. */
   constructor(private readonly monotonic: () => number) {}
 
-  /** Paths of the log and of its rotated files, as they are now. */
+  /** Returns the current paths of the log and its rotated files. */
   async filesOf(log: string): Promise<string[]> {
     const [folder, name] = [path.dirname(log), path.basename(log)];
     const listing = await this.#list(folder);
@@ -46,7 +46,7 @@ export class Folders {
     return found.sort().map((one) => path.join(folder, one));
   }
 
-  /** Of one moment after the call: all that ask before a look begins share it. */
+  /** Returns a listing taken after the call. All callers that arrive before a check starts share its result. */
   #list(folder: string): Promise<Listing | undefined> {
     const waiting = this.#waiting.get(folder);
     if (waiting !== undefined) return waiting;

@@ -7,12 +7,15 @@
  */
 import type { Checkpoint } from '@barnabas/connect';
 
-/** Kept in the log with each record. `position` alone is what Kafka's FileStreamSource keeps, and is enough. */
+/**
+ * The source offset stored with each record. `position` alone is sufficient, and is all that Kafka's FileStreamSource
+ * stores.
+ */
 export interface FileOffset {
   readonly position: number;
   /** Device and inode of the file. */
   readonly file?: string;
-  /** When the file was last written to, in milliseconds: files written later have lines that were not read. */
+  /** The file's modification time in milliseconds. Files modified later contain unread lines. */
   readonly modifiedMs?: number;
   /** Checksums of the file's first bytes and of those before the position. */
   readonly fingerprint?: string;
@@ -24,18 +27,18 @@ export interface Generation {
   readonly path: string;
   readonly file: string;
   readonly modifiedMs: number;
-  /** The path of the log itself, which the program writes to. */
+  /** Whether this is the live file, which the program writes to. */
   readonly isLive: boolean;
-  /** Has the bytes that the offset was reached with. */
+  /** Whether the file's content matches the stored offset's fingerprint. */
   readonly isMatch: boolean;
 }
 
-/** A number, a time or `old`, set off from the name of the log. */
+/** A rotation suffix: a separator followed by a number, a timestamp or `old`. */
 const MARK = /[-_.](?:\d[-_.:T\d]*|old)$/;
 
 /**
- * Names of the logs that a file may be an older file of: `app.log` for `app.log.1`, `app.log-20260131.gz` and
- * `app.2026-01-31.log`. Several where the mark can be read in several ways.
+ * Returns the logs that a file may have been rotated from: `app.log` for `app.log.1`, `app.log-20260131.gz` and
+ * `app.2026-01-31.log`. An ambiguous suffix yields several names.
  */
 export function logsOf(name: string): string[] {
   const plain = name.replace(/\.gz$/, '');
@@ -45,7 +48,7 @@ export function logsOf(name: string): string[] {
   return [...new Set(logs)];
 }
 
-/** What stands before each mark that the text ends with: `a-2026`, `a` for `a-2026-01`. */
+/** Returns the stem before each possible suffix: `a-2026` and `a` for `a-2026-01`. */
 function stemsOf(text: string): string[] {
   const from = MARK.exec(text)?.index;
   if (from === undefined) return [];
@@ -56,7 +59,7 @@ function stemsOf(text: string): string[] {
   return stems;
 }
 
-/** The files to read, each from a position on. The live one is last. */
+/** Returns the files to read and their start positions. The live file is last. */
 export function planReading(
   offset: FileOffset | undefined,
   generations: readonly Generation[],
@@ -67,7 +70,7 @@ export function planReading(
   const whole = (some: readonly Generation[]) => some.map((generation) => ({ generation, position: 0 }));
   if (offset === undefined) return whole(ordered);
   const matches = ordered.filter((one) => one.isMatch);
-  // A copy has the same bytes as its original: the original counts while it has them, then the newest copy.
+  // A copy has the same bytes as its original. Prefer the original while it matches, and otherwise the newest copy.
   const match = matches.find((one) => one.file === offset.file) ?? matches.at(-1);
   if (match !== undefined) {
     return [{ generation: match, position: offset.position }, ...whole(ordered.slice(ordered.indexOf(match) + 1))];
@@ -83,12 +86,12 @@ export function fingerprint(head: Buffer, tail: Buffer): string {
   return `${lengthAndSum(head)}:${lengthAndSum(tail)}`;
 }
 
-/** Fingerprints of many places in one file, whose start is summed once. */
+/** Computes fingerprints at many positions in one file, checksumming its head only once. */
 export class Fingerprints {
   #length = -1;
   #start = '';
 
-  /** `head`: the file's first bytes, which never change; only those before `end` count. */
+  /** `head` holds the file's first bytes, which never change. Only those before `end` are used. */
   at(end: number, head: Buffer, tail: Buffer): string {
     const length = Math.min(end, head.length);
     if (length !== this.#length) this.#start = lengthAndSum(head.subarray(0, length));
@@ -105,7 +108,7 @@ export function fingerprintLengths(print: string): { readonly head: number; read
   return { head: head ?? 0, tail: tail ?? 0 };
 }
 
-/** FNV-1a, 32 bits: it tells log files apart, and is cheap for each line. */
+/** 32-bit FNV-1a, which is enough to distinguish log files and cheap enough to run for each line. */
 function checksum(bytes: Buffer): number {
   let sum = 0x811c9dc5;
   for (let at = 0; at < bytes.length; at++) sum = Math.imul(sum ^ (bytes[at] ?? 0), 0x01000193);

@@ -31,20 +31,20 @@ export interface FollowedRecord extends Pick<TextRecord, 'text' | 'data'> {
 }
 
 export interface FollowOptions extends RecordOptions {
-  /** Absent: the file is read as lines. */
+  /** If omitted, the file is read as lines. */
   readonly data?: DataFormat | undefined;
-  /** Where a log begins that has never been read. */
+  /** Where to start reading a log that has no stored offset. */
   readonly from: 'beginning' | 'end';
-  /** After this time without new lines, a record of several lines is taken as whole. */
+  /** A multiline record is considered complete after this time without new lines. */
   readonly recordQuietMs: number;
-  /** A rotated file is left after this time without new lines, once its successor has some. */
+  /** A rotated file is closed after this time without new lines, provided that its successor has data. */
   readonly rotationQuietMs: number;
-  /** Milliseconds that only grow. */
+  /** A monotonic clock in milliseconds. */
   readonly monotonic: () => number;
-  /** Milliseconds since 1970. */
+  /** Milliseconds since the Unix epoch. */
   readonly clock: () => number;
   readonly folders: Folders;
-  /** Tells a person what is wrong with a log that is read on all the same. */
+  /** Logs a warning about a problem that does not stop reading. */
   readonly warn: (problem: string) => void;
 }
 
@@ -55,14 +55,14 @@ interface Open {
   readonly fingerprints: Fingerprints;
   /** The file's first bytes, as far as read. */
   head: Buffer;
-  /** The last bytes read: they are there no more when the file was truncated and written again. */
+  /** The last bytes read, used to detect that the file was truncated and rewritten. */
   last: Buffer;
   lastGrowthMs: number;
-  /** While nothing of the file was read: names and files as they were when it was chosen. */
+  /** The names and identities of the files when this one was chosen. Set only until it is first read. */
   chosenAmong: string | undefined;
 }
 
-/** What to read, and the names and files that this was made of. */
+/** The files to read, and the file listing that the plan is based on. */
 interface Plan {
   readonly steps: { readonly generation: Generation; readonly position: number }[];
   readonly files: string;
@@ -73,15 +73,15 @@ const NOTHING: Plan = { steps: [], files: '' };
 
 const CHUNK_BYTES = 64 * 1024;
 const PLAN_INTERVAL_MS = 5_000;
-/** A file that was last written to longer ago than this will not change again at the same time. */
+/** If a file's modification time is older than this, any further write is certain to change it. */
 const OLD_MS = 10_000;
 
-/** What tells whether anything has happened to a log, as it was at one time. */
+/** A snapshot of a log's file metadata, used to detect changes. */
 interface Sight {
   readonly text: string;
-  /** How long after it was first seen a further change surely shows. */
+  /** The time after the first observation from which any further change is certain to be detected. */
   readonly tickMs: number;
-  /** This time has passed. */
+  /** Whether `tickMs` has elapsed. */
   readonly isSettled: boolean;
   readonly live: BigIntStats | undefined;
 }
@@ -91,21 +91,21 @@ export class LogFollower {
   #planned = NOTHING;
   #open: Open | undefined;
   #nextPlanMs = 0;
-  /** A log that is read from its end on has no older lines to look for. */
+  /** A log that is read from its end needs no search for older lines. */
   #atEnd: boolean;
-  /** Before the first record: files that were there and hold nothing to read. */
+  /** Until the first record, the existing files that have nothing to read. */
   #passed: ReadonlySet<string> | undefined;
-  /** How far a file had grown, and when: bytes that are read again are no news. */
+  /** A file's largest size and when it was reached, so that rereading does not count as growth. */
   #growth: { readonly file: string; readonly size: number; readonly atMs: number } | undefined;
   /** The file that was read last. */
   #current: { readonly path: string; readonly file: string } | undefined;
-  /** Before reading: what comes meanwhile shows in the next look. */
+  /** Taken before reading, so that the next check detects changes made during the read. */
   #sight: Sight | undefined;
   #seen: { readonly text: string; readonly sinceMs: number } | undefined;
-  /** The sight in which no newer file was found than the one that is read. */
+  /** The snapshot for which no file newer than the current one was found. */
   #aloneIn: string | undefined;
   #isAtRest = false;
-  /** Text in another encoding was found, and told. */
+  /** Whether text in a different encoding has been found and reported. */
   #isDamaged = false;
   /** The warning about an unfinished last line has been logged. */
   #isUnfinished = false;
@@ -122,7 +122,7 @@ export class LogFollower {
     this.#atEnd = offset === undefined && options.from === 'end';
   }
 
-  /** Whether the log may be left alone until it has news. */
+  /** Whether the log is idle and need not be read until it changes. */
   get isAtRest(): boolean {
     return this.#isAtRest;
   }
@@ -136,12 +136,12 @@ export class LogFollower {
     return this.#open !== undefined;
   }
 
-  /** Whether anything has happened to a log at rest. */
+  /** Whether an idle log has changed. */
   async hasNews(): Promise<boolean> {
     return (await this.#look()).text !== this.#seen?.text;
   }
 
-  /** Looks at the log, and opens the file to read on in. Many logs may do so at once, since it takes no memory. */
+  /** Checks the log and opens the next file to read. It buffers no data, so many logs can be prepared concurrently. */
   async prepare(): Promise<void> {
     const sight = await this.#look();
     const now = this.options.monotonic();
@@ -151,14 +151,14 @@ export class LogFollower {
     if (!this.#isAtRest && this.#open === undefined) await this.#next(sight);
   }
 
-  /** The next records; none when there is nothing new. Goes on with what prepare has found. */
+  /** Returns the next records, or none if there is no new data. Uses the result of `prepare`. */
   async read(): Promise<FollowedRecord[]> {
     if (this.#sight === undefined) await this.prepare();
     const sight = this.#sight;
     this.#sight = undefined;
     if (this.#isAtRest || sight === undefined) return [];
-    // A file that was closed is read again from its unfinished record on. So a turn goes on up to a record or the end:
-    // otherwise a long record of a file that is closed after each turn would never come.
+    // A reopened file is reread from the start of its incomplete record. Keep reading until a record or the end of the
+    // file. Otherwise a long record would never complete if the file is closed after each turn.
     let records: FollowedRecord[] | undefined = [];
     try {
       while (records?.length === 0) records = await this.#step(sight);
@@ -173,7 +173,7 @@ export class LogFollower {
     return records ?? [];
   }
 
-  /** `rest`: a line that nobody has written on for a while. */
+  /** `rest` is an incomplete line that has not grown for a while. */
   #warnOfRest(rest: string): void {
     if (rest === '') return;
     this.#waitsFor =
@@ -186,7 +186,7 @@ export class LogFollower {
     this.#isUnfinished = true;
   }
 
-  /** Gives the file back. Reading goes on all the same, in the file that has the bytes read so far. */
+  /** Closes the file. A later read resumes in whichever file contains the bytes read so far. */
   async close(): Promise<void> {
     this.#planned = NOTHING;
     await this.#leave();
@@ -198,7 +198,7 @@ export class LogFollower {
     await open?.handle.close();
   }
 
-  /** Reads a piece: its records, which may be none, or undefined when there is nothing more for now. */
+  /** Reads a chunk and returns its records, if any. Returns undefined if there is no more data for now. */
   async #step(sight: Sight): Promise<FollowedRecord[] | undefined> {
     const open = this.#open ?? (await this.#next(sight));
     if (open === undefined) return undefined;
@@ -216,7 +216,7 @@ export class LogFollower {
     if (chunk.length > 0) return this.#take(open, chunk, stat);
     const quietMs = this.options.monotonic() - open.lastGrowthMs;
     if (quietMs >= this.options.rotationQuietMs && (await this.#hasSuccessor(open, sight))) {
-      // Lines may have come between the read and the look at the successor: only a file still at its end is left.
+      // Lines may have been appended between the read and the successor check. Leave the file only if it is fully read.
       if (Number((await open.handle.stat()).size) > open.reader.readTo) return [];
       const rest = this.#records(open, open.reader.end(), stat);
       await this.#leave();
@@ -261,7 +261,7 @@ export class LogFollower {
     return followed;
   }
 
-  /** Lines between the last position and the truncation are in the copy, where there is one. */
+  /** Lines between the last position and the truncation are in the rotated copy, if there is one. */
   async #truncated(open: Open): Promise<FollowedRecord[]> {
     const stat = await open.handle.stat({ bigint: true });
     await this.#leave();
@@ -271,14 +271,14 @@ export class LogFollower {
     return copy === undefined ? this.#records(open, open.reader.end(), stat) : [];
   }
 
-  /** Whether the log is as it was when its last record was read, and that one ends the file. */
+  /** Whether the log is unchanged since its last record was read, and that record ends the file. */
   #isAsLeft({ live }: Sight): boolean {
     const offset = this.#offset;
     if (offset === undefined || live === undefined || fileOf(live) !== offset.file) return false;
     return Number(live.size) === offset.position && Number(live.mtimeMs) === offset.modifiedMs;
   }
 
-  /** Whether all that there is has been read. */
+  /** Whether all available data has been read. */
   #isRead({ live, text }: Sight): boolean {
     const open = this.#open;
     if (this.#planned.steps.length > 0 || open?.reader.hasWholeLines === true) return false;
@@ -295,9 +295,9 @@ export class LogFollower {
       return { text: textOf(live), tickMs: tickMs(mtimeNs), isSettled: Number(mtimeMs) < oldMs, live };
     }
     const stats = [live];
-    // Only its folder shows a newer file that is not at the log's path.
+    // A newer file that is not at the log's path can be detected only through the directory.
     if (live === undefined) stats.push(await fs.stat(path.dirname(this.path), { bigint: true }).catch(absent));
-    // A program may write on to a file that was renamed.
+    // A program may keep writing to a renamed file.
     if (current !== undefined && !isPacked(current.path)) {
       stats.push(await (open?.handle.stat({ bigint: true }) ?? fs.stat(current.path, { bigint: true }).catch(absent)));
     }
@@ -309,12 +309,12 @@ export class LogFollower {
     };
   }
 
-  /** True once another file at the log's path, or a newer one before it, has lines. */
+  /** Whether a different file at the log's path, or a newer rotated file, has data. */
   async #hasSuccessor(open: Open, { text }: Sight): Promise<boolean> {
     if (this.#planned.steps.length > 0) return true;
     const live = await fs.stat(this.path, { bigint: true }).catch(absent);
     if (live !== undefined) return live.size > 0n && fileOf(live) !== open.file;
-    // Without a live file a newer rotated one may have come, as with files that are numbered from the start.
+    // Without a live file, a newer rotated file may have appeared, as happens when files are numbered from creation.
     const now = this.options.monotonic();
     if (this.#aloneIn === text || now < this.#nextPlanMs) return false;
     this.#nextPlanMs = now + PLAN_INTERVAL_MS;
@@ -325,7 +325,10 @@ export class LogFollower {
     return this.#planned.steps.length > 0;
   }
 
-  /** Rotated since it was chosen: by copytruncate, the same file may have other lines, and a new copy these. */
+  /**
+   * Whether the log was rotated after the file was chosen. With copytruncate, the expected lines may now be in a new
+   * copy.
+   */
   async #isOutdated({ chosenAmong }: Open): Promise<boolean> {
     return chosenAmong !== undefined && chosenAmong !== namesOf(await this.#files());
   }
@@ -402,7 +405,7 @@ export class LogFollower {
         const [file, modifiedMs] = [fileOf(stat), Number(stat.mtimeMs)];
         generations.push({ path: place, file, modifiedMs, isLive: place === this.path, isMatch });
       }
-      // A rotation while files were looked at hides one of them: log.1 is log.2 by the time that log.2 has been seen.
+      // A rotation during the scan can hide a file: log.1 may become log.2 just after log.2 was checked.
       const now = files.size > 1 ? await this.#files() : files;
       if (namesOf(now) === namesOf(files)) {
         const passed = [...files].filter(([place, stat]) => !counts(place, stat));
@@ -413,7 +416,7 @@ export class LogFollower {
     }
   }
 
-  /** The log's file and older ones. */
+  /** Returns the live file and its rotated files. */
   async #files(): Promise<ReadonlyMap<string, BigIntStats>> {
     const places = await this.options.folders.filesOf(this.path);
     const stats = await Promise.all(places.map((place) => fs.stat(place, { bigint: true }).catch(absent)));
@@ -425,7 +428,7 @@ export class LogFollower {
     );
   }
 
-  /** Whether the file has the bytes with which the offset was reached. */
+  /** Whether the file's content matches the offset's fingerprint. */
   async #matches(place: string, stat: BigIntStats, offset: FileOffset): Promise<boolean> {
     if (offset.fingerprint === undefined) return place === this.path && Number(stat.size) >= offset.position;
     if (Number(stat.mtimeMs) < (offset.modifiedMs ?? 0) - 1_000) return false;
@@ -466,7 +469,7 @@ async function bytesAt(handle: FileHandle, position: number, length: number): Pr
   return buffer.subarray(0, bytesRead);
 }
 
-/** A compressed file is read from an unpacked copy, which has no name and goes when it is closed. */
+/** A compressed file is read from a decompressed, unlinked copy, which disappears when it is closed. */
 async function openPlain(place: string): Promise<FileHandle> {
   if (!isPacked(place)) return fs.open(place, 'r');
   const folder = await fs.mkdtemp(path.join(os.tmpdir(), 'barnabas-log-'));

@@ -10,13 +10,13 @@ import type { Checkpoint } from '@barnabas/connect';
 import { FileText } from './file-text.js';
 
 export interface TextRecord {
-  /** Without the line break at its end. */
+  /** Excludes the trailing line break. */
   readonly text: string;
-  /** Position in the file of the first byte behind the record. */
+  /** The file position of the first byte after the record. */
   readonly end: number;
-  /** Its last bytes, by which its place in the file is recognized later. */
+  /** The record's last bytes, used to recognize its position later. */
   readonly tail: Buffer;
-  /** Some of its bytes are no text in the file's encoding. */
+  /** Whether it contains bytes that are invalid in the file's encoding. */
   readonly isDamaged: boolean;
   /** Present for a row of a data file. `text` is then JSON, unless the row has a problem. */
   readonly data?: { readonly checkpoint: Checkpoint; readonly key?: string | null; readonly problem?: string };
@@ -29,24 +29,27 @@ export type FileReader = Pick<
 >;
 
 export interface RecordOptions {
-  /** A label of the Encoding Standard: utf-8, utf-16le, windows-1252, shift_jis. Files that tell theirs have that. */
+  /**
+   * An Encoding Standard label, such as utf-8, utf-16le, windows-1252 or shift_jis. An encoding detected in the file
+   * takes precedence.
+   */
   readonly encoding: string;
-  /** A line that matches begins a record. Absent: each line is one. */
+  /** A matching line starts a new record. If omitted, each line is a record. */
   readonly start?: RegExp;
   /** A longer record is split. */
   readonly maxBytes: number;
 }
 
-/** How many bytes of a record's end are compared to find its place again. */
+/** The number of bytes at the end of a record that are compared to find its position again. */
 export const TAIL_BYTES = 64;
 
 export class RecordReader {
-  /** Undefined until the file's first bytes have told. */
+  /** Undefined until the encoding has been detected from the file's first bytes. */
   #text: FileText | undefined;
   /** Bytes of the unfinished record, from `#position` of the file. */
   #rest: Buffer = Buffer.alloc(0);
   #position: number;
-  /** Where in `#rest` the unfinished line begins, and up to where it has no line break. */
+  /** The start of the incomplete line in `#rest`, and how far it has been scanned for a line break. */
   #line = 0;
   #scanned = 0;
 
@@ -60,7 +63,7 @@ export class RecordReader {
     if (position > 0) this.#begin(head, true);
   }
 
-  /** In the spelling of the Encoding Standard. */
+  /** The encoding's name in the Encoding Standard. */
   get encoding(): string {
     return this.#text?.encoding ?? this.options.encoding;
   }
@@ -70,22 +73,22 @@ export class RecordReader {
     return this.#position;
   }
 
-  /** Up to where the file has been read. */
+  /** The position up to which the file has been read. */
   get readTo(): number {
     return this.#position + this.#rest.length;
   }
 
-  /** Whether lines wait for others that belong to their record. */
+  /** Whether complete lines are buffered, waiting for the rest of their record. */
   get hasWholeLines(): boolean {
     return this.#line > 0 || (this.#text === undefined && this.#rest.length > 0);
   }
 
-  /** What waits for its line break. */
+  /** The buffered text that is waiting for a line break. */
   get unfinished(): string {
     return this.#rest.length === 0 ? '' : this.#decode(0, this.#rest.length).text;
   }
 
-  /** Takes the bytes that follow in the file; returns the records that they complete. */
+  /** Appends the file's next bytes and returns the records that they complete. */
   push(chunk: Buffer): TextRecord[] {
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     return this.#cut(false);
@@ -93,7 +96,7 @@ export class RecordReader {
 
   #cut(isWhole: boolean): TextRecord[] {
     if (this.#text === undefined && !this.#begin(this.#rest, isWhole)) return [];
-    // Earlier releases took the line break of UTF-16 for one byte, and may have stopped behind it.
+    // Earlier releases treated a UTF-16 line break as one byte, and may have stored the offset just after that byte.
     if (this.#text?.isWide === true && this.#position % 2 === 1 && this.#rest.length > 0) this.#drop(1);
     const records: TextRecord[] = [];
     let start = 0;
@@ -122,7 +125,7 @@ export class RecordReader {
     return records;
   }
 
-  /** The file has been quiet: a record of whole lines waits for no further ones. */
+  /** Emits the buffered complete lines as a record. Called when the file has been idle. */
   flush(): TextRecord[] {
     const first = this.#text === undefined ? this.#cut(true) : [];
     if (this.#line === 0) return first;
@@ -131,7 +134,7 @@ export class RecordReader {
     return [...first, record];
   }
 
-  /** The file ends here: the last line needs no line break. */
+  /** Handles the end of the file, where the last line needs no line break. */
   end(): TextRecord[] {
     const cut = this.#text === undefined ? this.#cut(true) : [];
     if (this.#rest.length === 0) return cut;
@@ -141,13 +144,13 @@ export class RecordReader {
     return [...cut, ...before, ...this.flush()];
   }
 
-  /** Finds the encoding by the file's first bytes; false while they are too few. */
+  /** Detects the encoding from the file's first bytes. Returns false if there are not enough yet. */
   #begin(head: Buffer, isWhole: boolean): boolean {
     try {
       const found = detectEncoding(head, isWhole);
       if (found === undefined) return false;
       const named = new FileText(this.options.encoding);
-      // Without a mark, UTF-16 is told by its NULs, which text in UTF-8 has not.
+      // Without a byte order mark, UTF-16 is recognized by its NUL bytes, which UTF-8 text does not contain.
       this.#text = found.markBytes > 0 || named.encoding === 'utf-8' ? new FileText(found.encoding) : named;
       if (this.#position === 0) this.#drop(found.markBytes);
     } catch (error) {
@@ -163,7 +166,7 @@ export class RecordReader {
 
   #drop(bytes: number): void {
     const rest = this.#rest.subarray(bytes);
-    // A copy, where a few bytes would keep those of a whole chunk in memory.
+    // Copy a small remainder, so that it does not keep the whole chunk in memory.
     this.#rest = bytes > rest.length ? Buffer.from(rest) : rest;
     this.#position += bytes;
     this.#line = Math.max(0, this.#line - bytes);
@@ -184,7 +187,7 @@ export class RecordReader {
     return this.#text?.decode(this.#rest.subarray(from, to)) ?? { text: '', isDamaged: false };
   }
 
-  /** Behind the next line break, or -1. */
+  /** Returns the position after the next line break, or -1. */
   #lineEnd(): number {
     if (this.#text?.isWide !== true) {
       const found = this.#rest.indexOf(10, this.#scanned);
@@ -192,7 +195,7 @@ export class RecordReader {
       return found === -1 ? -1 : found + 1;
     }
     const low = this.#text.encoding === 'utf-16le' ? 0 : 1;
-    // A file's characters begin at even positions; so does each record.
+    // Characters start at even file positions, and so do records.
     let at = this.#scanned - (this.#scanned % 2);
     for (; at + 1 < this.#rest.length; at += 2) {
       if (this.#rest[at + low] === 10 && this.#rest[at + 1 - low] === 0) return at + 2;
@@ -201,7 +204,7 @@ export class RecordReader {
     return -1;
   }
 
-  /** The last place at or before `at` where a character begins. */
+  /** Returns the last character boundary at or before `at`. */
   #boundary(at: number, start: number): number {
     let place = at;
     if (this.#text?.isWide === true) {

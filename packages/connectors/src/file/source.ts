@@ -153,7 +153,7 @@ const streamKeys: readonly ConfigKey[] = [
   ...following,
 ];
 
-/** Whether a task follows this log: all files that may stem from one log go to one task. */
+/** Whether a task follows this log. All files that may belong to one log go to the same task. */
 export function isShareOf(file: string, task: number, tasks: number): boolean {
   const stem = path.basename(file).split(/[-_.\d]/, 1)[0] ?? '';
   let sum = 0;
@@ -161,9 +161,9 @@ export function isShareOf(file: string, task: number, tasks: number): boolean {
   return sum % tasks === task;
 }
 
-/** The paths that programs write to: rotated files are left to the log that they come from. */
+/** Returns the paths that programs write to. Rotated files are read as part of their log. */
 export function liveFiles(files: readonly string[]): string[] {
-  // The log of app.log.1 is app.log, even while there is no such file.
+  // app.log.1 belongs to app.log, even if app.log does not currently exist.
   const paths = new Set(files.map((file) => file.replace(/\.\d{1,3}(\.gz)?$/, '')));
   return [...paths].filter((file) => {
     const folder = path.dirname(file);
@@ -245,7 +245,7 @@ class FileSourceTask implements SourceTask {
     };
   }
 
-  /** The task's status says what it is waiting for. */
+  /** Reports in the task's status what it is waiting for. */
   #updateStatus(context: SourceTaskContext): void {
     const missing = this.#missing.map((pattern) => `waiting for a file that matches ${pattern}`);
     const problems = [...missing, ...(this.#turns?.problems ?? [])];
@@ -256,7 +256,7 @@ class FileSourceTask implements SourceTask {
     this.#status = status;
   }
 
-  /** Begins to follow logs that are new. */
+  /** Starts following new logs. */
   async #scan(context: SourceTaskContext, options: FollowOptions): Promise<void> {
     this.#nextScanMs = performance.now() + this.#settings.number('scan.interval.ms');
     const files = await (this.isKafkas ? this.#findOne(context) : this.#find(context));
@@ -266,7 +266,7 @@ class FileSourceTask implements SourceTask {
     const asked = [...new Set([...unknown, ...live])].filter((file) => !this.#followed.has(file));
     const found = await context.offsets(asked.map((filename) => ({ filename })));
     const offsets = new Map(asked.map((file, index) => [file, found[index] as FileOffset | undefined]));
-    // A file that was followed before its log was there goes on as a log of its own.
+    // A file that was followed before its live log appeared remains a separate log.
     const isOwn = (file: string): boolean => live.has(file) || offsets.get(file) !== undefined;
     const older = new Set(unknown.filter((file) => !isOwn(file)));
     for (const file of asked.filter(isOwn)) {

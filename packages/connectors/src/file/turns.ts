@@ -4,37 +4,40 @@
  */
 import type { FollowedRecord, LogFollower } from './log-follower.js';
 
-/** A log that waits with its file open sees lines that are written after the file was deleted. Others are opened anew. */
+/**
+ * Maximum logs kept open, which lets them see lines written after the file is deleted. Other logs are reopened for each
+ * read.
+ */
 const MOST_OPEN = 256;
-/** Logs whose files are looked for and opened at once. */
+/** The number of logs that are located and opened concurrently. */
 const PREPARED = 16;
-/** Looks in one poll, so that logs with news do not wait for thousands at rest. */
+/** Maximum idle checks per poll, so that active logs do not wait for thousands of idle ones. */
 const MOST_LOOKS = 1_000;
 /** A log that could not be read is tried again after this time. */
 const RETRY_MS = 5_000;
-/** After looks that took a time, so many times as long is left to other work. */
+/** After a round of idle checks, pause for this multiple of the time that they took. */
 const LOOK_PAUSE = 10;
 
 export class Turns {
-  /** The next one first. */
+  /** Logs to read, in order. */
   readonly #due = new Set<LogFollower>();
   readonly #resting = new Set<LogFollower>();
-  /** Those that could not be read. */
+  /** Logs that could not be read. */
   readonly #failed = new Map<LogFollower, { readonly error: unknown; readonly againMs: number }>();
   readonly #told = new Map<LogFollower, string>();
   readonly #problems = new Map<LogFollower, string>();
-  /** The one that was read longest ago first. */
+  /** Least recently read first. */
   readonly #open = new Set<LogFollower>();
-  /** Those at rest that were not yet looked at in this round. */
+  /** Idle logs not yet checked in this round. */
   #unseen: LogFollower[] = [];
   #nextRoundMs = 0;
   #spentMs = 0;
 
   constructor(
-    /** Milliseconds that only grow. */
+    /** A monotonic clock in milliseconds. */
     private readonly monotonic: () => number,
     private readonly pauseMs: number,
-    /** Tells a person of a log that cannot be read, while others can. */
+    /** Logs a warning about an unreadable log while others are still readable. */
     private readonly warn: (problem: string) => void,
   ) {}
 
@@ -48,8 +51,8 @@ export class Turns {
   }
 
   /**
-   * Reads logs until there are `most` records or each has had its turn. May give more, of the last piece. Rejects when no
-   * log can be read.
+   * Reads logs until there are `most` records or each log has had a turn. The last chunk may exceed the limit. Rejects
+   * if no log can be read.
    */
   async read(
     most: number,

@@ -64,7 +64,7 @@ export const requestKeys: readonly ConfigKey[] = [
   },
 ];
 
-/** The server has refused the request, and would again. */
+/** The server rejected the request, and retrying would not help. */
 export class RefusedError extends FinalError {
   constructor(
     readonly status: number,
@@ -75,8 +75,8 @@ export class RefusedError extends FinalError {
 }
 
 /**
- * The server was reached, and has not handled the request: it has ended the connection, taken too long, or answered with
- * an error of its own. The reason may be the request, or the server.
+ * The server was reached but did not handle the request: it closed the connection, timed out, or returned an internal
+ * error. Either the request or the server may be the cause.
  */
 export class UnhandledError extends LaterError {}
 
@@ -88,7 +88,7 @@ export interface Request {
 }
 
 export interface Answer {
-  /** Of the last redirect, if there were any. */
+  /** The final URL, after any redirects. */
   readonly url: string;
   readonly status: number;
   readonly headers: Headers;
@@ -99,12 +99,12 @@ export function mayPass(status: number): boolean {
   return status >= 500 || [408, 425, 429].includes(status);
 }
 
-/** More in a row go round in circles. */
+/** More consecutive redirects than this are treated as a loop. */
 const MOST_REDIRECTS = 5;
 
 /**
- * Where the server wants the same request. Only on the same host: the credentials must not go to another, nor from TLS to
- * plain text.
+ * Returns the redirect target, but only on the same host. Credentials must not leak to another host, or from TLS to
+ * plaintext.
  */
 function redirected(url: string, { status, headers }: Response): string | undefined {
   const location = headers.get('location');
@@ -115,10 +115,13 @@ function redirected(url: string, { status, headers }: Response): string | undefi
   return to.href;
 }
 
-/** Of an exception in the server, or of one behind a proxy. 503 is of a server that is not ready for any request. */
+/**
+ * An internal error of the server, or of a server behind a proxy. 503 is excluded: it means that no request can be
+ * served.
+ */
 const isOwnError = (status: number): boolean => status >= 500 && status !== 503;
 
-/** What fetch says once there is a connection; and an answer that is no HTTP. */
+/** Error codes from fetch after a connection is established, including those for a response that is not valid HTTP. */
 const BROKEN_OFF = /^(?:UND_ERR_SOCKET|ECONNRESET|EPIPE|UND_ERR_(?:HEADERS|BODY)_TIMEOUT|HPE_.*)$/;
 
 function failed(what: string, error: Error): Error {
@@ -129,7 +132,7 @@ function failed(what: string, error: Error): Error {
     : new Error(message);
 }
 
-/** `mostUnhandled`: after so many tries that the server has not handled, the last one's UnhandledError is thrown. */
+/** After `mostUnhandled` attempts that the server did not handle, throws the last UnhandledError. */
 export function send(
   request: Request,
   settings: Settings,
@@ -164,7 +167,7 @@ export function send(
     const response = await fetch(url, init).catch(fail);
     const bytes = new Uint8Array(await response.arrayBuffer().catch(fail));
     const { status } = response;
-    // 303: the request was handled, and its result has an address of its own.
+    // 303 means that the request was handled and its result is at another URL.
     if (response.ok || status === 304 || (status === 303 && method !== 'GET')) {
       return { url, status, headers: response.headers, body: bodyOf(bytes, response.headers) };
     }
@@ -172,7 +175,7 @@ export function send(
     if (next !== undefined) return ask(next, redirects + 1);
     const message = `${method} ${url} failed with status ${status} ${bodyOf(bytes, response.headers).slice(0, 200)}`;
     if (!mayPass(status)) throw new RefusedError(status, message);
-    // The delay is by the server's clock.
+    // The delay is relative to the server's clock.
     const now = Date.parse(response.headers.get('date') ?? '');
     const delayMs = retryAfterMs(response.headers.get('retry-after'), Number.isNaN(now) ? Date.now() : now);
     throw isOwnError(status) ? new UnhandledError(message, delayMs) : new LaterError(message, delayMs);
@@ -186,6 +189,6 @@ export function send(
   });
 }
 
-/** In the encoding that the server names. A wrong byte costs one character. */
+/** Decodes with the charset that the server declares. An invalid byte corrupts only one character. */
 const bodyOf = (bytes: Uint8Array, headers: Headers): string =>
   withoutMark(textOf(bytes, headers.get('content-type') ?? '') ?? Buffer.from(bytes).toString('utf8'));

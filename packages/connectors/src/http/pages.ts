@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { timeOfField } from '@barnabas/connect';
 import { toJson } from '../shared/json.js';
 
-/** The value at a path like `data.items`; the whole for an empty path. */
+/** Returns the value at a path such as `data.items`, or the whole value for an empty path. */
 export function at(value: unknown, path: string): unknown {
   return path
     .split('.')
@@ -17,7 +17,7 @@ export function at(value: unknown, path: string): unknown {
     );
 }
 
-/** An array's elements; another value is one record, and none where there is nothing. */
+/** Returns an array's elements. Any other value is one record, and a null or missing value yields none. */
 export function recordsAt(body: unknown, path: string): unknown[] {
   const found = at(body, path);
   if (Array.isArray(found)) return found as unknown[];
@@ -25,18 +25,18 @@ export function recordsAt(body: unknown, path: string): unknown[] {
 }
 
 export interface PageOffset {
-  /** The highest value of the offset's field. */
+  /** The highest value of the offset field. */
   readonly offset?: string;
-  /** Records with that value that were read: others may have the same, as with times. */
+  /** The records already read with that value. Values such as timestamps need not be unique. */
   readonly seen?: readonly string[];
 }
 
-/** Behind the second, as far as a Date has no place for them. */
+/** Extracts the sub-millisecond digits, which a Date cannot hold. */
 const finerOf = (text: string): string => (/:\d\d[.,]\d{3}(\d+)/.exec(text)?.[1] ?? '').replace(/0+$/, '');
 
 /**
- * Numbers by value, also as text; times by the moment, since `10:00:00.5Z` is later than `10:00:00Z`, and may be earlier with
- * another zone; other texts by their letters.
+ * Compares numbers and numeric strings by value, timestamps chronologically, and other strings lexicographically.
+ * Timestamps need parsing, because `10:00:00.5Z` is later than `10:00:00Z` and time zones may differ.
  */
 export function compare(a: string, b: string): number {
   const isNumber = (text: string): boolean => /^-?\d+$/.test(text);
@@ -58,7 +58,7 @@ export interface NewRecord {
   readonly offset: PageOffset;
 }
 
-/** The value of the offset's field. Throws where the record has none. */
+/** Returns the value of the offset field. Throws if the record has none. */
 export function markOf(value: unknown, field: string): string {
   const mark = at(value, field);
   if (mark !== undefined && mark !== null && (typeof mark !== 'object' || mark instanceof Number))
@@ -66,13 +66,13 @@ export function markOf(value: unknown, field: string): string {
   throw new Error(`A record has no value for field ${field}: ${toJson(value).slice(0, 200)}`);
 }
 
-/** The records behind the offset, in its order, each with the offset from which reading goes on. */
+/** Returns the records after the offset, in offset order, each with the offset at which to resume. */
 export function newRecords(values: readonly unknown[], field: string, offset: PageOffset): NewRecord[] {
   const marked = values.map((value) => ({ value, mark: markOf(value, field) }));
   marked.sort((a, b) => compare(a.mark, b.mark));
   const records: NewRecord[] = [];
   let last = offset.offset;
-  // An offset that was set by hand has no list: all with that value count as read.
+  // A manually set offset has no list, so all records with that value count as read.
   let isAllRead = offset.seen === undefined;
   let ids = [...(offset.seen ?? [])];
   let seen = new Set(ids);
@@ -89,7 +89,7 @@ export function newRecords(values: readonly unknown[], field: string, offset: Pa
   return records;
 }
 
-/** The list is made when the offset is written: as one for each record, lists would grow with the square of these. */
+/** Builds the list lazily, when the offset is written. Copying it for each record would take quadratic space. */
 function offsetAt(offset: string, ids: readonly string[], count: number): PageOffset {
   return {
     offset,

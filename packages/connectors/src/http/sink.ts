@@ -41,34 +41,34 @@ const keys: readonly ConfigKey[] = [
   },
 ];
 
-/** Refusals that may be of one record, as of an unknown customer, or of all, as by a wrong address. */
+/** Ambiguous statuses. The cause may be one record, such as an unknown customer, or affect all, such as a wrong URL. */
 const UNCLEAR = [403, 404, 405, 410];
-/** Refusals of the client: its login, its address, its protocol. */
+/** Statuses that reject the client itself: its credentials, address or protocol. */
 const OF_CLIENT = [401, 402, 406, 407, 421, 426];
-/** As when a login ends while records are being sent. */
+/** Also returned if the credentials expire while records are being sent. */
 const FORBIDDEN = 403;
-/** So many suspects in a row: the reason is the same for all records. */
+/** After this many consecutive suspects, the failure is assumed to affect all records. */
 const MOST_SUSPECTS = 20;
-/** Tries of a request that the server does not handle, before its records are sent alone, or the next one is. */
+/** Attempts at an unhandled request before its records are sent individually, or the next record is tried. */
 const FEW_TRIES = 3;
 
-/** Has failed alone, by a refusal that could be of all, or since the server did not handle it. */
+/** A record that failed when sent alone, with an ambiguous status or because the server did not handle it. */
 interface Suspect {
   readonly record: SinkRecord;
   readonly error: RefusedError | UnhandledError;
 }
 
 /**
- * Of a request that is refused, or not handled, each record is sent alone. One that fails then is at fault if the server
- * takes the next one; otherwise the server is.
+ * If a request is rejected or not handled, its records are sent individually. A record that still fails is at fault if
+ * the server accepts the next one. Otherwise the server is at fault.
  */
 class HttpSinkTask implements SinkTask {
   #settings = new Settings([], {});
   #context: SinkTaskContext | undefined;
-  /** Since the server has taken a record. */
+  /** The suspects since the server last accepted a record. */
   #suspects: Suspect[] = [];
   #hasTaken = false;
-  /** What the server has taken last. To get it again does no harm, and shows that the server works. */
+  /** The records that the server accepted last. Resending them is harmless and serves as a health check. */
   #last: readonly SinkRecord[] = [];
 
   start(config: ConnectorConfig, context: SinkTaskContext): Promise<void> {
@@ -114,7 +114,7 @@ class HttpSinkTask implements SinkTask {
     for (const record of batch) this.#context?.taken?.(record);
   }
 
-  /** The server takes others, so that suspects are at fault themselves. `newer`: what it has taken since. */
+  /** The server accepts other records, so the suspects are at fault. `newer` holds the records accepted since. */
   async #judge(newer: readonly SinkRecord[]): Promise<void> {
     let isLate = false;
     for (const { record, error } of this.#suspects.splice(0)) {
@@ -122,7 +122,7 @@ class HttpSinkTask implements SinkTask {
       if (fault === undefined) isLate = true;
       else await this.#context?.report(record, fault);
     }
-    // The server was back just after the suspect had failed. What is newer has to come last.
+    // The server recovered just after the suspect failed. Resend the newer records so that they arrive last.
     if (isLate && newer.length > 0) await this.#request(newer);
   }
 
@@ -137,14 +137,14 @@ class HttpSinkTask implements SinkTask {
     return undefined;
   }
 
-  /** Suspects behind which no record was taken. Throws if the reason is the same for all. */
+  /** Resolves suspects after which no record was accepted. Throws if the failure affects all records. */
   async #settle(): Promise<void> {
     for (const { error } of this.#suspects) {
       if (error instanceof RefusedError && (!this.#hasTaken || error.status === FORBIDDEN)) throw error;
     }
     const unhandled = this.#suspects.findIndex(({ error }) => error instanceof UnhandledError);
     if (unhandled !== -1) {
-      // With all tries that the configuration allows, since the server may be down.
+      // Use all configured retries, because the server may be down.
       if (this.#last.length > 0) await this.#request(this.#last);
       else
         for (const { record } of this.#suspects.splice(unhandled, 1))
@@ -178,7 +178,7 @@ const isAboutRecords = (error: unknown): error is RefusedError | UnhandledError 
   error instanceof UnhandledError ||
   (error instanceof RefusedError && error.status >= 400 && !OF_CLIENT.includes(error.status));
 
-/** Records of one partition each, in their order. */
+/** Groups records into single-partition batches, preserving their order. */
 export function batches(records: readonly SinkRecord[], size: number): SinkRecord[][] {
   const open = new Map<string, SinkRecord[]>();
   const all: SinkRecord[][] = [];

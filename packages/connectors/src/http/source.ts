@@ -77,12 +77,12 @@ const keys: readonly ConfigKey[] = [
   },
 ];
 
-/** A server whose pages never end would fill the memory. */
+/** Bounds memory use if a server's pagination never ends. */
 const MOST_PAGES = 1_000;
 
-/** What is known of a page since the last round. */
+/** A page's state from the last poll. */
 interface Page {
-  /** Sent with the next question: the server answers 304 if nothing is new. */
+  /** Sent with the next request, so that the server responds with 304 if nothing has changed. */
   readonly validators: Readonly<Record<string, string>>;
   readonly next: string | undefined;
 }
@@ -91,12 +91,12 @@ class HttpSourceTask implements SourceTask {
   #settings = new Settings([], {});
   #context: SourceTaskContext | undefined;
   #offset: PageOffset = {};
-  /** By address. */
+  /** Keyed by URL. */
   #pages: ReadonlyMap<string, Page> = new Map();
-  /** Records without an offset that were told already: a server sends them again and again. */
+  /** Records without an offset that have already been reported. The server returns them on every poll. */
   #unfit: ReadonlySet<string> = new Set();
   #schedule = new Schedule(0);
-  /** An answer without the place of the records was told. */
+  /** Whether a response without the records path has been reported. */
   #isMissing = false;
 
   async start(config: ConnectorConfig, context: SourceTaskContext): Promise<void> {
@@ -124,7 +124,7 @@ class HttpSourceTask implements SourceTask {
       ...records.map(({ value, offset }) => ({
         ...place,
         value,
-        // As it is: a copy would make its list.
+        // Do not copy the offset, because that would build its lazy list.
         sourceOffset: offset as SourcePosition,
         ...(keyField === '' ? {} : { key: at(value, keyField) }),
       })),
@@ -152,14 +152,14 @@ class HttpSourceTask implements SourceTask {
     return Promise.resolve();
   }
 
-  /** The records of all pages that are new or have changed. */
+  /** Fetches the records of all new or changed pages. */
   async #ask(context: SourceTaskContext): Promise<unknown[]> {
     const settings = this.#settings;
     const offset = this.#offset.offset ?? settings.text('offset.initial');
     const values: unknown[] = [];
     const pages = new Map<string, Page>();
     let url: string | undefined = settings.text('http.url').replaceAll('${offset}', encodeURIComponent(offset));
-    // Some servers name the last page as the next one.
+    // On some servers, the last page links to itself as the next page.
     while (url !== undefined && !pages.has(url)) {
       if (pages.size === MOST_PAGES) {
         context.log(
@@ -170,7 +170,7 @@ class HttpSourceTask implements SourceTask {
       const before: Page | undefined = this.#pages.get(url);
       const headers = { accept: 'application/json', ...before?.validators };
       const answer = await send({ url, method: 'GET', headers }, settings, context);
-      // The pages behind one that is the same may have changed.
+      // Pages after an unchanged page may still have changed.
       const page: Page =
         answer.status === 304 && before !== undefined ? before : this.#read(answer, url, values, context);
       pages.set(url, page);
@@ -181,7 +181,7 @@ class HttpSourceTask implements SourceTask {
   }
 
   #read(answer: Answer, url: string, values: unknown[], context: SourceTaskContext): Page {
-    // What a redirect has led to is another address, and the next redirect may lead elsewhere.
+    // Validators from a redirect target belong to a different URL, and the next redirect may lead elsewhere.
     const validators = answer.url === url ? validatorsOf(answer.headers) : {};
     if (answer.status === 304 || answer.body === '') return { validators, next: undefined };
     const body = parse(answer.body, url);
@@ -220,7 +220,7 @@ function parse(text: string, url: string): unknown {
   }
 }
 
-/** An address in an answer must not lead the credentials to another server. */
+/** Ensures that a URL in a response cannot send the credentials to another server. */
 export function onSameServer(next: string, from: string): string {
   const url = new URL(next, from);
   if (url.origin !== new URL(from).origin) throw new Error(`The next page is on a different server: ${url.origin}`);

@@ -1,13 +1,13 @@
 /** Reads the response headers that shape the next request: cache validators and the link to the next page. Pure. */
 
-/** Of an answer. They belong to the address that it came from (RFC 9110, 8.8). */
+/** Returns a response's validators, which apply only to the URL that it came from (RFC 9110, 8.8). */
 export function validatorsOf(headers: Headers): Readonly<Record<string, string>> {
   if (/\bno-store\b/i.test(headers.get('cache-control') ?? '')) return {};
   const etag = headers.get('etag');
   if (etag !== null) return { 'if-none-match': etag };
   const modified = headers.get('last-modified');
   if (modified === null) return {};
-  // What was changed in the second of the answer may change once more in it, without another date.
+  // A resource modified in the same second as the response may change again without getting a new date.
   const isOver = Date.parse(headers.get('date') ?? '') - Date.parse(modified) >= 1_000;
   return isOver ? { 'if-modified-since': modified } : {};
 }
@@ -16,7 +16,7 @@ const VALUE = /"(?:[^"\\]|\\.)*"|[^\s;,"]*/.source;
 const LINK = new RegExp(`<([^>]*)>((?:\\s*;\\s*[^\\s=;,]+(?:\\s*=\\s*(?:${VALUE}))?)*)`, 'g');
 const PARAMETER = new RegExp(`;\\s*([^\\s=;,]+)\\s*=\\s*(${VALUE})`, 'g');
 
-/** The address of `Link: <…>; rel="next"` (RFC 8288). */
+/** Returns the URL in `Link: <…>; rel="next"` (RFC 8288). */
 export function nextLink(headers: Headers): string | undefined {
   for (const [, address, parameters = ''] of (headers.get('link') ?? '').matchAll(LINK)) {
     const all = [...parameters.matchAll(PARAMETER)].map(([, name = '', value = '']) => [
@@ -24,7 +24,7 @@ export function nextLink(headers: Headers): string | undefined {
       value.replace(/^"|"$/g, ''),
     ]);
     const find = (wanted: string): string | undefined => all.find(([name]) => name === wanted)?.[1];
-    // With an anchor it is the link of another document.
+    // A link with an anchor belongs to another document.
     if (find('anchor') === undefined && find('rel')?.toLowerCase().split(/\s+/).includes('next') === true)
       return address;
   }

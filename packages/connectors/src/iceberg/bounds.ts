@@ -1,12 +1,12 @@
 /** A column's lower and upper bounds, in Iceberg's binary single-value serialization. */
 import { decimalOf } from './schema.js';
 
-/** So many characters of a text are enough to choose files by. */
+/** String bounds are truncated to this many characters, which is enough for file pruning. */
 const LONGEST = 16;
 
 type Value = boolean | number | bigint | string;
 
-/** Undefined for columns that have no values, and for types without an order that readers use. */
+/** Returns undefined for columns without values, and for types whose order readers do not use. */
 export function boundOf(
   type: string,
   values: readonly unknown[],
@@ -22,7 +22,7 @@ export function boundOf(
   return { least, most };
 }
 
-/** Texts are ordered by their characters' code points, which JavaScript's own order is not above U+FFFF. */
+/** Strings are ordered by code point, which differs from JavaScript's order above U+FFFF. */
 function isLess(one: Value, other: Value): boolean {
   if (typeof one !== 'string' || typeof other !== 'string') return one < other;
   const length = Math.min(one.length, other.length);
@@ -38,7 +38,7 @@ export function lower(type: string, value: Value): Buffer {
   return singleValue(type, typeof value === 'string' ? [...value].slice(0, LONGEST).join('') : value);
 }
 
-/** A text that is cut off grows at its end, to stay above all that begin with it. */
+/** A truncated string is incremented, so that it stays above all strings with that prefix. */
 export function upper(type: string, value: Value): Buffer | undefined {
   if (typeof value !== 'string') return singleValue(type, value);
   const characters = [...value];
@@ -79,7 +79,7 @@ export function singleValue(type: string, value: unknown): Buffer {
   }
 }
 
-/** In two's complement, with the fewest bytes or with a given number of them. */
+/** Encodes in two's complement, in the minimum number of bytes or a given size. */
 export function bigEndian(value: bigint, size = 0): Buffer {
   let length = Math.max(1, size);
   while (BigInt.asIntN(length * 8, value) !== value) length += 1;

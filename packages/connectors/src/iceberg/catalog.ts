@@ -7,7 +7,7 @@ import { FinalError, retried } from '../shared/retry.js';
 import type { RetryOptions } from '../shared/retry.js';
 import type { PartitionSpec, StructType, TableMetadata } from './metadata.js';
 
-/** `SPACE.NAME`, where the space may have several parts. */
+/** `NAMESPACE.NAME`, where the namespace may have several levels. */
 export interface TableName {
   readonly space: readonly string[];
   readonly name: string;
@@ -15,7 +15,7 @@ export interface TableName {
 
 export interface LoadedTable {
   readonly metadata: TableMetadata;
-  /** What the catalog says of reaching the table's files: `s3.access-key-id` and such. */
+  /** The catalog's settings for accessing the table's files, such as `s3.access-key-id`. */
   readonly config: Readonly<Record<string, string>>;
 }
 
@@ -30,13 +30,13 @@ export interface TableChange {
 
 export interface CatalogOptions extends RetryOptions {
   readonly uri: string;
-  /** The names after `iceberg.catalog.`. */
+  /** The `iceberg.catalog.` properties, without that prefix. */
   readonly properties: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
   readonly fetch: typeof fetch;
 }
 
-/** The catalog has refused a request. */
+/** The catalog rejected a request. */
 export class RefusedError extends FinalError {
   constructor(
     readonly status: number,
@@ -65,12 +65,12 @@ export class RestCatalog {
     this.#properties = options.properties;
   }
 
-  /** Asks the catalog for its configuration, which may change the address. */
+  /** Fetches the catalog's configuration, which may override its URL. */
   static async connect(options: CatalogOptions): Promise<RestCatalog> {
     const catalog = new RestCatalog(options);
     const { warehouse } = options.properties;
     const query = warehouse === undefined ? '' : `?warehouse=${encodeURIComponent(warehouse)}`;
-    // An address that is wrong is soon told. The task starts again by itself.
+    // Fail fast on a wrong URL. The task is restarted automatically.
     const retry = { ...options, retries: Math.min(options.retries, 2) };
     const answer = await retried(() => catalog.#send('GET', `/config${query}`), retry);
     const { defaults, overrides } = answer as {
@@ -93,7 +93,10 @@ export class RestCatalog {
     }
   }
 
-  /** Makes the namespace too. Where another task makes the same at the same time, one request fails, in some way. */
+  /**
+   * Also creates the namespace. If another task creates the same one concurrently, one request fails with an
+   * unspecified error.
+   */
   async create(table: TableName, schema: StructType, spec: PartitionSpec): Promise<void> {
     const space = `/namespaces/${encodeURIComponent(table.space.join(UNIT))}`;
     const properties = { 'format-version': '2' };
@@ -115,7 +118,10 @@ export class RestCatalog {
     });
   }
 
-  /** A RefusedError with the status 409 says that a requirement does not hold; another error may hide a success. */
+  /**
+   * A RefusedError with status 409 means that a requirement failed. After any other error, the commit may have
+   * succeeded.
+   */
   async commit(table: TableName, change: TableChange): Promise<TableMetadata> {
     const identifier = { namespace: table.space, name: table.name };
     const answer = await this.#send('POST', this.#path(table), { identifier, ...change });
@@ -129,7 +135,7 @@ export class RestCatalog {
   #loaded(answer: unknown): LoadedTable {
     const { metadata, config, 'storage-credentials': lent = [] } = answer as LoadTableAnswer;
     if (metadata === undefined) throw new FinalError('The catalog’s response contains no table metadata');
-    // The longest prefix that fits counts.
+    // The longest matching prefix wins.
     const [credentials] = lent
       .filter(({ prefix }) => metadata.location.startsWith(prefix))
       .sort((one, other) => other.prefix.length - one.prefix.length);
@@ -143,7 +149,7 @@ export class RestCatalog {
   async #send(method: 'GET' | 'POST', path: string, body?: unknown): Promise<unknown> {
     const token = await this.#authorization();
     const headers: Record<string, string> = { 'user-agent': 'barnabas', accept: 'application/json' };
-    // Without keys of its own the connector takes those that the catalog lends.
+    // Without configured keys, request vended credentials from the catalog.
     if (this.#properties['s3.access-key-id'] === undefined) {
       headers['x-iceberg-access-delegation'] = 'vended-credentials';
     }
@@ -157,7 +163,7 @@ export class RestCatalog {
 
   async #request(method: string, url: string, headers: Record<string, string>, body?: string): Promise<unknown> {
     const signal = AbortSignal.any([this.options.signal, AbortSignal.timeout(this.options.timeoutMs)]);
-    // A redirect could lead to another host, which must not get the token.
+    // Do not follow redirects, which could leak the token to another host.
     const init = { method, headers, signal, redirect: 'manual' as const, ...(body === undefined ? {} : { body }) };
     const response = await this.options.fetch(url, init).catch((error: Error) => {
       throw new Error(`${method} ${url}: ${(error.cause as Error | undefined)?.message ?? error.message}`);
@@ -169,7 +175,7 @@ export class RestCatalog {
     throw status >= 500 || [408, 425, 429].includes(status) ? new Error(message) : new RefusedError(status, message);
   }
 
-  /** `token` as it is, or one for `credential`, which is `ID:SECRET`. */
+  /** Returns `token`, or obtains a token for `credential`, which has the form `ID:SECRET`. */
   async #authorization(): Promise<string | undefined> {
     const { token, credential, scope = 'catalog' } = this.#properties;
     if (credential === undefined) return token;

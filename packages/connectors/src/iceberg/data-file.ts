@@ -6,7 +6,7 @@ import { decimalBytes, decimalOf } from './schema.js';
 
 type Row = Readonly<Record<string, unknown>>;
 
-/** What readers choose files by, for each top column by its id. */
+/** Statistics for file pruning, by the id of each top-level column. */
 export interface Metrics {
   readonly values: ReadonlyMap<number, bigint>;
   readonly nulls: ReadonlyMap<number, bigint>;
@@ -48,7 +48,7 @@ function elementsOf(name: string, type: ColumnType, isRequired: boolean, id: num
   }
 }
 
-/** How Parquet stores a column of one of Iceberg's types that has no columns inside. */
+/** The Parquet representation of a primitive Iceberg type. */
 export function physical(type: string): Partial<SchemaElement> {
   switch (type) {
     case 'boolean':

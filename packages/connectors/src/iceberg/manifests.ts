@@ -19,14 +19,14 @@ export interface DataFile {
 }
 
 export interface PartitionValue {
-  /** Of the transform's result. */
+  /** The transform's result type. */
   readonly type: string;
   readonly value: unknown;
 }
 
 const [EXISTING, ADDED, DELETED] = [0, 1, 2];
 
-/** What a manifest list says of a manifest, by the names below. */
+/** An entry in a manifest list, with the field names defined below. */
 export type ManifestEntry = Readonly<Record<string, unknown>>;
 
 const field = (id: number, name: string, type: AvroType): AvroField => ({ name, type, 'field-id': id });
@@ -36,7 +36,7 @@ const optional = (id: number, name: string, type: AvroType): AvroField => ({
 });
 const record = (name: string, fields: readonly AvroField[]): AvroType => ({ type: 'record', name, fields });
 
-/** Avro's own maps have only texts as keys. */
+/** Avro's native maps allow only string keys. */
 const mapOf = (id: number, name: string, key: number, value: number, type: AvroType): AvroField =>
   optional(id, name, {
     type: 'array',
@@ -98,7 +98,10 @@ function manifestSchema(partition: readonly AvroField[]): AvroType {
   ]);
 }
 
-/** Snapshot and sequence numbers are left out: the manifest list gives them, whichever commit takes the manifest. */
+/**
+ * Omits snapshot ids and sequence numbers. They are inherited from the manifest list of whichever commit adds the
+ * manifest.
+ */
 export function writeManifest(schema: TableSchema, spec: PartitionSpec, files: readonly DataFile[]): Buffer {
   const typeOf = (index: number): string => files[0]?.partition[index]?.type ?? 'string';
   const partition = spec.fields.map((one, index) =>
@@ -133,13 +136,13 @@ export function writeManifest(schema: TableSchema, spec: PartitionSpec, files: r
 
 const entries = (map: ReadonlyMap<number, unknown>): unknown[] => [...map].map(([key, value]) => ({ key, value }));
 
-/** Names in Avro have letters, digits and underscores. Readers find the fields by their ids. */
+/** Avro names allow only letters, digits and underscores. Readers match fields by id. */
 function avroName(name: string): string {
   const plain = name.replace(/\W/g, (character) => `_x${(character.codePointAt(0) ?? 0).toString(16).toUpperCase()}`);
   return /^\d/.test(plain) ? `_${plain}` : plain;
 }
 
-/** `id` makes the names of types differ. */
+/** `id` makes type names unique. */
 function avroType(type: string, id: number): AvroType {
   switch (type) {
     case 'date':
@@ -192,10 +195,10 @@ export function writeManifestList(manifests: readonly ManifestEntry[], place: Sn
   });
 }
 
-/** What lists of format version 1 lack. */
+/** Defaults for fields that are missing in format version 1. */
 const DEFAULTS = { content: 0, sequence_number: 0n, min_sequence_number: 0n };
 
-/** Writers differ in the names of some fields, and agree in their ids. */
+/** Writers use different names for some fields, but the same ids. */
 export function readManifestList(file: Buffer): ManifestEntry[] {
   const { schema, rows } = readAvro(file);
   const names = namesById(MANIFEST_LIST);
@@ -225,13 +228,13 @@ interface FileRow {
 }
 
 /**
- * One manifest with the files of all that have the schema of the first. Their files keep the snapshots and sequence
- * numbers that they came with, which a manifest leaves to its list at first.
+ * Merges all manifests that have the same schema as the first. Files keep their original snapshot ids and sequence
+ * numbers, which a new manifest inherits from its list.
  */
 export function joinManifests(manifests: readonly Manifest[]): {
-  /** Its entry lacks what the manifest list of the snapshot gives. */
+  /** Its entry lacks the fields that the snapshot's manifest list supplies. */
   readonly joined: Manifest;
-  /** The entries that it stands for. */
+  /** The entries that it replaces. */
   readonly of: ReadonlySet<ManifestEntry>;
 } {
   const files = manifests.map((manifest) => ({ ...manifest, file: readAvro(manifest.body) }));

@@ -9,15 +9,15 @@ import type { TableMetadata } from './metadata.js';
 import { currentSnapshot, snapshotOf } from './metadata.js';
 
 /**
- * The next offset of each partition, by `TOPIC-PARTITION`. The same stands there by `TOPIC-PARTITION@TOPICID`: it does not
- * count for a topic of the same name with another id.
+ * The next offset of each partition, keyed by `TOPIC-PARTITION`. Each is also stored under `TOPIC-PARTITION@TOPICID`,
+ * so that it is not applied to a topic with the same name and a different id.
  */
 export type Offsets = ReadonlyMap<string, bigint>;
 
-/** The id of the topic that a partition is of now; undefined where that is not known. */
+/** Returns the current topic id of a partition, or undefined if it is unknown. */
 export type TopicIdOf = (place: string) => string | undefined;
 
-/** The name is that of Iceberg's own sink, with the group that reads the topics. */
+/** Named as in Iceberg's own sink, after the consumer group. */
 export const offsetsProperty = (connector: string): string => `kafka.connect.offsets.connect-${connector}`;
 
 export function storedOffsets(metadata: TableMetadata, property: string, topicIdOf: TopicIdOf): Offsets {
@@ -45,7 +45,7 @@ function offsetsIn(metadata: TableMetadata, property: string): Offsets {
   return new Map();
 }
 
-/** `next`: those that have changed since they were stored. */
+/** `next` holds the offsets that have changed since they were stored. */
 export function offsetsText(stored: Offsets, next: Offsets, topicIdOf: TopicIdOf): string {
   const offsets = new Map([...stored, ...next]);
   for (const [place, offset] of next) {

@@ -5,12 +5,12 @@ import { bigEndian } from './bounds.js';
 
 type Row = Readonly<Record<string, unknown>>;
 
-/** Ids of partition fields begin here. */
+/** The first partition field id. */
 const FIRST_ID = 1000;
 const PERIODS = ['year', 'month', 'day', 'hour'];
 const HOUR_MICROS = 3_600_000_000n;
 
-/** `day(time), region, bucket(id, 16)`, split at the commas outside of parentheses. */
+/** Parses a list such as `day(time), region, bucket(id, 16)`, splitting at commas outside parentheses. */
 export function parsePartitionBy(text: string): readonly { readonly column: string; readonly transform: string }[] {
   const parts = text.split(/,(?![^()]*\))/).map((part) => part.trim());
   return parts
@@ -44,7 +44,7 @@ export function specFor(partitionBy: string, schema: StructType): PartitionSpec 
   return { 'spec-id': 0, fields };
 }
 
-/** Takes a row as the Parquet writer does. */
+/** Expects a row in the Parquet writer's input format. */
 export function partitionOf(spec: PartitionSpec, schema: StructType, row: Row): PartitionValue[] {
   return spec.fields.map(({ 'source-id': id, transform, name }) => {
     const source = schema.fields.find((one) => one.id === id);
@@ -72,7 +72,7 @@ function transformed(transform: string, type: string, value: unknown): unknown {
   throw new Error(`Partition transform ${transform} is not supported`);
 }
 
-/** Since 1970. */
+/** Counts periods since the Unix epoch. */
 function period(transform: string, type: string, value: unknown): number {
   const micros = type === 'date' ? BigInt(value as number) * 24n * HOUR_MICROS : (value as bigint);
   const hours = (micros - (((micros % HOUR_MICROS) + HOUR_MICROS) % HOUR_MICROS)) / HOUR_MICROS;
@@ -93,7 +93,7 @@ function truncated(value: unknown, width: number): unknown {
   return whole - (((whole % by) + by) % by);
 }
 
-/** What a bucket's hash is made of: whole numbers and times as 64 bits. */
+/** The input to the bucket hash. Integers and times are hashed as 64-bit values. */
 function hashed(type: string, value: unknown): Buffer {
   if (type.startsWith('decimal')) return bigEndian(value as bigint);
   if (type === 'uuid') return Buffer.from(String(value).replaceAll('-', ''), 'hex');

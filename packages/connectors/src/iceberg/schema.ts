@@ -8,9 +8,11 @@ import type { Schema } from '@barnabas/connect';
 import { asDouble } from '@barnabas/protocol';
 import type { Column, ColumnType, StructType } from './metadata.js';
 
-/** A type as records have it: without ids. */
+/** A record's type, without field ids. */
 export type Shape =
-  /** `isGuess`: from a value alone, which an existing column of another type may hold as well. */
+  /**
+   * `isGuess` means that the type was inferred from a value, which an existing column of another type may also accept.
+   */
   | { readonly kind: 'primitive'; readonly type: string; readonly isGuess: boolean }
   | { readonly kind: 'struct'; readonly fields: ReadonlyMap<string, Shape> }
   | { readonly kind: 'list'; readonly element: Shape }
@@ -32,7 +34,7 @@ const MOST_DIGITS = 38;
 
 const primitive = (type: string, isGuess = false): Shape => ({ kind: 'primitive', type, isGuess });
 
-/** Undefined for what tells no type yet: nothing, an empty list, an empty object. */
+/** Returns undefined if no type can be inferred yet, as for null, an empty list or an empty object. */
 export function shapeOf(schema: Schema | undefined, value: unknown): Shape | undefined {
   return schema === undefined ? shapeOfValue(value) : shapeOfSchema(schema);
 }
@@ -76,7 +78,7 @@ function shapeOfValue(value: unknown): Shape | undefined {
   if (value === null) return undefined;
   if (value instanceof Date) return primitive('timestamptz', true);
   if (value instanceof Uint8Array) return primitive('binary', true);
-  // A new column keeps the digits of what no double holds as text.
+  // A number that does not fit in a double gets a string column, which preserves its digits.
   if (value instanceof Number) return primitive(asDouble(value) === undefined ? 'string' : 'double', true);
   if (Array.isArray(value)) {
     const element = value.map(shapeOfValue).reduce(merged, undefined);
@@ -90,7 +92,7 @@ function structOf(fields: readonly (readonly [string, Shape | undefined])[]): Sh
   return known.length === 0 ? undefined : { kind: 'struct', fields: new Map(known) };
 }
 
-/** What holds both; text where nothing else does. */
+/** Returns a type that can hold both, falling back to string. */
 export function merged(one: Shape | undefined, other: Shape | undefined): Shape | undefined {
   if (one === undefined || other === undefined) return one ?? other;
   if (one.kind === 'struct' && other.kind === 'struct') {
@@ -116,7 +118,7 @@ export function merged(one: Shape | undefined, other: Shape | undefined): Shape 
   return primitive(wider ?? 'string', isGuess);
 }
 
-/** `to` where Iceberg lets a column of the type `from` become one. */
+/** Returns `to` if Iceberg allows promoting a column from `from` to that type. */
 function widened(from: string, to: string): string | undefined {
   if ((from === 'int' && to === 'long') || (from === 'float' && to === 'double')) return to;
   const [less, more] = [decimalOf(from), decimalOf(to)];
@@ -128,14 +130,14 @@ export function decimalOf(type: string): { readonly precision: number; readonly 
   return precision === undefined ? undefined : { precision: Number(precision), scale: Number(scale) };
 }
 
-/** The fewest bytes that hold all numbers of so many digits, and their sign. */
+/** The minimum bytes needed for a signed decimal of this precision. */
 export function decimalBytes(precision: number): number {
   return Math.ceil(((10n ** BigInt(precision) - 1n).toString(2).length + 1) / 8);
 }
 
 /**
- * The struct with the fields that it lacks, and with columns that hold more where the shape needs it. The same object
- * when it has all.
+ * Adds missing fields to the struct and widens columns as the shape requires. Returns the same object if nothing
+ * changes.
  */
 export function evolved(struct: StructType, shape: Shape, nextId: () => number): StructType {
   if (shape.kind !== 'struct') return struct;
@@ -146,7 +148,7 @@ export function evolved(struct: StructType, shape: Shape, nextId: () => number):
   });
   const names = new Set(struct.fields.map((column) => column.name));
   const added = [...shape.fields].filter(([name]) => !names.has(name));
-  // Ids of columns come before those inside them, as Iceberg gives them.
+  // As in Iceberg, columns get their ids before their nested fields.
   const ids = added.map(() => nextId());
   added.forEach(([name, wanted], index) =>
     fields.push({ id: ids[index] ?? 0, name, required: false, type: typeFor(wanted, nextId) }),

@@ -36,12 +36,12 @@ type Row = Readonly<Record<string, unknown>>;
 export interface TableOptions {
   readonly catalog: Pick<RestCatalog, 'load' | 'create' | 'commit'>;
   readonly files: (properties: FileProperties) => Files;
-  /** The name that the offsets have in summaries. */
+  /** The snapshot summary property that holds the offsets. */
   readonly offsetsProperty: string;
   readonly createsTables: boolean;
   readonly evolvesSchemas: boolean;
   readonly partitionBy: string;
-  /** So many small manifests are joined. */
+  /** The number of small manifests at which they are merged. */
   readonly mostManifests: number;
   readonly retry: RetryOptions;
   readonly newId: () => string;
@@ -55,7 +55,7 @@ interface Group {
   bytes: number;
 }
 
-/** A data file that is written, and in no snapshot yet. */
+/** A data file that has been written but is not in a snapshot yet. */
 interface Pending {
   readonly file: DataFile;
   readonly schema: TableSchema;
@@ -65,7 +65,7 @@ interface Pending {
 export const placeOf = ({ topic, partition }: { readonly topic: string; readonly partition: number }): string =>
   `${topic}-${partition}`;
 
-/** Nor is it to be made. */
+/** The table does not exist, and automatic creation is disabled. */
 export class MissingTable extends Error {}
 
 export class TableWriter {
@@ -74,7 +74,7 @@ export class TableWriter {
   #pending: Pending[] = [];
   #table: LoadedTable | undefined;
   #loadedMs = 0;
-  /** As the table has them, unless another task has changed them. */
+  /** The table's stored offsets, unless another task has changed them. */
   #offsets = new Map<string, bigint>();
 
   constructor(
@@ -83,7 +83,7 @@ export class TableWriter {
     private readonly topicIdOf: TopicIdOf,
   ) {}
 
-  /** What the waiting rows take in memory, roughly. */
+  /** The approximate memory used by buffered rows. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -92,12 +92,12 @@ export class TableWriter {
     return [...this.name.space, this.name.name].join('.');
   }
 
-  /** The task has these partitions from now on. What it knew of their offsets is out of date. */
+  /** Reloads the offsets of newly assigned partitions, because any cached values are stale. */
   async open(places: readonly string[]): Promise<void> {
     if (this.#table === undefined) return void (await this.#load());
     const table = await this.options.catalog.load(this.name);
     const stored = table === undefined ? undefined : this.#stored(table.metadata);
-    // The offsets of other partitions stay: a change there says that another task has them.
+    // Keep the cached offsets of other partitions. A change in those means that another task owns them.
     for (const place of places) {
       const offset = stored?.get(place);
       if (offset === undefined) this.#offsets.delete(place);
@@ -136,13 +136,13 @@ export class TableWriter {
     return refused;
   }
 
-  /** Ends the largest data file. */
+  /** Writes the largest buffered group as a data file. */
   async writeLargest(): Promise<void> {
     const [largest] = [...this.#groups].sort(([, one], [, other]) => other.bytes - one.bytes);
     if (largest !== undefined) await this.#write(...largest);
   }
 
-  /** Adds what was written to the table. `next` are the offsets behind all records that `add` has had. */
+  /** Commits the written files to the table. `next` holds the offsets after all records passed to `add`. */
   async commit(next: Offsets): Promise<void> {
     await this.#writeAll();
     if (this.#pending.length === 0) return;
@@ -214,7 +214,7 @@ export class TableWriter {
     });
   }
 
-  /** Readers open every manifest, so that many small ones become one. */
+  /** Merges small manifests, because readers open every manifest. */
   async #joined(entries: readonly ManifestEntry[], own: ManifestEntry): Promise<readonly ManifestEntry[]> {
     const { metadata, config } = this.#loaded();
     const files = this.options.files(config);
@@ -240,7 +240,7 @@ export class TableWriter {
     return [entry, ...entries.filter((one) => !of.has(one))];
   }
 
-  /** A refusal is final, unless the table has changed meanwhile: then the commit is made anew. */
+  /** A rejection is final unless the table has changed concurrently, in which case the commit is retried. */
   async #mayPass(error: unknown, before: TableMetadata): Promise<boolean> {
     if (!(error instanceof FinalError)) return true;
     if (!(error instanceof RefusedError)) return false;
@@ -266,7 +266,7 @@ export class TableWriter {
     return summary;
   }
 
-  /** One for each partition spec that files were written with. */
+  /** Writes one manifest for each partition spec in use. */
   async #writeManifests(): Promise<ManifestEntry[]> {
     const { metadata, config } = this.#loaded();
     const manifests: ManifestEntry[] = [];
@@ -325,7 +325,7 @@ export class TableWriter {
     this.#bytes -= bytes;
   }
 
-  /** Those that a catalog lends for the table's files end after an hour, or less. */
+  /** Vended credentials for the table's files expire after an hour or less. */
   async #renewCredentials(): Promise<void> {
     if (this.options.nowMs() - this.#loadedMs < CREDENTIALS_MS) return;
     const table = await this.options.catalog.load(this.name);
@@ -348,7 +348,7 @@ export class TableWriter {
       let last = metadata['last-column-id'];
       const wider = evolved(schema, shape, () => ++last);
       if (wider === schema) return;
-      // Rows that wait were made for the columns of before.
+      // Buffered rows were converted for the previous schema.
       await this.#writeAll();
       const change = {
         requirements: [
@@ -370,7 +370,7 @@ export class TableWriter {
     }
   }
 
-  /** False where there is no table yet. */
+  /** Returns false if the table does not exist yet. */
   async #load(): Promise<boolean> {
     const table = await this.options.catalog.load(this.name);
     if (table !== undefined) this.#take(table);

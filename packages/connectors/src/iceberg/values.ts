@@ -13,7 +13,7 @@ const TIME =
   /^(?:(\d{4}-\d\d-\d\d)(?:[T ]|$))?(?:(\d\d:\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?)?\s*(Z|[+-]\d\d(?::?\d\d)?)?$/i;
 const UUID = /^[\da-f]{8}-[\da-f]{4}-[\da-f]{4}-[\da-f]{4}-[\da-f]{12}$/i;
 
-/** Fields that the table lacks are left out. */
+/** Fields that are not in the table are dropped. */
 export function rowFor({ fields }: StructType, value: Row, path = ''): Row {
   const row: Record<string, unknown> = {};
   for (const { name, type, required } of fields) {
@@ -58,7 +58,7 @@ function valueFor(type: ColumnType, value: unknown, path: string): unknown {
   throw new Error(`${path} has type ${type.type}, which cannot hold ${shown(value)}`);
 }
 
-/** Maps whose keys are no texts come as pairs. */
+/** Maps with non-string keys arrive as pairs. */
 function entriesOf(value: unknown): (readonly [unknown, unknown])[] | undefined {
   if (value instanceof Map) return [...(value as Map<unknown, unknown>)];
   if (isStruct(value)) return Object.entries(value);
@@ -71,7 +71,7 @@ function shown(value: unknown): string {
   return text.length > 60 ? `${text.slice(0, 60)}…` : text;
 }
 
-/** Undefined for what the type does not hold. */
+/** Returns undefined if the value does not fit the type. */
 function primitive(type: string, value: unknown): unknown {
   switch (type) {
     case 'boolean':
@@ -92,7 +92,7 @@ function primitive(type: string, value: unknown): unknown {
     case 'uuid':
       return typeof value === 'string' && UUID.test(value) ? value : undefined;
     case 'date': {
-      // Days since 1970; what is more than a calendar has are seconds or milliseconds.
+      // Days since the Unix epoch. Numbers too large for a date are seconds or milliseconds.
       if (typeof value === 'number' && value < 1e8) return wholeNumber(value, 32) === undefined ? undefined : value;
       const micros = microsOf(value, true);
       return micros === undefined ? undefined : Math.floor(Number(micros / 1000n) / DAY_MS);
@@ -122,7 +122,7 @@ function wholeNumber(value: unknown, bits: number): bigint | undefined {
   return BigInt.asIntN(bits, whole) === whole ? whole : undefined;
 }
 
-/** A number that would be rounded is refused. */
+/** Rejects a number that would lose precision. */
 function fraction(value: unknown): number | undefined {
   if (typeof value !== 'string') return asDouble(value);
   if (value.trim() === '') return undefined;
@@ -133,13 +133,13 @@ function fraction(value: unknown): number | undefined {
 
 function bytes(value: unknown): Uint8Array | undefined {
   if (value instanceof Uint8Array) return value;
-  // JSON has bytes in base64.
+  // JSON encodes bytes as base64.
   return typeof value === 'string' && /^[\w+/-]*={0,2}$/.test(value) ? Buffer.from(value, 'base64') : undefined;
 }
 
 /**
- * Microseconds since 1970, or since midnight: of a date, of a number as Unix has it, or of a text in ISO 8601, which is in UTC
- * unless it says another zone.
+ * Converts a Date, a Unix timestamp or an ISO 8601 string to microseconds since the epoch or since midnight. A string
+ * without a time zone is in UTC.
  */
 function microsOf(value: unknown, hasDay: boolean): bigint | undefined {
   if (value instanceof Date) return Number.isFinite(value.getTime()) ? BigInt(value.getTime()) * 1000n : undefined;
@@ -157,7 +157,7 @@ function microsOf(value: unknown, hasDay: boolean): bigint | undefined {
   return Number.isNaN(ms) ? undefined : BigInt(ms) * 1000n + BigInt(part.padEnd(6, '0').slice(0, 6));
 }
 
-/** The digits of a decimal without its point; undefined if it has more of them than the column. */
+/** Returns a decimal's unscaled value, or undefined if it has more digits than the column allows. */
 export function unscaled(value: unknown, precision: number, scale: number): bigint | undefined {
   if (!['string', 'number', 'bigint'].includes(typeof value) && !(value instanceof ExactNumber)) return undefined;
   const match = /^([+-]?)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i.exec(String(value));
@@ -174,5 +174,5 @@ export function unscaled(value: unknown, precision: number, scale: number): bigi
   return sign === '-' ? -result : result;
 }
 
-/** More than any decimal of 38 digits has. */
+/** More than any 38-digit decimal needs. */
 const MOST_ZEROS = 400;

@@ -14,9 +14,9 @@ export interface MqttOptions {
   readonly user: string | undefined;
   readonly password: string | undefined;
   readonly files: tls.ConnectionOptions;
-  /** The broker keeps subscriptions and messages while the client is away. s; 0: it does not. */
+  /** How long the broker keeps subscriptions and messages for a disconnected client, in seconds. 0 disables this. */
   readonly sessionS: number;
-  /** How many messages may wait for their acknowledgement. */
+  /** Maximum unacknowledged messages. */
   readonly receiveMaximum: number;
 }
 
@@ -24,15 +24,15 @@ export type Message = Pick<IPublishPacket, 'topic' | 'payload' | 'retain' | 'qos
 
 const KEEPALIVE_S = 30;
 const CONNECT_MS = 30_000;
-/** Of a text, such as the name of a topic. */
+/** The size limit of a string, such as a topic name. */
 const MOST_TEXT_BYTES = 65_535;
 
-/** May pass by itself: the runtime repeats the call. */
+/** A transient error, after which the runtime retries the call. */
 export class MqttError extends Error {
   readonly retriable = true;
 }
 
-/** Two in each interval, so that the broker has one and a half of them to answer. */
+/** Two pings are sent per keepalive interval, so the broker has one and a half intervals to respond. */
 const MOST_BEATS = 3;
 
 interface Waiting {
@@ -40,10 +40,10 @@ interface Waiting {
   readonly reject: (error: Error) => void;
 }
 
-/** What the broker takes, as it has said in its greeting. Without a word: all that the protocol has. */
+/** The limits that the broker announced in CONNACK. They default to the protocol's maximums. */
 export interface MqttLimits {
   readonly packetBytes: number;
-  /** Messages that may wait for their acknowledgement. */
+  /** Maximum unacknowledged messages. */
   readonly unacknowledged: number;
   readonly qos: 0 | 1;
   readonly isRetaining: boolean;
@@ -52,7 +52,7 @@ export interface MqttLimits {
 export class MqttConnection {
   readonly limits: MqttLimits;
   #failure: Error | undefined;
-  /** Since the broker was heard: it answers each of them. */
+  /** Pings sent since the last packet from the broker, which responds to every ping. */
   #beats = 0;
   #nextId = 0;
   readonly #answers = new Map<number, Waiting>();
@@ -72,7 +72,7 @@ export class MqttConnection {
       qos: Number(maximumQoS ?? 1) === 0 ? 0 : 1,
       isRetaining: retainAvailable !== false,
     };
-    // The broker's own interval counts more than the one that it was asked for; 0: it does not look.
+    // The broker's keepalive interval overrides the requested one. 0 disables keepalive.
     const keepAliveS = serverKeepAlive ?? KEEPALIVE_S;
     if (keepAliveS > 0) this.#timer = setInterval(() => this.#beat(), (keepAliveS * 1_000) / 2).unref();
   }
@@ -142,7 +142,7 @@ export class MqttConnection {
     return this.#failure;
   }
 
-  /** Tells whether the broker sends messages with a lower QoS than was asked for. */
+  /** Returns whether the broker granted a lower QoS than requested. */
   async subscribe(subscriptions: ISubscription[]): Promise<boolean> {
     const answer = await this.#ask((messageId) => this.encode({ cmd: 'subscribe', messageId, subscriptions }));
     if (answer.cmd !== 'suback') return false;
@@ -158,14 +158,14 @@ export class MqttConnection {
     await this.#ask((messageId) => this.encode({ cmd: 'unsubscribe', messageId, unsubscriptions }));
   }
 
-  /** Tells whether it could be sent. */
+  /** Returns whether the acknowledgement could be sent. */
   acknowledge(messageId: number): boolean {
     if (this.#failure !== undefined) return false;
     this.socket.write(this.encode({ cmd: 'puback', messageId, reasonCode: 0 }));
     return true;
   }
 
-  /** The packet of a message. Throws where the protocol, or the broker, has no room for it. */
+  /** Encodes a message. Throws if it exceeds the size limits of the protocol or the broker. */
   #packetOf(message: Message, messageId?: number): Buffer {
     const { topic, properties } = message;
     const pairs = Object.entries(properties?.userProperties ?? {}).flatMap(([name, values]) => [
@@ -241,7 +241,7 @@ export class MqttConnection {
     waiting.resolve(packet);
   }
 
-  /** `code`: what the broker gives as the reason. */
+  /** `code` is the broker's reason code. */
   fail(error: Error, code = 0): void {
     if (this.#failure !== undefined) return;
     this.#failure = error instanceof MqttError ? error : new MqttError(error.message, { cause: error });
@@ -268,7 +268,7 @@ export class MqttConnection {
   }
 
   #beat(): void {
-    // A paused socket hears nothing.
+    // A paused socket receives no responses.
     if (!this.socket.isPaused() && this.#beats++ >= MOST_BEATS)
       this.fail(new MqttError('The MQTT broker stopped responding to pings'));
     else this.socket.write(this.encode({ cmd: 'pingreq' }));
@@ -299,7 +299,7 @@ function dial({ url, files }: MqttOptions): Promise<net.Socket> {
   });
 }
 
-/** By the numbers of both versions. */
+/** Descriptions of the reason codes of both protocol versions. */
 const REASONS: Readonly<Record<number, string>> = {
   1: 'unsupported protocol version; set mqtt.version=3.1.1 or 5',
   2: 'client id rejected',
@@ -340,9 +340,9 @@ const REASONS: Readonly<Record<number, string>> = {
   0xa2: 'subscriptions with the wildcards + and # are not supported',
 };
 
-/** Refusals that the broker takes back by itself. */
+/** Reason codes for transient failures. */
 const PASSING = [3, 0x88, 0x89, 0x91, 0x93, 0x96, 0x97, 0x9f];
-/** Reasons to end a connection that lie in one message. */
+/** Disconnect reason codes that are caused by a single message. */
 const ABOUT_MESSAGE = [0x81, 0x82, 0x90, 0x95, 0x99, 0x9a, 0x9b];
 const UNEXPLAINED = [0x80, 0x83];
 

@@ -7,10 +7,10 @@
  */
 export class Deliveries {
   readonly #open = new Set<number>();
-  /** Stored while there was no connection to acknowledge them. */
+  /** Messages that were stored while there was no connection on which to acknowledge them. */
   readonly #owed = new Set<number>();
 
-  /** `waiting`: the message is on its way already. `stored`: it only wants its acknowledgement. */
+  /** `waiting` means that the message is already in flight. `stored` means that it only needs to be acknowledged. */
   received(id: number, isAgain: boolean): 'new' | 'waiting' | 'stored' {
     if (isAgain && this.#open.has(id)) return 'waiting';
     if (this.#owed.delete(id) && isAgain) return 'stored';

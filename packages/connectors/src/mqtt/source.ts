@@ -59,18 +59,18 @@ const keys: readonly ConfigKey[] = [
 
 interface Delivery {
   readonly packet: IPublishPacket;
-  /** Absent: the sender waits for no acknowledgement. */
+  /** Undefined if the sender expects no acknowledgement. */
   readonly id: number | undefined;
 }
 
-/** Between two connections, of which the first may work for a moment: see Backoff. */
+/** Delays between connections, even if the previous one worked briefly. See Backoff. */
 const PAUSES_MS = { first: 500, most: 10_000 };
 
-/** Also where the connection ends while the broker is asked something. */
+/** Also covers a connection that closes during a request. */
 const mayPass = (error: unknown): error is Error =>
   error instanceof Error && 'retriable' in error && error.retriable === true;
 
-/** Messages without acknowledgement come as fast as they can. */
+/** Bounds the buffer, because messages that need no acknowledgement have no flow control. */
 const MOST_WAITING = 20_000;
 
 class MqttSourceTask implements SourceTask {
@@ -82,11 +82,11 @@ class MqttSourceTask implements SourceTask {
   #waiting: Delivery[] = [];
   readonly #bell = new Bell();
   readonly #backoff = newBackoff(PAUSES_MS.first, PAUSES_MS.most);
-  /** When to connect again. */
+  /** When to reconnect. */
   readonly #schedule = new Schedule(0);
-  /** Of the connection for whose end the schedule is. */
+  /** The connection failure that the scheduled reconnect is for. */
   #failure: Error | undefined;
-  /** Of the records that were handed over. A session that the broker has lost took its numbers along. */
+  /** Packet ids of the records handed to the runtime. They become invalid if the broker loses the session. */
   readonly #numbers = new Map<SourceRecord, { readonly id: number; readonly deliveries: Deliveries }>();
 
   async start(config: ConnectorConfig, context: SourceTaskContext): Promise<void> {
@@ -132,7 +132,7 @@ class MqttSourceTask implements SourceTask {
     return { client: connectionOf(this.#settings).clientId };
   }
 
-  /** Connects again if need be. False while the pause before the next try lasts. */
+  /** Reconnects if necessary. Returns false during the backoff before the next attempt. */
   async #isConnected(context: SourceTaskContext): Promise<boolean> {
     const failure = this.#connection?.failure;
     if (failure === undefined) return true;
@@ -164,7 +164,7 @@ class MqttSourceTask implements SourceTask {
       sessionS: settings.number('mqtt.session.expiry.s'),
       receiveMaximum: settings.number('mqtt.receive.maximum'),
     };
-    // The broker may send messages right behind its greeting, before it is known whether it has kept the session.
+    // The broker may send messages immediately after CONNACK, before it is known whether the session was resumed.
     let early: IPublishPacket[] | undefined = [];
     const connection = await MqttConnection.open(
       options,
@@ -185,7 +185,7 @@ class MqttSourceTask implements SourceTask {
     const filters = settings.list('mqtt.topics');
     const old = this.#filters.filter((filter) => !filters.includes(filter));
     if (connection.greeting.sessionPresent && old.length > 0) await connection.unsubscribe(old);
-    // 1: the broker sends what it has retained for new subscriptions only.
+    // Retain handling 1: the broker sends retained messages only for new subscriptions.
     const isLower = await connection.subscribe(filters.map((topic) => ({ topic, qos: 1, rh: 1 })));
     if (isLower)
       context.log('The MQTT broker delivers only with QoS 0, so messages may be lost if the connection fails', 'warn');

@@ -11,13 +11,13 @@ export interface Table {
   readonly name: string;
   /** Quoted, with its schema. */
   readonly sql: string;
-  /** As patterns and topics have it: SCHEMA.NAME. */
+  /** SCHEMA.NAME, as used in patterns and topic names. */
   readonly fullName: string;
 }
 
 export interface CatalogColumn extends TableColumn {
   readonly isKey: boolean;
-  /** Until when a row is valid: see history.ts. */
+  /** Whether the column holds the end of a row's validity. See history.ts. */
   readonly isRowEnd: boolean;
 }
 
@@ -50,7 +50,7 @@ export async function findTables(
     .filter((table) => matches(table, patterns, database));
 }
 
-/** The columns of a table; undefined where there is none. `sql` is its quoted name. */
+/** Returns a table's columns, or undefined if it does not exist. `sql` is its quoted name. */
 export async function columnsOf({ query }: Connection, sql: string): Promise<CatalogColumn[] | undefined> {
   const [, schema, name] = /^(?:`((?:[^`]|``)+)`\.)?`((?:[^`]|``)+)`$/u.exec(sql) ?? [];
   const { rows } = await query(
@@ -74,27 +74,27 @@ export async function columnsOf({ query }: Connection, sql: string): Promise<Cat
   });
 }
 
-/** `int(11) unsigned zerofill` is `int unsigned`: what a type says about showing a value is left out. */
+/** Strips display attributes from a type: `int(11) unsigned zerofill` becomes `int unsigned`. */
 export function plainType(type: string): string {
   const text = type.toLowerCase().replace(/ (zerofill|\/\*.*)$/, '');
   if (/^(enum|set)\(/.test(text)) return text.slice(0, text.indexOf('('));
   return text === 'tinyint(1)' ? text : text.replace(/^((tiny|small|medium|big)?int|year)\(\d+\)/, '$1');
 }
 
-/** Whose name for a thing the server knows: MySQL has renamed some. */
+/** The server's flavor and capabilities. The flavor matters because MySQL has renamed some features. */
 export interface Server {
   readonly isMariaDb: boolean;
   /** Whether transactions have global ids. */
   readonly hasGtids: boolean;
-  /** Character sets by the numbers of their collations. */
+  /** Character sets by collation id. */
   readonly charsets: ReadonlyMap<number, string>;
-  /** Of character sets with one byte for a character: the character of each byte. */
+  /** For single-byte character sets, the character that each byte encodes. */
   readonly characters: ReadonlyMap<string, string>;
-  /** Whether the log has what foreign keys change in other tables: since MySQL 9.6. */
+  /** Whether the log includes cascaded foreign key changes, as it does from MySQL 9.6. */
   readonly logsCascades: boolean;
 }
 
-/** What the log must have, with the statement that sets it. The first are the values that are fine. */
+/** The required binary log settings and their values. */
 const NEEDED: readonly (readonly [name: string, value: string])[] = [
   ['binlog_format', 'ROW'],
   ['binlog_row_image', 'FULL'],
@@ -133,7 +133,7 @@ export async function serverOf({ query }: Connection): Promise<Server> {
 
 const ALL_BYTES = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)).toString('hex');
 
-/** As the server itself converts them, so that the log gives the same texts as a SELECT. */
+/** Uses the server's own conversion, so that the log yields the same strings as a SELECT. */
 async function charactersOf(query: Connection['query']): Promise<Map<string, string>> {
   const { rows } = await query(
     "SELECT character_set_name FROM information_schema.character_sets WHERE maxlen = 1 AND character_set_name NOT IN ('binary', 'ascii')",
@@ -145,7 +145,7 @@ async function charactersOf(query: Connection['query']): Promise<Map<string, str
   return new Map(names.map((name, index) => [name, converted.rows[0]?.[index] ?? '']));
 }
 
-/** Followed tables in which foreign keys change rows, SCHEMA.NAME, and whose deletes or updates do that. */
+/** Maps each table (SCHEMA.NAME) whose rows foreign keys can change to the table whose deletes or updates cascade. */
 export async function cascades({ query }: Connection): Promise<ReadonlyMap<string, string>> {
   const { rows } = await query(
     `SELECT constraint_schema, table_name, unique_constraint_schema, referenced_table_name
@@ -155,9 +155,9 @@ export async function cascades({ query }: Connection): Promise<ReadonlyMap<strin
   return new Map(rows.map(([schema, table, otherSchema, other]) => [`${schema}.${table}`, `${otherSchema}.${other}`]));
 }
 
-/** Where the binary log ends now. */
+/** Returns the current end of the binary log. */
 export async function logEnd({ query }: Connection, { isMariaDb, hasGtids }: Server): Promise<LogPosition> {
-  // MySQL 8.4 has the new name alone.
+  // MySQL 8.4 supports only the new statement name.
   const { rows } = await query('SHOW MASTER STATUS').catch((error: unknown) => {
     if (codeOf(error) !== 'ER_PARSE_ERROR') throw error;
     return query('SHOW BINARY LOG STATUS');
@@ -170,7 +170,7 @@ export async function logEnd({ query }: Connection, { isMariaDb, hasGtids }: Ser
   return withGtids(query, place);
 }
 
-/** Where MariaDB's log was when the session's snapshot was taken. */
+/** Returns the MariaDB log position of the session's snapshot. */
 export async function snapshotPlace({ query }: Connection): Promise<LogPosition> {
   const { rows } = await query("SHOW STATUS LIKE 'binlog\\_snapshot\\_%'");
   const values = new Map(rows.map(([name, value]) => [name?.toLowerCase(), value ?? '']));

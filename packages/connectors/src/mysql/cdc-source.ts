@@ -69,19 +69,25 @@ const keys: readonly ConfigKey[] = [
 
 const LOG = { log: 'binlog' };
 const partitionOf = ({ fullName }: Table): SourcePosition => ({ ...LOG, table: fullName });
-/** How often the offset moves on while the followed tables do not change. Their log files may be deleted otherwise. */
+/**
+ * Interval at which the offset advances while captured tables are idle. Otherwise the log file that it refers to may be
+ * purged.
+ */
 const PROGRESS_MS = 30_000;
-/** Both servers say it so, with more behind it. */
+/** The common part of both servers' error messages. */
 const SAME_SERVER_ID = /same server_uuid\/server_id/;
 const NO_TABLE = { schema: '?', name: '?' };
 
-/** A table whose rows are being read. */
+/** A table snapshot in progress. */
 interface Reading {
   readonly position: LogPosition;
   readonly table: Table;
   readonly rows: AsyncGenerator<Event[]>;
   readonly connection: Connection;
-  /** The next records, kept back until it is known whether they are the last: these are stored with the table's place. */
+  /**
+   * The next records, held until it is known whether they are the last ones, which are stored with the table's
+   * position.
+   */
   held: readonly Event[];
 }
 
@@ -89,7 +95,7 @@ interface Reading {
 interface Described {
   readonly body: Buffer;
   readonly table: Table;
-  /** Absent: the connector does not follow this table. */
+  /** Absent if the connector does not capture this table. */
   readonly followed?: { readonly map: TableMap; readonly events: TableEvents; readonly history: History | undefined };
 }
 
@@ -101,27 +107,28 @@ class CdcTask implements SourceTask {
   #stream: BinlogStream | undefined;
   #transactions: Transactions | undefined;
   readonly #kept = new KeptRows((text) => this.#context?.log(text, 'warn'));
-  /** Events whose rows are certain and still to be handed over. */
+  /** Row events that are ready but not yet handed to the runtime. */
   #ready: KeptEvent[] = [];
   #reading: Reading | undefined;
-  /** Tables whose rows are to be read next. */
+  /** Tables waiting for a snapshot. */
   #unread: Table[] = [];
   #aside: TablesAside | undefined;
   readonly #warned = new Set<string>();
   #tableSchedule = new Schedule(0);
   #progress = new Schedule(PROGRESS_MS);
-  /** The last place that was stored without a record. */
+  /** The last position that was stored without a record. */
   #told: LogPosition | undefined;
-  /** What the topic had when the task began. Absent: nothing. */
+  /** The stored offset when the task started, if any. */
   #begun: Place | undefined;
-  /** Where the log was when their rows were read, by full names. */
+  /** The log position of each table's snapshot, by full name. */
   readonly #read = new Map<string, LogPosition>();
   /**
-   * The server ends the stream of a replica when another one has its number. So it is not made from the connector's name:
-   * connectors of two clusters may share that. People number their servers from 1.
+   * The server disconnects a replica when another uses the same id. The id is therefore not derived from the connector
+   * name, which connectors in two clusters may share. Low ids are avoided, because operators number their servers from
+   * 1.
    */
   readonly #randomServerId = randomInt(100_000, 2 ** 32 - 1);
-  /** By the numbers that the log gives them. */
+  /** Keyed by the table id in the log. */
   readonly #described = new Map<number, Described>();
 
   async start(config: ConnectorConfig, context: SourceTaskContext): Promise<void> {
@@ -136,7 +143,7 @@ class CdcTask implements SourceTask {
     await withRights(connection, async () => {
       const server = await serverOf(connection);
       this.#server = server;
-      // Releases before this one stored `snapshot` while they read the first rows.
+      // Earlier releases stored `snapshot` during the initial snapshot.
       if (offset !== undefined && offset.snapshot !== true) {
         this.#begun = placeOf(offset);
         return this.#follow(this.#begun.position);
@@ -159,7 +166,7 @@ class CdcTask implements SourceTask {
     const [stream, transactions] = [this.#stream, this.#transactions];
     if (stream === undefined || transactions === undefined) return [];
     const most = this.#settings.number('max.batch.size');
-    // Within a transaction the offset could not say what has been handed over of it.
+    // Start a snapshot only between transactions, because the offset could not represent a partly emitted one.
     if (this.#ready.length === 0 && transactions.current === undefined) {
       if (this.#unread.length === 0 && this.#tableSchedule.isNow)
         await this.#lookForTables(connection, server, context);
@@ -245,7 +252,7 @@ class CdcTask implements SourceTask {
     }
   }
 
-  /** Finds tables whose rows are still to be read, and says what the log will not tell of the others. */
+  /** Finds tables that still need a snapshot, and warns about changes that the log will not contain. */
   async #lookForTables(connection: Connection, server: Server, context: SourceTaskContext): Promise<void> {
     this.#tableSchedule.rest();
     const found = await this.#findTables(connection);
@@ -322,7 +329,7 @@ class CdcTask implements SourceTask {
       this.#setAside(table, error);
       return [];
     }
-    // A restart goes on from where the log was, and reads this table again.
+    // A restart resumes from the earlier log position and repeats this table's snapshot.
     const records = reading.held.map((event) => recordOf(event, LOG, offsetOf({ position: before, step: BEGINNING })));
     if (next.done !== true) {
       reading.held = next.value;
@@ -340,7 +347,7 @@ class CdcTask implements SourceTask {
     ];
   }
 
-  /** Leaves the table alone for a while, if the table is at fault and not the server. */
+  /** Suspends the table temporarily, unless the error concerns the server. */
   #setAside({ fullName }: Table, error: unknown): void {
     if (isOfServer(error) && !(error instanceof TableInUse)) throw error;
     this.#aside?.add(fullName, error);
@@ -353,7 +360,7 @@ class CdcTask implements SourceTask {
     this.#described.clear();
   }
 
-  /** Follows a transaction, and finds out which of its rows it has kept. */
+  /** Tracks a transaction and determines which of its rows were committed. */
   async #take(logged: LoggedEvent, transactions: Transactions, context: SourceTaskContext): Promise<void> {
     const { event } = logged;
     const before = transactions.current;
@@ -371,7 +378,7 @@ class CdcTask implements SourceTask {
       );
   }
 
-  /** The rows of an XA transaction that was prepared at `place` and is committed by another one. */
+  /** Rereads the rows of an XA transaction that was prepared at `place` and committed by transaction `by`. */
   async #readPrepared(place: LogPosition, by: Transaction, context: SourceTaskContext): Promise<KeptEvent[]> {
     const stream = await this.#openStream(place, (this.#serverId % (2 ** 32 - 1)) + 1);
     try {
@@ -407,7 +414,7 @@ class CdcTask implements SourceTask {
         return [];
       }
       const described = this.#described.get(event.table);
-      // The last event of a statement may name no table, and has no rows then.
+      // The last event of a statement may refer to no table, in which case it has no rows.
       if (described?.followed === undefined) return [];
       const read = this.#read.get(described.table.fullName);
       if (read !== undefined && transactions.isBefore(transaction, read)) return [];
@@ -448,7 +455,7 @@ class CdcTask implements SourceTask {
     return records;
   }
 
-  /** What has changed without rows in the log. */
+  /** Warns about statements that change a table without logging rows. */
   #watch(schema: string, text: string): void {
     const change = unloggedChange(text, schema);
     if (change === undefined || !this.#matches(change.table)) return;
@@ -459,7 +466,7 @@ class CdcTask implements SourceTask {
     return matches(table, this.#settings.list('table.include.list'), this.#database);
   }
 
-  /** The table as it was when the changes were made: its columns may be others now. */
+  /** Describes the table as of the logged changes. Its columns may have changed since. */
   async #describe(body: Buffer, connection: Connection, server: Server): Promise<Described> {
     const name = readTableName(body);
     const table = tableOf(name.schema, name.name);
@@ -532,7 +539,7 @@ const originOf = ({ file, position }: LogPosition, gtid: string | undefined, tim
   timeMs,
 });
 
-/** An update may log less of a row than all of it. */
+/** An update may log only part of a row. */
 function whole(row: LoggedRow, before: LoggedRow | undefined, map: TableMap): LoggedRow {
   return row.map((value, index) => {
     const known = value === undefined ? before?.[index] : value;

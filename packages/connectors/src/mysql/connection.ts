@@ -43,7 +43,9 @@ export function databaseOf(text: string): string | undefined {
   }
 }
 
-/** By the names of mysql's --ssl-mode, as Connector/J has them too; MariaDB's own are `verify-ca` and `verify-full`. */
+/**
+ * Uses the mode names of mysql's --ssl-mode and Connector/J. MariaDB's equivalents are `verify-ca` and `verify-full`.
+ */
 export function tlsOptions(query: URLSearchParams): NonNullable<ConnectionOptions['ssl']> | undefined {
   const get = (name: string): string | undefined =>
     [...query].find(([key]) => key.toLowerCase().replaceAll('-', '') === name)?.[1];
@@ -81,33 +83,33 @@ export function connectionOptions(settings: Settings): ConnectionOptions {
     charset: 'utf8mb4',
     connectTimeout: 30_000,
     rowsAsArray: true,
-    // Bytes: values of other types would lose digits, and values.ts reads the text.
+    // Return raw bytes for values.ts to parse. The driver's conversions would lose precision.
     typeCast: false,
   };
 }
 
-/** What makes the texts of values the same everywhere, and refuses what a column would cut. */
+/** Makes value formatting the same on all servers, and rejects values that a column would truncate. */
 const SESSION = "SET SESSION time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'";
 
 export interface Result {
   /** All values as text. */
   readonly rows: readonly (readonly (string | null)[])[];
-  /** Rows that were found or added. */
+  /** The number of rows matched or inserted. */
   readonly count: number;
 }
 
 export interface Connection {
   readonly driver: Driver;
   query(text: string, values?: readonly unknown[]): Promise<Result>;
-  /** What broke the connection while no query waited for an answer. */
+  /** The error that broke the connection while no query was in flight. */
   failure(): Error | undefined;
   end(): Promise<void>;
-  /** Without a farewell, which a server that sends rows or its log would not hear. */
+  /** Closes without a handshake, which a server that is streaming rows or its log would not read. */
   abort(): void;
 }
 
 export async function connect(options: ConnectionOptions): Promise<Connection> {
-  // Loaded when a connector needs it, so that a start costs nothing.
+  // Loaded lazily, to keep startup fast.
   const { createConnection } = await import('mysql2');
   const driver = createConnection(options);
   let failure: Error | undefined;
@@ -133,22 +135,22 @@ export async function connect(options: ConnectionOptions): Promise<Connection> {
     failure: () => failure,
     abort: () => {
       driver.destroy();
-      // That closes one side only, and waits for the server.
+      // The driver only half-closes the socket, and then waits for the server.
       (driver as unknown as { readonly stream: Socket }).stream.destroy();
     },
     end: () =>
       new Promise((resolve) => {
-        // It calls back only when the server has closed it, or fails if it is broken.
+        // The callback runs once the server has closed the connection, or with an error if it is broken.
         driver.end(() => resolve());
       }),
   };
 }
 
-/** Deadlocks are MySQL's way to let one of two transactions go first. */
+/** MySQL resolves a conflict between two transactions by failing one with a deadlock error. */
 const DEADLOCKS = new Set(['ER_LOCK_DEADLOCK', 'ER_CHECKREAD']);
 const MOST_TRIES = 5;
 
-/** Runs `action` in a transaction, which is undone when it throws, and done again after a deadlock. */
+/** Runs `action` in a transaction, rolling back if it throws and retrying after a deadlock. */
 export async function inTransaction({ query }: Connection, action: () => Promise<void>): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     await query('START TRANSACTION');
@@ -157,14 +159,16 @@ export async function inTransaction({ query }: Connection, action: () => Promise
       await query('COMMIT');
       return;
     } catch (error) {
-      // The connection may be what has failed.
+      // The connection itself may have failed.
       await query('ROLLBACK').catch(() => undefined);
       if (!DEADLOCKS.has(codeOf(error)) || attempt === MOST_TRIES) throw error;
     }
   }
 }
 
-/** Errors of a server, as opposed to those of one table or statement: it ends, it is full, it has ended the connection. */
+/**
+ * Server-level errors, as opposed to table or statement errors: shutdown, exhausted resources, or a closed connection.
+ */
 const OF_SERVER = new Set([1040, 1041, 1043, 1044, 1045, 1053, 1077, 1079, 1129, 1130, 1203, 1226, 1317, 1927, 1969]);
 
 /** Whether the connection or the server has failed. */
@@ -180,7 +184,7 @@ const DENIED = new Set([1044, 1142, 1143, 1227]);
 
 const OF_SOURCE = 'SELECT, LOCK TABLES, REPLICATION SLAVE, REPLICATION CLIENT ON *.*';
 
-/** Names the statement that gives the user the rights that he lacks: by default those of a source. */
+/** Adds the required GRANT statement to a permission error. The default privileges are those that a source needs. */
 export async function withRights<T>({ query }: Connection, action: () => Promise<T>, rights = OF_SOURCE): Promise<T> {
   try {
     return await action();

@@ -2,7 +2,7 @@
 import type { SourcePosition } from '@barnabas/connect';
 import type { LogPosition, Transaction } from './binlog/transactions.js';
 
-/** A record's place in its transaction: the number of its event with rows, and its own number there. */
+/** A record's position in its transaction: the number of its row event, and its index in that event. */
 export interface Step {
   readonly event: number;
   readonly index: number;
@@ -12,11 +12,11 @@ export interface Step {
 export const BEGINNING: Step = { event: 0, index: -1 };
 
 export interface Place {
-  /** From here the log is read again. */
+  /** The position from which the log is reread. */
   readonly position: LogPosition;
-  /** Of the transaction that begins there, this was the last record. */
+  /** The last record emitted from the transaction that starts there. */
   readonly step: Step;
-  /** Names that transaction, where servers have GTIDs: a replica may have another one there. */
+  /** Identifies that transaction if GTIDs are enabled. A replica may have a different one at the same position. */
   readonly gtid?: string | undefined;
 }
 
@@ -45,7 +45,7 @@ export function positionOf({ file, position, gtids, prepared }: SourcePosition):
   };
 }
 
-/** Whether the topic has the record already, when reading goes on from `place`. */
+/** Whether the record is already in the topic, when resuming from `place`. */
 export function isDone(place: Place, transaction: Transaction, step: Step): boolean {
   const isSame =
     place.gtid === undefined || transaction.gtid === undefined

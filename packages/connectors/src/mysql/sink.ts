@@ -32,7 +32,7 @@ async function open(settings: Settings): Promise<SinkDatabase> {
     change: async (text, values = []) => {
       const statement = values.length === 0 ? text : driver.format(text, [...values]);
       const bytes = Buffer.byteLength(statement) + 1;
-      // The server would end the connection.
+      // The server would close the connection.
       if (bytes > mostBytes) {
         throw new StatementTooLarge(
           `The statement for the row has ${bytes} bytes, but the server's max_allowed_packet is ${mostBytes}`,
@@ -52,20 +52,22 @@ async function open(settings: Settings): Promise<SinkDatabase> {
   };
 }
 
-/** Another task has made the table or the column. */
+/** Errors that mean that another task has already created the table or column. */
 const DONE = new Set(['ER_TABLE_EXISTS_ERROR', 'ER_DUP_FIELDNAME']);
 
-/** Rights, not records. */
+/** Permission errors, which are not record errors. */
 const DENIED = new Set([1044, 1142, 1143, 1227]);
 
-/** By the classes of SQLSTATE: data, constraints, names or types that do not fit, and what a trigger refuses. */
+/**
+ * Classifies by SQLSTATE class: data errors, constraint violations, mismatched names or types, and trigger rejections.
+ */
 export function isOfData(error: unknown): boolean {
   const { sqlState, errno } = error as { readonly sqlState?: unknown; readonly errno?: unknown };
   if (OF_DATA.has(Number(errno))) return true;
   return typeof sqlState === 'string' && /^(21|22|23|42|44|45)/.test(sqlState) && !DENIED.has(Number(errno));
 }
 
-/** Errors of a record whose state says nothing. */
+/** Record errors that their SQLSTATE does not identify as such. */
 const OF_DATA = new Set([
   ...[1265, 1292, 1300, 1364, 1366, 1411, 1525, 3854, 3988], // a value that the column does not take, or that is missing
   ...[1118, 1301, 1709, 1713], // a row or a value that is too large

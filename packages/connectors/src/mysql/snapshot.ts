@@ -11,12 +11,15 @@ import type { Connection } from './connection.js';
 import { quoteName, quoteTable, TYPE_PARAMETER } from './sql.js';
 import { selected } from './values.js';
 
-/** While the lock waits for a transaction that has changed the table, the server lets no other one change it. */
+/**
+ * The lock timeout. While the lock waits for a transaction that has written to the table, all other writers are
+ * blocked.
+ */
 const LOCK_S = 1;
 const MOST_LOCKS = 4;
 const LOCK_PAUSE_MS = 1_000;
 
-/** Another transaction keeps the table from being read now. */
+/** Another transaction is currently blocking the table's snapshot. */
 export class TableInUse extends Error {}
 
 export interface Snapshot {
@@ -24,7 +27,7 @@ export interface Snapshot {
   readonly connection: Connection;
 }
 
-/** MariaDB tells the place of a snapshot by itself. MySQL does not: there a lock keeps changes away until both are taken. */
+/** MariaDB reports a snapshot's log position. MySQL does not, so a lock blocks writes until both have been taken. */
 export async function beginSnapshot(
   options: ConnectionOptions,
   server: Server,
@@ -33,7 +36,7 @@ export async function beginSnapshot(
 ): Promise<Snapshot> {
   const connection = await connect(options);
   try {
-    // Otherwise the server ends a connection that takes no rows for a minute.
+    // Otherwise the server closes a connection that reads no rows for a minute.
     await connection.query('SET SESSION net_write_timeout = 31536000');
     await connection.query('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ');
     const begin = async (): Promise<void> => {

@@ -12,7 +12,7 @@ export function quoteName(name: string): string {
 
 export const quoteTable = (table: TableName): string => quoteTableIn({ quoteName }, table);
 
-/** Where a schema keeps the type of the MySQL column that it comes from. */
+/** The schema parameter that holds the original MySQL column type. */
 export const TYPE_PARAMETER = 'mysql.type';
 
 const KNOWN_TYPES =
@@ -21,10 +21,10 @@ const KNOWN_TYPES =
 /** A key needs a length. In utf8mb4 an index takes 768 characters. */
 const KEY_LENGTH = 255;
 
-/** A record's schema is data: of its own type names only known ones are taken. */
+/** A record's schema is untrusted input, so only known type names are accepted from it. */
 export function columnType(schema: Schema, isKey: boolean): string {
   const own = schema.parameters?.[TYPE_PARAMETER];
-  // The first TIMESTAMP of a table would follow each change of its row, if it may not be null.
+  // A table's first TIMESTAMP column would be updated automatically with its row if it is NOT NULL.
   if (own !== undefined && KNOWN_TYPES.test(own) && !(isKey && /text|blob|json|timestamp/.test(own))) return own;
   switch (schema.name) {
     case 'org.apache.kafka.connect.data.Timestamp':
@@ -65,10 +65,12 @@ export function columnType(schema: Schema, isKey: boolean): string {
 const TIME_WITH_ZONE = /^\d{4,}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:?\d\d)?)$/;
 const isTime = (type: string): boolean => /^(datetime|timestamp)/.test(type);
 
-/** MySQL knows no `Z` and MariaDB no zone at all: the session's zone is UTC, and so is the text. */
+/**
+ * MySQL does not accept `Z`, and MariaDB accepts no time zone. The session uses UTC, so the text is converted to UTC.
+ */
 function timeInUtc(text: string): string {
   if (!TIME_WITH_ZONE.test(text)) return text.replace('T', ' ');
-  // Also 0000-00-00, which is no time elsewhere.
+  // This also handles 0000-00-00, which is not a valid date elsewhere.
   if (/(Z|[+-]00(:?00)?)$/.test(text)) return text.replace('T', ' ').replace(/(Z|[+-]00(:?00)?)$/, '');
   const fraction = /\.\d+/.exec(text)?.[0] ?? '';
   const plain = text
@@ -97,7 +99,8 @@ export function valueFor(value: unknown, type: string): unknown {
   const text = String(value as string | number);
   if (type === 'json') return typeof value === 'string' && !isJsonText(text) ? toJson(value) : text;
   if (isTime(type)) return timeInUtc(text);
-  // The source gives bits as text of 0 and 1. As a text, the column would take the bits of its letters.
+  // The source emits bits as a string of 0 and 1. Passed as a string, the column would store the bits of those
+  // characters.
   if (type.startsWith('bit')) return BigInt(typeof value === 'string' && /^[01]{2,}$/.test(text) ? `0b${text}` : text);
   return text;
 }

@@ -25,10 +25,10 @@ export function schemaOf(type: string, isKey = false): Schema {
   };
 }
 
-/** As booleans, rows with the keys 1, 2 and 3 would be one. */
+/** A TINYINT(1) key stays numeric. As booleans, the keys 1, 2 and 3 would collide. */
 const isNumberedKey = (type: string, isKey: boolean): boolean => isKey && type === 'tinyint(1)';
 
-/** Told of a TINYINT(1) that is neither 0 nor 1, and becomes true. */
+/** Called when a TINYINT(1) value other than 0 or 1 is converted to true. */
 export type OnNumber = (column: string) => void;
 
 function plainType(type: string): Schema['type'] {
@@ -63,13 +63,13 @@ function plainType(type: string): Schema['type'] {
   }
 }
 
-/** Their bytes are the number of the reference system and then WKB. */
+/** Spatial types, stored as the SRID followed by WKB. */
 const SHAPES = new Set([
   ...['geometry', 'point', 'linestring', 'polygon', 'multipoint', 'multilinestring', 'multipolygon'],
   ...['geometrycollection', 'geomcollection'],
 ]);
 
-/** What both ways have in common: `value` is a number, or a text as a SELECT gives it. */
+/** The conversion shared by snapshots and the log. `value` is a number, or a string as SELECT returns it. */
 function finished(type: string, value: unknown, onNumber?: () => void): unknown {
   if (type === 'tinyint(1)') {
     if (Number(value) !== 0 && Number(value) !== 1) onNumber?.();
@@ -81,7 +81,7 @@ function finished(type: string, value: unknown, onNumber?: () => void): unknown 
   return value;
 }
 
-/** Of a column that is read by SELECT: values are the bytes of its answer. */
+/** Describes a column read by SELECT, whose values are the raw bytes of the result. */
 export function readColumn(name: string, type: string, isKey: boolean, onNumber?: OnNumber): EventColumn {
   const schema = schemaOf(type, isKey);
   const size = Number(/^bit\((\d+)\)$/.exec(type)?.[1] ?? 0);
@@ -95,7 +95,7 @@ export function readColumn(name: string, type: string, isKey: boolean, onNumber?
     if (schema.type === 'float32') return numberOfFloat(Math.fround(Number(text)));
     if (isNumberedKey(type, isKey)) return Number(text);
     if (isNumber) return finished(type, Number(text), () => onNumber?.(name));
-    // ZEROFILL fills a decimal too.
+    // ZEROFILL also pads decimals.
     return finished(type, type.startsWith('decimal') ? text.replace(/^0+(?=\d)/, '') : text);
   };
   return { name, isKey, schema, valueOf };
@@ -104,7 +104,7 @@ export function readColumn(name: string, type: string, isKey: boolean, onNumber?
 /** MySQL's text protocol rounds a FLOAT to six digits. */
 export const selected = (sql: string, type: string): string => (type.startsWith('float') ? `${sql} + 0e0` : sql);
 
-/** Which types of the catalog are logged as which. */
+/** Whether a catalog type matches a logged column's type. */
 function isLoggedAs(type: string, logged: LoggedColumn): boolean {
   const base = baseOf(type);
   const name = loggedType(logged);
@@ -122,7 +122,7 @@ function isLoggedAs(type: string, logged: LoggedColumn): boolean {
   }
 }
 
-/** The type as far as the log knows it: without the length of a text. */
+/** The type as recorded in the log, which omits string lengths. */
 export function loggedType({ type, size, scale, isUnsigned, collation }: LoggedColumn): string {
   const sign = isUnsigned ? ' unsigned' : '';
   const digits = size > 0 ? `(${size})` : '';
@@ -180,8 +180,8 @@ export function loggedType({ type, size, scale, isUnsigned, collation }: LoggedC
 }
 
 /**
- * Of a column in the log. `now`: the type that the catalog has for its name, which knows more; it counts unless the column
- * has become another one since.
+ * Describes a logged column. `now` is the catalog's more detailed type for that name, which is used unless the column
+ * has changed since.
  */
 export function loggedColumn(
   name: string,
@@ -198,7 +198,7 @@ export function loggedColumn(
   const valueOf = (given: unknown): unknown => {
     if (isNumberedKey(type, isKey)) return given;
     if (!Buffer.isBuffer(given)) return finished(type, given, () => onNumber?.(name));
-    // The log leaves out zeros at the end of bytes with a fixed length.
+    // The log omits trailing zeros from fixed-length binary values.
     const bytes =
       logged.type === TYPE.string && logged.collation === BINARY_COLLATION ? padded(given, logged.size) : given;
     if (schema.type === 'bytes') return bytes;
@@ -213,7 +213,10 @@ export function loggedColumn(
 const padded = (bytes: Buffer, size: number): Buffer =>
   bytes.length >= size ? bytes : Buffer.concat([bytes, Buffer.alloc(size - bytes.length)]);
 
-/** As MariaDB shows it: the longest run of zeros is left out, also a single one, and an IPv4 address within is one. */
+/**
+ * Formats an address as MariaDB does: the longest run of zeros is compressed, even a single group, and an embedded IPv4
+ * address is dotted.
+ */
 function addressText(bytes: Buffer): string {
   const isMapped = /^0{20}(ffff|0000(?!0000))/.test(bytes.toString('hex'));
   const groups = Array.from({ length: isMapped ? 6 : 8 }, (_, index) => bytes.readUInt16BE(index * 2).toString(16));
@@ -227,7 +230,7 @@ function addressText(bytes: Buffer): string {
   return `${before}::${groups.slice(longest.from + longest.length).join(':')}`;
 }
 
-/** What the Encoding Standard calls MySQL's character sets, where that is not the same. */
+/** Encoding Standard names for the MySQL character sets that are named differently. */
 const ENCODINGS: Readonly<Record<string, string>> = {
   cp932: 'shift_jis',
   eucjpms: 'euc-jp',
@@ -245,7 +248,7 @@ const decoders = new Map<string, TextDecoder>();
 /** From 0x80 to 0x9f, where MySQL's latin1 is Windows-1252. Node 20 decodes that as ISO 8859-1. */
 const LATIN1 = '€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ';
 
-/** `characters`: of character sets with one byte for a character, see Server. */
+/** `characters` holds the single-byte character sets. See Server. */
 export function decode(bytes: Buffer, charset: string, characters?: Server['characters']): string {
   if (/^(utf8|ascii|binary)/.test(charset)) return bytes.toString('utf8');
   if (charset === 'latin1') {

@@ -8,16 +8,16 @@ import type { SinkRecord } from '@barnabas/connect';
 
 export interface CutRules {
   readonly records: number;
-  /** Bytes of text and binary values, roughly: they bound what a task keeps in memory. */
+  /** The approximate size of string and binary values, which bounds a task's memory use. */
   readonly bytes: number;
-  /** Between the timestamps of a file's first record and its last. 0: no limit. */
+  /** Maximum difference between the timestamps of a file's first and last records. 0 means no limit. */
   readonly spanMs: number;
-  /** Since the file's first record came. 0: no limit. */
+  /** Maximum time since the file's first record arrived. 0 means no limit. */
   readonly ageMs: number;
 }
 
 export interface Cut {
-  /** The first offset behind the cut. */
+  /** The first offset after the cut. */
   readonly next: bigint;
   readonly records: readonly SinkRecord[];
 }
@@ -29,11 +29,11 @@ export class PartitionCuts {
 
   constructor(
     private readonly rules: CutRules,
-    /** Where the cut ends that a task before this one had begun to write. */
+    /** The end of a cut that a previous task had started to write. */
     private bound?: bigint,
   ) {}
 
-  /** Takes the next record; returns the cuts that are complete. */
+  /** Adds the next record and returns any completed cuts. */
   add(record: SinkRecord, nowMs: number): Cut[] {
     const cuts: Cut[] = [];
     const { spanMs } = this.rules;
@@ -57,7 +57,7 @@ export class PartitionCuts {
     return cuts;
   }
 
-  /** The cut that is due by time alone. */
+  /** Returns a cut if the age limit has been reached. */
   due(nowMs: number): Cut[] {
     const last = this.#records.at(-1);
     const { ageMs } = this.rules;
@@ -65,7 +65,7 @@ export class PartitionCuts {
     return this.#cut(last.offset + 1n);
   }
 
-  /** All that is gathered, where nothing follows on it. */
+  /** Returns all buffered records as a final cut. */
   rest(): Cut[] {
     const last = this.#records.at(-1);
     return last === undefined ? [] : this.#cut(last.offset + 1n);
@@ -79,7 +79,7 @@ export class PartitionCuts {
   }
 }
 
-/** Bytes of text and binary values, roughly. */
+/** Estimates the size of string and binary values in bytes. */
 export function sizeOf(value: unknown): number {
   if (typeof value === 'string') return value.length;
   if (value instanceof Uint8Array) return value.length;

@@ -22,13 +22,13 @@ import type { ObjectStore } from './store.js';
 
 export interface ObjectsOptions {
   readonly store: ObjectStore;
-  /** Before each name; '' or ending in a slash. */
+  /** The prefix of every object name. Empty, or ending in a slash. */
   readonly prefix: string;
   readonly format: Format;
   readonly content: Content;
-  /** Folders below the topic's for a time. */
+  /** Returns the path for a timestamp, under the topic's directory. */
   readonly folders: (timeMs: number) => string;
-  /** A value's field that holds the time; absent: the record's timestamp. */
+  /** The value field that holds the time. Default: the record's timestamp. */
   readonly timeField?: string;
   readonly rules: CutRules;
 }
@@ -36,19 +36,19 @@ export interface ObjectsOptions {
 interface Partition extends GivenPartition {
   cuts: PartitionCuts;
   next: bigint | undefined;
-  /** The offset behind the last record that has come; undefined: any may come. */
+  /** The offset after the last record received. Undefined if any offset may come next. */
   seen: bigint | undefined;
   generation: number;
-  /** The object as this task has read or written it last. */
+  /** The marker object as this task last read or wrote it. */
   marker: string | undefined;
 }
 
 interface Marker {
   readonly next: string;
   readonly end?: string;
-  /** Absent: 0. */
+  /** Default 0. */
   readonly generation?: number;
-  /** Whose offsets these are; absent: not known. */
+  /** The id of the topic that the offsets belong to, if known. */
   readonly topicId?: string;
   readonly owner?: string;
 }
@@ -58,7 +58,7 @@ export class ObjectsSinkTask implements SinkTask {
   #context: SinkTaskContext | undefined;
   readonly #partitions = new Map<string, Partition>();
   readonly #owner = randomUUID();
-  /** That a record's field holds no time was told. */
+  /** Whether a record without a valid time field has been reported. */
   #isUntimed = false;
 
   constructor(
@@ -91,7 +91,7 @@ export class ObjectsSinkTask implements SinkTask {
     if (positions.length > 0) this.#context?.seek(positions);
   }
 
-  /** What is gathered and not written belongs to the next owner, who reads it again. */
+  /** Discards buffered records. The next owner rereads them. */
   close(partitions: readonly { readonly topic: string; readonly partition: number }[]): Promise<void> {
     for (const { topic, partition } of partitions) this.#partitions.delete(keyOf(topic, partition));
     return Promise.resolve();
@@ -101,7 +101,8 @@ export class ObjectsSinkTask implements SinkTask {
     try {
       await this.#take(records);
     } catch (error) {
-      // The next run reads on from the marker. A repeated call would bring what is gathered or written already.
+      // Make the error fatal, so that the next run resumes from the marker. A retry would redeliver buffered or written
+      // records.
       if ((error as { readonly retriable?: unknown }).retriable !== true) throw error;
       throw new Error((error as Error).message, { cause: error });
     }
@@ -158,7 +159,7 @@ export class ObjectsSinkTask implements SinkTask {
     await this.#note(partition, { next: String(partition.next ?? 0n), end: String(next) });
     const files = new Map<string, SinkRecord[]>();
     for (const record of records) {
-      // A tombstone has no value to write; in a file of whole records it is one with a value of null.
+      // A tombstone has no value to write. In a file of whole records, it appears with a null value.
       if (content === 'value' && (record.value === undefined || record.value === null)) continue;
       // A transform may have given the record another topic.
       const folder = [record.topic, folders(this.#timeOf(record, timeField))].filter((part) => part !== '').join('/');
@@ -180,7 +181,7 @@ export class ObjectsSinkTask implements SinkTask {
     partition.next = next;
   }
 
-  /** Without the records that the format cannot hold: each of them is reported. */
+  /** Encodes the records, reporting and omitting those that the format cannot represent. */
   async #encode(
     records: readonly SinkRecord[],
   ): Promise<{ readonly body: Buffer; readonly encoded: readonly SinkRecord[] }> {
@@ -241,7 +242,7 @@ export class ObjectsSinkTask implements SinkTask {
   }
 }
 
-/** What the object says of the topic that there is now. */
+/** Returns the marker for the current topic, starting a new generation if the topic was recreated. */
 function ofTopic(marker: Marker, { topicId }: GivenPartition): Marker {
   const isOther = marker.topicId !== undefined && topicId !== undefined && marker.topicId !== topicId;
   return isOther ? { next: '0', generation: (marker.generation ?? 0) + 1 } : marker;

@@ -6,12 +6,12 @@ import { quoteTable } from './sql.js';
 
 export interface TableColumn extends Column {
   readonly oid: number;
-  /** The type without length: a cast to `varchar(5)` would cut a long text, where the column refuses it. */
+  /** The type without its length. A cast to `varchar(5)` would truncate a long string that the column should reject. */
   readonly cast: string;
   readonly isKey: boolean;
-  /** Whether the log names rows by it: see the replica identity. */
+  /** Whether the column is part of the replica identity. */
   readonly isIdentity: boolean;
-  /** The database computes it, and its log leaves it out. */
+  /** Whether it is a generated column, which the log omits. */
   readonly isGenerated: boolean;
 }
 
@@ -19,17 +19,17 @@ export interface Table extends TableName {
   readonly schema: string;
   /** Quoted, with its schema. */
   readonly sql: string;
-  /** As patterns and topics have it: SCHEMA.NAME. */
+  /** SCHEMA.NAME, as used in patterns and topic names. */
   readonly fullName: string;
-  /** Tables that inherit from an ordinary one are tables of their own; partitions are not. */
+  /** Tables that inherit from an ordinary table are treated as separate tables. Partitions are not. */
   readonly isPartitioned: boolean;
-  /** Whether PostgreSQL lets its rows be changed while changes are published. */
+  /** Whether it has a replica identity, which PostgreSQL requires to update or delete published rows. */
   readonly hasIdentity: boolean;
   /** Whether the user may read its rows. */
   readonly isReadable: boolean;
 }
 
-/** Of a table `p`, by the rules of RelationGetReplicaIndex. */
+/** Whether table `p` has a replica identity, by the rules of RelationGetReplicaIndex. */
 const HAS_IDENTITY = `CASE p.relreplident WHEN 'f' THEN true WHEN 'n' THEN false ELSE EXISTS (
   SELECT FROM pg_index i WHERE i.indrelid = p.oid AND i.indisvalid AND i.indimmediate
     AND CASE p.relreplident WHEN 'i' THEN i.indisreplident ELSE i.indisprimary END) END`;
@@ -40,13 +40,13 @@ export const isListed = (fullName: string, patterns: readonly string[]): boolean
     patterns.some((pattern) => nameMatches(name, pattern)),
   );
 
-/** The type below a domain, as PostgreSQL itself gives it in the rows of a query. Each argument is SQL. */
+/** Resolves a domain to its base type, as PostgreSQL does in query results. Both arguments are SQL. */
 const baseType = (oid: string, modifier: string): string => `(WITH RECURSIVE types AS (
     SELECT ${oid} AS oid, ${modifier} AS modifier
     UNION ALL SELECT t.typbasetype, t.typtypmod FROM types JOIN pg_type t ON t.oid = types.oid AND t.typtype = 'd')
   SELECT oid, modifier FROM types WHERE NOT EXISTS (SELECT FROM pg_type t WHERE t.oid = types.oid AND t.typtype = 'd'))`;
 
-/** The types of columns that the log or a query names by numbers. */
+/** Resolves the type OIDs of columns in the log or a query. */
 export async function typesOf(
   client: Client,
   columns: readonly { readonly oid: number; readonly modifier: number }[],
@@ -60,7 +60,7 @@ export async function typesOf(
   return rows.map(({ oid, type }) => ({ oid: Number(oid), type }));
 }
 
-/** The tables that `isListed` finds. */
+/** Returns the tables that match `isListed`. */
 export async function findTables(client: Client, patterns: readonly string[]): Promise<Table[]> {
   const { rows } = await client.query<{
     schema: string;
@@ -87,7 +87,7 @@ export async function findTables(client: Client, patterns: readonly string[]): P
     }));
 }
 
-/** How to let the user read the table. */
+/** The error message for an unreadable table, including the GRANT that fixes it. */
 export const unreadable = ({ user = '' }: Client, { fullName, sql }: Table): string =>
   `The user lacks permission to read ${fullName}. Run: GRANT SELECT ON ${sql} TO "${user.replaceAll('"', '""')}"`;
 
@@ -97,7 +97,7 @@ export function tableOf(schema: string, name: string): NamedTable {
   return { schema, name, sql: quoteTable({ schema, name }), fullName: `${schema}.${name}` };
 }
 
-/** The columns of a table or view; undefined where there is none. `sql` is its quoted name. */
+/** Returns the columns of a table or view, or undefined if it does not exist. `sql` is its quoted name. */
 export async function columnsOf(client: Client, sql: string): Promise<TableColumn[] | undefined> {
   const { rows } = await client.query<{
     name: string;

@@ -20,10 +20,10 @@ export const connectionKeys: readonly ConfigKey[] = [
   ...userKeys,
 ];
 
-/** All values come as text; values.ts reads them. */
+/** All values are received as text and parsed in values.ts. */
 const asText = { getTypeParser: () => (text: string) => text };
 
-/** What makes the texts of values the same everywhere. */
+/** Makes value formatting the same on all servers. */
 const SESSION =
   '-c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c bytea_output=hex -c extra_float_digits=1';
 
@@ -45,7 +45,7 @@ export function connectionConfig(settings: Settings): ClientConfig {
 
 export interface Connection {
   readonly client: Client;
-  /** What broke the connection while no query waited for an answer. */
+  /** The error that broke the connection while no query was in flight. */
   readonly failure: () => Error | undefined;
 }
 
@@ -58,28 +58,28 @@ export async function connect(config: ClientConfig): Promise<Connection> {
   return { client, failure: () => failure };
 }
 
-/** Whether the user lacks a right. */
+/** Whether the user lacks a privilege. */
 export const isDenied = (error: unknown): boolean => (error as { readonly code?: unknown }).code === '42501';
 
 /**
- * PostgreSQL's classes of errors that are not the record's fault: of the connection, transactions, rights, settings and
- * resources, and of the server itself. What is left are data, constraints, limits, names and types that do not fit, and what
- * a trigger refuses, which may have a code of its own.
+ * SQLSTATE classes that are not record errors: connection, transaction, privilege, configuration, resource and internal
+ * errors. The rest are data errors, constraint violations, exceeded limits, mismatched names or types, and trigger
+ * rejections, which may use custom codes.
  */
 const NOT_OF_DATA =
   /^(0[0-3]|08|09|0A|0B|0F|0L|0P|0Z|20|24|25|26|28|2B|2D|34|3B|3D|3F|40|53|55|57|58|72|F0|HV|XX)|^42501$/;
 
-/** Where PostgreSQL denies one row and not the table: a policy of row-level security, or a trigger. */
+/** Routines that deny access to one row, not the table: a row-level security policy or a trigger. */
 const DENIES_ROW = new Set<unknown>(['ExecWithCheckOptions', 'exec_stmt_raise']);
 
 export function isOfData(error: unknown): boolean {
   const { code, routine } = error as { readonly code?: unknown; readonly routine?: unknown };
   if (isDenied(error) && DENIES_ROW.has(routine)) return true;
-  // Errors of the connection have codes like ECONNRESET.
+  // Connection errors have codes such as ECONNRESET.
   return typeof code === 'string' && /^[0-9A-Z]{5}$/.test(code) && code !== 'EPIPE' && !NOT_OF_DATA.test(code);
 }
 
-/** What PostgreSQL says about rights and replication, and what to do. `$1` is what the text names. */
+/** PostgreSQL's privilege and replication errors, with their remedies. `$1` is the object named in the message. */
 const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [/wal_level/, 'Run: ALTER SYSTEM SET wal_level = logical; and restart the server'],
   [/replication (role|attribute)|must be superuser/i, 'Run: ALTER ROLE "USER" REPLICATION'],
@@ -101,7 +101,7 @@ export function withRemedy(error: unknown, user: string): Error {
   return new Error(`${message}. ${named.replace('"USER"', () => quoted(user))}`, { cause: error });
 }
 
-/** Runs `action` in a transaction, which is undone when it throws. */
+/** Runs `action` in a transaction, rolling back if it throws. */
 export async function inTransaction<T>(client: Client, action: () => Promise<T>, mode = ''): Promise<T> {
   await client.query(`BEGIN ${mode}`);
   try {
@@ -109,7 +109,7 @@ export async function inTransaction<T>(client: Client, action: () => Promise<T>,
     await client.query('COMMIT');
     return result;
   } catch (error) {
-    // The connection may be what has failed.
+    // The connection itself may have failed.
     await client.query('ROLLBACK').catch(() => undefined);
     throw error;
   }

@@ -77,22 +77,22 @@ interface Transaction {
   index: number;
 }
 
-/** Tables that were found later, while their rows are read. */
+/** A snapshot in progress of tables that were discovered later. */
 interface Reading {
   readonly tables: readonly string[];
   readonly rows: AsyncGenerator<Event[]>;
-  /** Those whose rows could not be read this time. */
+  /** Tables that could not be read in this attempt. */
   readonly failed: ReadonlySet<string>;
-  /** The newest record of it that is not committed yet. */
+  /** The snapshot's latest uncommitted record. */
   last: SourceRecord | undefined;
   isOver: boolean;
 }
 
-/** How soon to look again at tables that wait for transactions to end. */
+/** Interval for rechecking tables that are waiting for transactions to end. */
 const SETTLE_MS = 1_000;
-/** For as long as a slot may seem to be in use whose reader is gone. */
+/** Covers the time for which a slot may still appear active after its reader has gone. */
 const SLOT_TRIES = { retries: 8, backoffMs: 250 };
-/** From here on it is said how much of its log PostgreSQL keeps for the slot, and again each time it has doubled. */
+/** Warn when PostgreSQL retains this much WAL for the slot, and again each time that it doubles. */
 const MUCH_LOG_BYTES = 2 ** 30;
 
 class LogicalTask implements SourceTask {
@@ -109,22 +109,22 @@ class LogicalTask implements SourceTask {
   #tableSchedule = new Schedule(0);
   readonly #settleSchedule = new Schedule(SETTLE_MS);
   #isUnsettled = false;
-  /** Tables whose rows could not be read, and are still to be. Their changes are followed. */
+  /** Tables whose snapshot failed and must be retried. Their changes are still captured. */
   #aside: TablesAside | undefined;
-  /** Of the snapshot. */
+  /** Tables that could not be read during the snapshot. */
   readonly #failed = new Set<string>();
   #toldLogBytes = MUCH_LOG_BYTES / 2;
   readonly #told = new Set<string>();
   #reading: Reading | undefined;
-  /** Of tables that were found later and read once: transactions whose changes their rows had already. */
+  /** For tables discovered later, the transactions that their snapshot already includes. */
   readonly #seen = new Map<string, TransactionFilter>();
-  /** Up to here the topic has everything. */
+  /** All records up to this position are in the topic. */
   #done: Place = { lsn: 0n, index: -1 };
-  /** Of the newest record that was handed over. */
+  /** The position of the latest record handed to the runtime. */
   #last: Place = this.#done;
   #transaction: Transaction | undefined;
   readonly #tables = new Map<number, TableEvents>();
-  /** Those that the publication has and `table.include.list` has not. */
+  /** Relations that are published but not in `table.include.list`. */
   readonly #unlisted = new Set<number>();
   readonly #confirmations = new Confirmations();
 
@@ -155,7 +155,7 @@ class LogicalTask implements SourceTask {
       );
     }
     await publication.open(found, slot !== undefined);
-    // Later ones are found by the first poll.
+    // The first poll discovers tables added later.
     const tables = isDone ? [] : await publication.arrange(found, false);
     if (tables.length === 0 && !isDone) throw new Error(`Publication ${publication.name} has no table to capture`);
     const user = client.user ?? 'USER';
@@ -179,7 +179,7 @@ class LogicalTask implements SourceTask {
     } else await remedied(() => this.#stream(replication, context, publication));
   }
 
-  /** Where the slot begins; undefined where there is none. */
+  /** Returns the slot's start position, or undefined if it does not exist. */
   async #findSlot({ client }: Connection): Promise<Lsn | undefined> {
     const { rows } = await client.query<{ start: string }>(
       'SELECT COALESCE(confirmed_flush_lsn, restart_lsn)::text AS start FROM pg_replication_slots WHERE slot_name = $1',
@@ -189,8 +189,9 @@ class LogicalTask implements SourceTask {
   }
 
   /**
-   * After a crash the server may take some time to see that the last reader is gone. Another connector's slot stays in use:
-   * nothing of its publication may change, and no rows are read in vain.
+   * Waits until the slot is free. After a crash, the server may take a while to notice that the previous reader is
+   * gone. If another connector uses the slot, it stays active, and this task must neither change its publication nor
+   * start a snapshot.
    */
   async #waitForSlot({ client }: Connection, context: SourceTaskContext): Promise<void> {
     const look = async (): Promise<void> => {
@@ -207,7 +208,9 @@ class LogicalTask implements SourceTask {
     await retried(look, { ...SLOT_TRIES, ...retrySignals(context) });
   }
 
-  /** Tables to follow. Those that the user may not read are left out, and it is said how to let him. */
+  /**
+   * Returns the tables to capture. Tables that the user cannot read are skipped, with a warning that gives the remedy.
+   */
   async #findTables({ client }: Connection): Promise<Table[]> {
     const patterns = this.#settings.list('table.include.list');
     const tables = await findTables(client, patterns);
@@ -263,7 +266,7 @@ class LogicalTask implements SourceTask {
     this.#connection = undefined;
   }
 
-  /** Follows tables that are new, and begins to read the rows that they have already. True: the stream has begun anew. */
+  /** Publishes new tables and starts their snapshot. Returns true if the stream was restarted. */
   async #lookForTables(connection: Connection, context: SourceTaskContext): Promise<boolean> {
     const publication = this.#publication;
     if (publication === undefined) return false;
@@ -272,7 +275,7 @@ class LogicalTask implements SourceTask {
       this.#tableSchedule.rest();
       const readsRows = this.#settings.text('snapshot.mode') === 'initial';
       await publication.arrange(await this.#findTables(connection), readsRows);
-      // Their rows are read later, and have what is published until then.
+      // Their snapshot is taken later, and includes all changes published until then.
       for (const name of publication.added) this.#seen.set(name, () => true);
       await this.#watchLog(connection, context);
       this.#isUnsettled = true;
@@ -294,7 +297,7 @@ class LogicalTask implements SourceTask {
     const tables = await this.#findTables(connection);
     await beginSnapshot(client);
     const seen = await transactionsSeen(client);
-    // Where rows are read again, some of those in the topic may be gone since: their deletion must follow.
+    // Keep the changes of a table whose snapshot is repeated. Rows already in the topic may have been deleted since.
     for (const name of unread) if (publication.added.delete(name)) this.#seen.set(name, seen);
     const found = tables.filter(({ fullName }) => unread.includes(fullName));
     const events = await this.#allEvents(connection, found);
@@ -317,7 +320,7 @@ class LogicalTask implements SourceTask {
     });
   }
 
-  /** What was handed over and is not stored comes again, and is left out. */
+  /** Restarts the stream. Records that were handed over but not yet confirmed are received again and skipped. */
   async #streamAnew(publication: Publication, context: SourceTaskContext): Promise<void> {
     await this.#replication?.close();
     this.#done = this.#last;
@@ -327,7 +330,7 @@ class LogicalTask implements SourceTask {
     await this.#stream(replication, context, publication);
   }
 
-  /** A slot keeps PostgreSQL from dropping its log, until the disk is full. */
+  /** Warns about retained WAL, because a slot can keep PostgreSQL from removing it until the disk is full. */
   async #watchLog({ client }: Connection, context: SourceTaskContext): Promise<void> {
     const { rows } = await client.query<{ bytes: string }>(
       'SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), restart_lsn)::text AS bytes FROM pg_replication_slots WHERE slot_name = $1',
@@ -387,7 +390,8 @@ class LogicalTask implements SourceTask {
     }
     this.#last = { lsn: this.#slotStart, index: -1 };
     const end = { lsn: formatLsn(this.#slotStart), index: -1 };
-    // Otherwise rows that come while the task stands still would be read, and come from the log too.
+    // Store the offset even without records. Otherwise rows added while the task is stopped would come from both a
+    // snapshot and the log.
     if (ready.length === 0) {
       return [{ sourcePartition: { slot: this.#slot }, sourceOffset: end, topic: '', isOffsetOnly: true }];
     }
@@ -433,7 +437,7 @@ class LogicalTask implements SourceTask {
     }
   }
 
-  /** An administrator's publication may have more tables, and the list may have had more before. */
+  /** An administrator's publication may contain more tables, and tables may have been removed from the list. */
   async #checkListed({ id, schema, name }: Relation, context: SourceTaskContext): Promise<void> {
     const { fullName } = tableOf(schema, name);
     if (isListed(fullName, this.#settings.list('table.include.list'))) {
@@ -442,7 +446,8 @@ class LogicalTask implements SourceTask {
     }
     if (!this.#unlisted.has(id)) context.log(`Skipping changes to ${fullName}, which is not in table.include.list`);
     this.#unlisted.add(id);
-    // Once it is listed again, its rows are read. Other connectors may share a publication that has a name of its own.
+    // Snapshot the table if it is listed again. An explicitly named publication is left alone, because other connectors
+    // may share it.
     if (this.#settings.optional('publication.name') === undefined) await this.#publication?.unreadAgain([fullName]);
   }
 
@@ -500,7 +505,7 @@ class LogicalTask implements SourceTask {
     );
   }
 
-  /** The table as it was when the changes were made: its columns may be others now. */
+  /** Describes the table as of the logged changes. Its columns may have changed since. */
   async #related({ client }: Connection, relation: Relation): Promise<TableEvents> {
     const table = tableOf(relation.schema, relation.name);
     const now = await columnsOf(client, table.sql);
@@ -530,7 +535,7 @@ class LogicalTask implements SourceTask {
   }
 }
 
-/** Slots have small letters, digits and _ in their names, 63 at most. */
+/** Slot names allow only lowercase letters, digits and underscores, up to 63 characters. */
 export function slotOf(connector: string): string {
   return `barnabas_${connector.toLowerCase().replace(/[^a-z0-9_]/g, '_')}`.slice(0, 63);
 }

@@ -3,7 +3,7 @@
  * The formats are in PostgreSQL's manual: "Logical Replication Message Formats", "Streaming Replication Protocol".
  */
 
-/** A place in the write-ahead log. */
+/** A position in the write-ahead log. */
 export type Lsn = bigint;
 
 export function formatLsn(lsn: Lsn): string {
@@ -29,7 +29,7 @@ export interface Relation {
   }[];
 }
 
-/** A column's text; null; or undefined where a large value has not changed and was left out. */
+/** Each column is a string, null, or undefined for an unchanged TOAST value. */
 export type Tuple = readonly (string | null | undefined)[];
 
 export type Change =
@@ -49,7 +49,7 @@ export type LogicalMessage =
   | { readonly kind: 'commit'; readonly endLsn: Lsn }
   | Relation
   | Change
-  /** Types, origins and messages of applications, which no record comes from. */
+  /** Type, origin and application messages, which produce no records. */
   | { readonly kind: 'other' };
 
 export type StreamMessage =
@@ -97,7 +97,7 @@ class Reader {
     return this.bytes.toString('utf8', from, from + length);
   }
 
-  /** Text that ends with a zero byte. */
+  /** Reads a NUL-terminated string. */
   name(): string {
     const end = this.bytes.indexOf(0, this.#at);
     const name = this.text(end - this.#at);
@@ -131,7 +131,7 @@ export function readStreamMessage(bytes: Buffer): StreamMessage {
   return { kind: 'keepalive', endLsn, wantsReply: reader.uint8() === 1 };
 }
 
-/** Tells the server what is stored for good, so that it may drop its log before that. `asks`: for an answer at once. */
+/** Confirms the durable position, so that the server can remove earlier WAL. `asks` requests an immediate reply. */
 export function statusUpdate(confirmed: Lsn, nowMs: number, asks = false): Buffer {
   const bytes = Buffer.alloc(34);
   bytes.write('r', 0, 'latin1');

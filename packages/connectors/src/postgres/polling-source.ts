@@ -118,7 +118,7 @@ const keys: readonly ConfigKey[] = [
 ];
 
 interface Polled {
-  /** A quoted table, or a query in brackets. */
+  /** A quoted table name, or a query in parentheses. */
   readonly source: string;
   /** The table that transactions write to; undefined for a query. */
   readonly table?: string;
@@ -128,10 +128,10 @@ interface Polled {
   offset: PollOffset;
 }
 
-/** How often to look whether transactions have ended. */
+/** Interval between checks for whether transactions have ended. */
 const WRITERS_INTERVAL_MS = 20;
 
-/** What a task gets beside the connector's keys: its own tables, and all of them, as JSON. */
+/** Extra task configuration keys: the task's own tables and all tables, as JSON. */
 const TABLES = { own: 'barnabas.tables', all: 'barnabas.tables.all' } as const;
 
 class PollingTask implements SourceTask {
@@ -143,7 +143,7 @@ class PollingTask implements SourceTask {
   #next = 0;
   #schedule = new Schedule(0);
   #tableSchedule = new Schedule(0);
-  /** How many sources in a row had nothing new. */
+  /** The number of consecutive sources without new rows. */
   #idle = 0;
   readonly #schemas = new Map<string, { readonly key: string; readonly schema: Schema }>();
 
@@ -185,7 +185,7 @@ class PollingTask implements SourceTask {
       this.#aside?.remove(polled.source);
       return records;
     } catch (error) {
-      // The only one fails the task, whose status tells of it.
+      // If this is the only source, fail the task, so that its status shows the error.
       if (this.#polled.length === 1 || !(isOfData(error) || isDenied(error))) throw error;
       this.#aside?.add(polled.source, error);
       return [];
@@ -214,7 +214,7 @@ class PollingTask implements SourceTask {
     const tables = await findTables(client, settings.list('table.whitelist'));
     const given = settings.config[TABLES.own];
     const names = given === undefined ? undefined : (JSON.parse(given) as readonly string[]);
-    // Tasks that were made by an older version have their number alone.
+    // Task configurations from an older version have only a task number.
     const own = tables.filter(({ fullName }, index) => names?.includes(fullName) ?? (!tasks || index % tasks === task));
     const found: Polled[] = [];
     const wrong: string[] = [];
@@ -303,7 +303,7 @@ class PollingTask implements SourceTask {
     });
   }
 
-  /** Up to where all rows are there; undefined when there is nothing new. */
+  /** Returns the bound up to which all rows are committed, or undefined if there are no new rows. */
   async #bound({ client }: Connection, polled: Polled, signal: AbortSignal): Promise<string | undefined> {
     const ask = async (statement: Statement): Promise<Record<string, string | null>[]> =>
       (await client.query<Record<string, string | null>>(statement.text, [...statement.values])).rows;
@@ -350,7 +350,7 @@ class PollingTask implements SourceTask {
   }
 }
 
-/** Each task gets its tables by name, so that all of them go by the same list. */
+/** Assigns tables to tasks by name, so that all tasks use the same list. */
 async function divide(config: ConnectorConfig, maxTasks: number): Promise<readonly ConnectorConfig[]> {
   if (config.query) return [config];
   const settings = new Settings(keys, config);

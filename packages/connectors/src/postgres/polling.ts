@@ -9,7 +9,7 @@ import { quoteName, quoteText } from './sql.js';
 
 export type PollMode = 'bulk' | 'incrementing' | 'timestamp' | 'timestamp+incrementing';
 
-/** Texts as PostgreSQL gives them, so no digit of a time is lost. */
+/** Values are kept in PostgreSQL's text format, so that timestamps lose no precision. */
 export interface PollOffset {
   readonly incrementing?: string;
   readonly timestamp?: string;
@@ -19,17 +19,17 @@ export interface PollOffset {
 export interface PollColumns {
   readonly mode: PollMode;
   readonly incrementing: string;
-  /** The latest of several counts, as with a time of creation and one of change. */
+  /** With several columns, such as creation and modification times, the latest value is used. */
   readonly timestamps: readonly TimeColumn[];
 }
 
 export interface TimeColumn {
   readonly name: string;
-  /** Of a column without time zone: the one in which applications write it. */
+  /** For a column without a time zone, the zone in which applications write it. */
   readonly timezone?: string;
 }
 
-/** What a row carries beside its own columns: from here reading goes on. */
+/** Extra result columns that hold the position from which to resume. */
 export const POSITION = { incrementing: ' incrementing', timestamp: ' timestamp', place: ' place' } as const;
 
 export interface Statement {
@@ -87,7 +87,9 @@ export const writersOf = (table: string): Statement => ({
   values: [table],
 });
 
-/** Times are a transaction's start (`now()`): up to the oldest one that runs, all rows are there. */
+/**
+ * Timestamps are transaction start times (`now()`), so all rows before the oldest running transaction are committed.
+ */
 export const earliestRunning = (delayMs: number): Statement => ({
   text: `SELECT least(clock_timestamp() - $1::float8 * interval '1 millisecond', min(xact_start))::text AS bound
     FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() AND xact_start IS NOT NULL AND backend_type = 'client backend'`,

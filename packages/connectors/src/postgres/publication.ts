@@ -18,11 +18,11 @@ import { quoteName, quoteText } from './sql.js';
 
 const UNREAD = 'rows still to be read: ';
 const UNSTREAMED = 'not streamed yet';
-/** Nobody waits for a lock that an ALTER TABLE holds. */
+/** The lock timeout, which avoids waiting for a lock held by an ALTER TABLE. */
 const LOCK_MS = 2_000;
 
 const VIA_ROOT = 'publish_via_partition_root = true';
-/** PostgreSQL's code for a lock that was not to be had in time. */
+/** PostgreSQL's error code for a lock timeout. */
 const LOCK_NOT_AVAILABLE = '55P03';
 
 interface Known {
@@ -35,9 +35,11 @@ export class Publication {
   readonly #inserts: string;
   #known = new Map<string, Known>();
   readonly #told = new Set<string>();
-  /** Tables that this task has added, whose rows are not being read yet. No change of them was published before. */
+  /**
+   * Tables that this task has added and whose snapshot has not started. None of their changes were published before.
+   */
   readonly added = new Set<string>();
-  /** Transactions from this one on see the publications as they are. */
+  /** Transactions from this id onward see the current publications. */
   #since: bigint | undefined;
   #settled: Lsn | undefined;
 
@@ -54,7 +56,7 @@ export class Publication {
     return this.#known.get(this.#inserts)?.comment === UNSTREAMED;
   }
 
-  /** What the stream is asked for. */
+  /** The publications to stream. */
   get streamed(): readonly string[] {
     return [this.name, ...(this.#hasInserts ? [this.#inserts] : [])];
   }
@@ -64,7 +66,7 @@ export class Publication {
     return known !== undefined && !this.isWaiting;
   }
 
-  /** Makes what is not there. `hasSlot`: the slot is older than what is made now. */
+  /** Creates missing publications. `hasSlot` means that the slot predates them. */
   async open(tables: readonly Table[], hasSlot: boolean): Promise<void> {
     await this.#look();
     if (!this.#known.has(this.name)) {
@@ -81,7 +83,7 @@ export class Publication {
         );
         if (hasSlot) await this.#comment(this.#inserts, UNSTREAMED);
       }).catch((error: unknown) => {
-        // An administrator has made the first one, which is enough for tables with a replica identity.
+        // An administrator created the first publication, which is enough for tables with a replica identity.
         if (!isDenied(error)) throw error;
       });
     }
@@ -99,8 +101,8 @@ export class Publication {
   }
 
   /**
-   * Puts each table where it belongs. From then on its changes are published. `isNew`: so far no row of an added table is in
-   * the topic, and the rows are to be read. Returns the tables that are published.
+   * Adds each table to the right publication, which starts publishing its changes. `isNew` means that added tables have
+   * no rows in the topic yet and need a snapshot. Returns the published tables.
    */
   async arrange(tables: readonly Table[], isNew: boolean): Promise<readonly Table[]> {
     if (this.#known.get(this.name)?.isEvery === true) {
@@ -117,7 +119,7 @@ export class Publication {
       const from = published.get(table.fullName);
       const to = table.hasIdentity ? this.name : this.#hasInserts ? this.#inserts : from;
       if (!table.hasIdentity) this.#warnOfIdentity(table, to);
-      // A table whose changes were not all followed is read again.
+      // A table whose changes were not all captured needs a new snapshot.
       const isUnread = isNew && (from === undefined || to === this.name);
       if (to !== undefined && (from === to || (await this.#move(table, from, to, isUnread)))) found.push(table);
     }
@@ -136,7 +138,7 @@ export class Publication {
     );
   }
 
-  /** True when the table is published now. */
+  /** Returns whether the table is now published. */
   async #move(table: Table, from: string | undefined, to: string, isUnread: boolean): Promise<boolean> {
     const alter = (name: string, verb: string): string =>
       `ALTER PUBLICATION ${quoteName(name)} ${verb} TABLE ONLY ${table.sql}`;
@@ -155,7 +157,7 @@ export class Publication {
       return true;
     } catch (error) {
       const { code, message } = error as { readonly code?: unknown; readonly message: string };
-      // Without a code the connection has failed.
+      // An error without a code is a connection failure.
       if (typeof code !== 'string' || !/^(0A|22|42|55)/.test(code)) throw error;
       if (code === LOCK_NOT_AVAILABLE) this.log(`Postponed capturing ${table.fullName} because it is locked`);
       else {
@@ -195,8 +197,8 @@ export class Publication {
   }
 
   /**
-   * Whether all transactions have ended that began before the last change of a publication: they may have written rows that
-   * are not published, and a snapshot from now on has these.
+   * Whether all transactions that began before the last publication change have ended. They may have written
+   * unpublished rows, which any snapshot from now on includes.
    */
   async isSettled(): Promise<boolean> {
     const { rows } = await this.client.query<{ oldest: string; next: string }>(
@@ -207,7 +209,7 @@ export class Publication {
     return oldest >= this.#since;
   }
 
-  /** Whether the second publication can be streamed from now on, and could not be before. */
+  /** Whether the second publication has just become ready to stream. */
   async isReady(slot: string): Promise<boolean> {
     if (!this.isWaiting) return false;
     if (this.#settled === undefined) {
@@ -225,7 +227,7 @@ export class Publication {
     return true;
   }
 
-  /** Names of tables whose rows are still to be read. */
+  /** Returns the names of the tables that still need a snapshot. */
   async unread(): Promise<readonly string[]> {
     const { rows } = await this.client.query<{ comment: string | null }>(
       "SELECT obj_description(oid, 'pg_publication') AS comment FROM pg_publication WHERE pubname = $1",
@@ -235,17 +237,18 @@ export class Publication {
     return comment.startsWith(UNREAD) ? (JSON.parse(comment.slice(UNREAD.length)) as readonly string[]) : [];
   }
 
-  /** The rows of these tables could not be read. */
+  /** Marks these tables as needing a snapshot again. */
   async unreadAgain(tables: readonly string[]): Promise<void> {
     if (tables.length === 0) return;
     const unread = new Set([...(await this.unread()), ...tables]);
     await this.#note([...unread]).catch((error: unknown) => {
-      // An administrator has made the publication, and only he may comment on it: the next start with all rows reads them.
+      // Only the administrator who created the publication may comment on it. The next full snapshot reads these
+      // tables.
       if (!isDenied(error)) throw error;
     });
   }
 
-  /** The rows of these tables are in the topic. */
+  /** Marks the snapshots of these tables as written to the topic. */
   async read(tables: readonly string[]): Promise<void> {
     const unread = await this.unread();
     const left = unread.filter((name) => !tables.includes(name));

@@ -9,7 +9,7 @@ import { formatLsn, parseLsn, readStreamMessage, statusUpdate } from './pgoutput
 import type { Lsn, StreamMessage } from './pgoutput.js';
 import { quoteName } from './sql.js';
 
-/** What pg has below its client and does not declare. */
+/** Undeclared internals of pg. */
 interface WireConnection extends EventEmitter {
   readonly stream: Socket;
   sendCopyFromChunk(chunk: Buffer): void;
@@ -17,9 +17,9 @@ interface WireConnection extends EventEmitter {
 
 /** The server ends a connection that is silent for `wal_sender_timeout`, a minute by default. */
 const STATUS_INTERVAL_MS = 10_000;
-/** Reading from the socket pauses while this many messages wait. */
+/** Reading from the socket pauses while this many messages are buffered. */
 const MOST_WAITING = 10_000;
-/** The server answers at once unless it has much to send. */
+/** The server replies immediately unless it has a backlog. */
 const MOST_WAITS = 10;
 
 export class Replication {
@@ -28,7 +28,7 @@ export class Replication {
   readonly #bell = new Bell();
   #status: NodeJS.Timeout | undefined;
   #confirmed: Lsn = 0n;
-  /** All that was committed before this has come. */
+  /** Everything committed before this position has been received. */
   #reached: Lsn = 0n;
 
   private constructor(
@@ -45,7 +45,7 @@ export class Replication {
     );
   }
 
-  /** The snapshot shows the tables as they are where the slot begins; it lives until the next command. */
+  /** The exported snapshot shows the tables as of the slot's start, and is valid until the next command. */
   async createSlot(slot: string): Promise<{ readonly start: Lsn; readonly snapshot: string }> {
     const { rows } = await this.connection.client.query<{ consistent_point: string; snapshot_name: string }>(
       `CREATE_REPLICATION_SLOT ${quoteName(slot)} LOGICAL pgoutput EXPORT_SNAPSHOT`,
@@ -55,13 +55,13 @@ export class Replication {
     return { start: parseLsn(row.consistent_point), snapshot: row.snapshot_name };
   }
 
-  /** Streams what the slot has not been told to be stored. */
+  /** Streams changes from the slot's last confirmed position. */
   async start(slot: string, publications: readonly string[]): Promise<void> {
     const started = new Promise<void>((resolve) => this.wire.once('replicationStart', resolve));
     this.wire.on('copyData', ({ chunk }: { readonly chunk: Buffer }) => this.#receive(chunk));
     this.wire.once('end', () => this.#fail(new Error('PostgreSQL closed the replication connection')));
     const names = publications.map(quoteName).join(',').replaceAll("'", "''");
-    // The query is answered only when streaming ends.
+    // The query completes only when streaming ends.
     const ended = this.connection.client.query(
       `START_REPLICATION SLOT ${quoteName(slot)} LOGICAL ${formatLsn(0n)} (proto_version '1', publication_names '${names}')`,
     );
@@ -71,7 +71,7 @@ export class Replication {
     this.#status.unref();
   }
 
-  /** The next messages: those that are there, or what comes first; none after a while. */
+  /** Returns buffered messages, or waits for the next ones. Returns none after a timeout. */
   async next(most: number, signal: AbortSignal): Promise<StreamMessage[]> {
     if (this.#waiting.length === 0 && this.#failure === undefined) await this.#bell.wait(signal);
     if (this.#waiting.length === 0 && this.#failure !== undefined && !signal.aborted) throw this.#failure;
@@ -80,12 +80,12 @@ export class Replication {
     return messages;
   }
 
-  /** Messages that have come and were not taken by `next`. */
+  /** Messages received but not yet returned by `next`. */
   get waiting(): readonly StreamMessage[] {
     return this.#waiting;
   }
 
-  /** Whether all that was committed before `lsn` is among the messages that have come. Waits for it, but not for long. */
+  /** Whether everything committed before `lsn` has been received. Waits briefly if necessary. */
   async hasReached(lsn: Lsn, signal: AbortSignal): Promise<boolean> {
     for (let tries = 0; this.#reached < lsn; tries++) {
       if (tries === MOST_WAITS || this.#failure !== undefined || signal.aborted || this.wire.stream.isPaused())
@@ -96,28 +96,28 @@ export class Replication {
     return true;
   }
 
-  /** What ends before `lsn` is stored for good. */
+  /** Confirms that everything before `lsn` is durable. */
   confirm(lsn: Lsn): void {
     if (lsn > this.#confirmed) this.#confirmed = lsn;
   }
 
   async close(): Promise<void> {
     clearInterval(this.#status);
-    // The client would wait for its query, which streams for ever.
+    // While streaming, `client.end` would wait forever for the query.
     if (this.#status === undefined) await this.connection.client.end();
     else {
       this.#report();
       await new Promise<void>((resolve) => {
         if (this.wire.stream.destroyed) return resolve();
         this.wire.stream.once('close', () => resolve());
-        // What was written before is sent first.
+        // Flush pending writes first.
         this.wire.stream.end(() => this.wire.stream.destroy());
       });
     }
   }
 
   #receive(chunk: Buffer): void {
-    // pg reuses its buffer for what comes next, but a message's texts are copies.
+    // pg reuses its buffer, but a message's strings are copies.
     const message = readStreamMessage(chunk);
     if (message.kind === 'keepalive') {
       this.#reached = message.endLsn;

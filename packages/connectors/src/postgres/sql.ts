@@ -19,13 +19,13 @@ export function quoteText(text: string): string {
   return `E'${text.replaceAll('\\', '\\\\').replaceAll("'", "''")}'`;
 }
 
-/** Where a schema keeps the type of the PostgreSQL column that it comes from. */
+/** The schema parameter that holds the original PostgreSQL column type. */
 export const TYPE_PARAMETER = 'postgres.type';
 
 const KNOWN_TYPES =
   /^(smallint|integer|bigint|real|double precision|numeric(\(\d+,-?\d+\))?|boolean|text|character varying(\(\d+\))?|character(\(\d+\))?|bytea|uuid|jsonb?|date|interval|inet|cidr|macaddr|xml|oid|time(\(\d\))? with(out)? time zone|timestamp(\(\d\))? with(out)? time zone)(\[\])?$/;
 
-/** A record's schema is data: of its own type names only known ones are taken. */
+/** A record's schema is untrusted input, so only known type names are accepted from it. */
 export function columnType(schema: Schema): string {
   const own = schema.parameters?.[TYPE_PARAMETER];
   if (own !== undefined && KNOWN_TYPES.test(own)) return own;
@@ -73,7 +73,7 @@ function valueFor(value: unknown, type: string): unknown {
   if (time !== undefined) return time.toISOString();
   if (typeof value === 'object') return toJson(value);
   const isJson = type === 'json' || type === 'jsonb';
-  // Text in a JSON column is JSON already, if it can be.
+  // A string for a JSON column is passed through if it is valid JSON.
   return isJson && typeof value === 'string' && !isJsonText(value) ? toJson(value) : String(value as string | number);
 }
 

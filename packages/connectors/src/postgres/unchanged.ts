@@ -16,15 +16,15 @@ import { typeOf } from './values.js';
 type RowChange = Exclude<Change, { readonly kind: 'truncate' }>;
 type Update = Exclude<RowChange, { readonly kind: 'delete' }>;
 
-/** Knows which rows the messages that have come change, and where last. Pure. */
+/** Tracks which rows the received messages change, and the last message that changes each. Pure. */
 export class RowsAhead {
   readonly #last = new Map<string, number>();
   #count = 0;
 
-  /** `tableOf`: by the numbers of relations. */
+  /** `tableOf` looks up a table by relation id. */
   constructor(private readonly tableOf: (relation: number) => EventTable | undefined) {}
 
-  /** `messages`: those that are known already, and more. */
+  /** `messages` may include some that were already seen. */
   see(messages: readonly StreamMessage[], from: number): void {
     for (; this.#count < from + messages.length; this.#count++) {
       const one = messages[this.#count - from];
@@ -51,13 +51,13 @@ export class RowsAhead {
 
 export interface Ahead {
   readonly rows: RowsAhead;
-  /** The batch that is being read, and where the update is in it. */
+  /** The current batch, and the update's index in it. */
   readonly batch: readonly StreamMessage[];
   readonly place: number;
   readonly signal: AbortSignal;
 }
 
-/** The row after the update; undefined is a value that nobody can tell any more. */
+/** Returns the row after the update. A value is undefined if it can no longer be recovered. */
 export async function completed(
   change: Update,
   table: EventTable,
@@ -77,7 +77,8 @@ export async function completed(
     key,
   );
   if (found === undefined) return filled;
-  // A row that this transaction has written last is as it left it. After a savepoint it has another number.
+  // A row last written by this transaction is unchanged since. After a savepoint, the row has a different transaction
+  // id.
   const isOwn = found.writer === String(transaction);
   if (!isOwn && !(await replication.hasReached(found.lsn, signal))) return filled;
   ahead.see(batch, 0);

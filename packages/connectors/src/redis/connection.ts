@@ -7,7 +7,7 @@ import { tlsFiles, tlsKeys } from '../shared/tls.js';
 import { ProtocolError, RedisError, ReplyReader, encode } from './resp.js';
 import type { Command, Reply } from './resp.js';
 
-/** The names are those of Redis' own connectors. */
+/** The key names match those of Redis's own connectors. */
 export const connectionKeys: readonly ConfigKey[] = [
   {
     name: 'redis.uri',
@@ -41,9 +41,9 @@ export const connectionKeys: readonly ConfigKey[] = [
   ...tlsKeys,
 ];
 
-/** A server that does not answer for so long is gone. Commands that wait do so for less. */
+/** A server that is silent for this long is considered dead. Blocking commands use a shorter timeout. */
 const MOST_SILENCE_MS = 30_000;
-/** It answers a greeting sooner, unless one end speaks TLS and the other does not. */
+/** The handshake timeout. A server responds sooner unless only one side uses TLS. */
 const MOST_GREETING_MS = 10_000;
 
 interface Waiting {
@@ -98,7 +98,7 @@ export class RedisConnection {
     }
   }
 
-  /** Sends commands at once. The replies come in their order, and errors are among them. */
+  /** Pipelines commands. Replies are returned in order, and may include errors. */
   send(commands: readonly Command[]): Promise<readonly Reply[]> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (commands.length === 0) return Promise.resolve([]);

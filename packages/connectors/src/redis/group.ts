@@ -17,7 +17,7 @@ import { RedisError } from './resp.js';
 import type { Command, Reply } from './resp.js';
 
 const PAGE = '1000';
-/** A run without entries that has not been heard of for so long is over. */
+/** A run with no pending entries is considered dead after being idle for this long. */
 const FORGOTTEN_MS = 3_600_000;
 
 interface Consumer {
@@ -28,9 +28,9 @@ interface Consumer {
 
 export interface GroupOptions {
   readonly group: string;
-  /** Of all runs. */
+  /** The same for all runs. */
   readonly connector: string;
-  /** Tells this run from all others. */
+  /** Unique to this run. */
   readonly run: string;
 }
 
@@ -38,7 +38,7 @@ export class GroupReader {
   readonly consumer: string;
   readonly #group: string;
   readonly #prefix: string;
-  /** Streams with entries that runs before this one have got, and the last of them that was read. */
+  /** Streams with entries claimed from earlier runs, and the last such entry read. */
   readonly #taken = new Map<string, string>();
   /** Entries to acknowledge, by stream. */
   readonly #done = new Map<string, string[]>();
@@ -52,9 +52,9 @@ export class GroupReader {
     this.consumer = `${this.#prefix}${run}`;
   }
 
-  /** Makes the group if it is missing, and takes over what the runs before have left. */
+  /** Creates the group if it is missing, and claims the pending entries of earlier runs. */
   async join(stream: string, first: string, stored: SourcePosition | undefined): Promise<void> {
-    // A group that was removed is made anew where the topic ends, so that nothing is written again.
+    // A deleted group is recreated at the stored offset, so that nothing is written twice.
     const start = stored === undefined ? first : String(stored.offset);
     const [made] = await this.connection.send([['XGROUP', 'CREATE', stream, this.#group, start, 'MKSTREAM']]);
     if (made instanceof RedisError && !made.message.startsWith('BUSYGROUP')) throw made;
@@ -68,7 +68,7 @@ export class GroupReader {
     this.#taken.set(stream, '0-0');
   }
 
-  /** The next entries by stream; after `blockMs` there may be none. */
+  /** Returns the next entries by stream, or none if `blockMs` elapses. */
   async read(streams: readonly string[], count: string, blockMs: number): Promise<Map<string, Entry[]>> {
     const group = ['XREADGROUP', 'GROUP', this.#group, this.consumer, 'COUNT', count];
     for (const [stream, last] of this.#taken) {
@@ -96,7 +96,7 @@ export class GroupReader {
     await this.connection.all(commands);
   }
 
-  /** Both commands take the entries off the list, so that the next page begins it again. */
+  /** Both commands remove entries from the pending list, so each page is read from the start. */
   async #takeOver(stream: string, from: string, written: string | undefined): Promise<void> {
     for (;;) {
       const reply = await this.connection.one('XPENDING', stream, this.#group, '-', '+', PAGE, from);
@@ -112,7 +112,7 @@ export class GroupReader {
   }
 }
 
-/** Each is a list of names and values in turn. */
+/** Each consumer is a flat list of alternating names and values. */
 function consumersOf(reply: Reply): Consumer[] {
   return (reply as readonly (readonly Reply[])[]).map((fields) => {
     const value = (name: string): Reply => fields[fields.findIndex((one) => String(one) === name) + 1] ?? null;

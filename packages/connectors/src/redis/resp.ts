@@ -8,21 +8,21 @@ export type Argument = string | Buffer;
 export type Command = readonly Argument[];
 export type Reply = string | number | bigint | Buffer | RedisError | null | readonly Reply[];
 
-/** What the server says instead of a result. Its first word is the kind. */
+/** An error reply. Its first word is the error type. */
 export class RedisError extends Error {
   override readonly name: string = 'RedisError';
 }
 
-/** The server could not read what was sent, and closes the connection: an argument is larger than it takes. */
+/** The server could not parse the request and closes the connection, because an argument exceeds its size limit. */
 export class ProtocolError extends RedisError {}
 
-/** Kinds of errors that pass by themselves: the server starts, has no memory or disk, or has become a replica. */
+/** Transient error types: the server is starting, is out of memory or disk space, or has become a replica. */
 const PASSING = 'LOADING|BUSY|READONLY|MASTERDOWN|NOREPLICAS|MISCONF|OOM|TRYAGAIN|CLUSTERDOWN';
 const IS_PASSING = new RegExp(`^(?:EXECABORT .*: )?(?:${PASSING})\\b`);
 
 export const mayPass = (error: unknown): boolean => error instanceof RedisError && IS_PASSING.test(error.message);
 
-/** Errors that every record would get: a command or a right is missing, or the server is one of a cluster. */
+/** Errors that would affect every record: an unknown command, a missing permission, or a server in cluster mode. */
 export const isOfAll = ({ message }: RedisError): boolean =>
   /^(?:ERR unknown command|NOPERM .*\bcommand\b|NOAUTH|MOVED|ASK|CROSSSLOT|EXECABORT)/.test(message);
 
@@ -40,17 +40,17 @@ export function encode(commands: readonly Command[]): Buffer {
 
 const END = Buffer.from('\r\n');
 
-/** Takes bytes as they come, and remembers what has begun, so that each is read once. */
+/** An incremental parser. It keeps partial replies, so that each byte is parsed once. */
 export class ReplyReader {
   #chunks: Buffer[] = [];
   #size = 0;
-  /** Nothing can be read before so many bytes are there. */
+  /** The number of buffered bytes needed before parsing can continue. */
   #needed = 1;
-  /** Of a text that has begun. */
+  /** The length of a partly received bulk string. */
   #length: number | undefined;
   readonly #open: { readonly left: number; readonly items: Reply[] }[] = [];
 
-  /** The replies that are whole now. Throws where the bytes are none of RESP. */
+  /** Returns the replies that are now complete. Throws if the bytes are not valid RESP. */
   push(chunk: Buffer): Reply[] {
     this.#chunks.push(chunk);
     this.#size += chunk.length;
@@ -76,7 +76,7 @@ export class ReplyReader {
     return replies;
   }
 
-  /** Undefined: the line only begins a reply. */
+  /** Returns undefined if the line only starts a reply. */
   #line(bytes: Buffer, from: number, end: number): Reply | undefined {
     const [kind, text] = [String.fromCharCode(bytes[from] ?? 0), bytes.toString('utf8', from + 1, end)];
     if (kind === '+') return text;
@@ -98,7 +98,7 @@ export class ReplyReader {
     return undefined;
   }
 
-  /** Puts a reply into the array that it is part of. Returns what is whole with it. */
+  /** Adds a reply to its enclosing array. Returns the top-level reply if that is now complete. */
   #close(reply: Reply): Reply | undefined {
     let whole = reply;
     for (let array = this.#open.at(-1); array !== undefined; array = this.#open.at(-1)) {

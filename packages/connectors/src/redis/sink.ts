@@ -26,18 +26,18 @@ import type { Command, Reply } from './resp.js';
 
 const keys = [...connectionKeys, ...dataKeys];
 
-/** Of one transaction: the server does nothing else while it runs, and keeps it in memory before. */
+/** Limits per transaction. The server buffers a transaction in memory and blocks while running it. */
 const MOST_AT_ONCE = 1_000;
 const MOST_BYTES = 16 * 1024 * 1024;
 
 interface Write {
   readonly record: SinkRecord;
   readonly commands: readonly Command[];
-  /** The server has not taken a command of it. */
+  /** Set if the server rejected one of the commands. */
   readonly refusal?: RedisError;
 }
 
-/** The server takes nothing for now. */
+/** The server is temporarily not accepting writes. */
 class NotNow extends Error {
   readonly retriable = true;
 }
@@ -46,9 +46,9 @@ class RedisSinkTask implements SinkTask {
   #settings = new Settings([], {});
   #context: SinkTaskContext | undefined;
   #connection: RedisConnection | undefined;
-  /** The next offset of each partition as the server has it, by the key there. */
+  /** Each partition's next offset as stored on the server, by Redis key. */
   readonly #next = new Map<string, bigint>();
-  /** Of a call that is repeated. Offsets would not tell: those of a topic that was deleted and made anew begin at 0. */
+  /** Records already written, for retried calls. Offsets are not enough, because a recreated topic restarts at 0. */
   readonly #done = new WeakSet<SinkRecord>();
 
   async start(config: ConnectorConfig, context: SinkTaskContext): Promise<void> {
@@ -82,7 +82,7 @@ class RedisSinkTask implements SinkTask {
         await this.#write(some);
     } catch (error) {
       if (!mayPass(error)) throw error;
-      // A server that has become a replica, or starts, may have another one in its place.
+      // Reconnect, because another server may have replaced one that is starting or has become a replica.
       this.#running.connection.close();
       throw new NotNow((error as Error).message, { cause: error });
     }
@@ -99,7 +99,10 @@ class RedisSinkTask implements SinkTask {
     return { context, connection };
   }
 
-  /** The offset first: the next start sees a topic that is not noted, and begins it anew too. */
+  /**
+   * Resets the offset before storing the topic id. If interrupted, the next start sees an unrecorded topic and resets
+   * again.
+   */
   async #identify(partitions: readonly GivenPartition[]): Promise<void> {
     const { connection } = this.#running;
     const keyOf = (one: TopicPartition): string => `${this.#offsetKey(one)}:topic`;
@@ -131,13 +134,13 @@ class RedisSinkTask implements SinkTask {
     });
   }
 
-  /** In one transaction, and again without the records that the server refuses before it runs. */
+  /** Writes in one transaction, and retries without any records that the server rejects before execution. */
   async #write(given: readonly Write[]): Promise<void> {
     const { context } = this.#running;
     const ends = new Map(given.map(({ record }) => [this.#offsetKey(record.original), record.offset + 1n]));
     let writes = given;
     for (;;) {
-      // Before the offset moves on: a record may be reported twice, but never not at all.
+      // Report before advancing the offset, so that each failure is reported at least once.
       for (const { record, refusal } of writes) if (refusal !== undefined) await context.report(record, refusal);
       writes = writes.filter(({ refusal }) => refusal === undefined);
       const replies = await this.#transact(writes, ends).catch((error: unknown) => {
@@ -145,7 +148,7 @@ class RedisSinkTask implements SinkTask {
         return error;
       });
       if (replies instanceof ProtocolError) {
-        // The server has run nothing, and does not say which argument is too large.
+        // The server ran nothing, and does not identify the oversized argument.
         this.#connection = await RedisConnection.open(this.#settings);
         if (writes.length <= 1) writes = writes.map((write) => ({ ...write, refusal: replies }));
         else {
@@ -170,7 +173,7 @@ class RedisSinkTask implements SinkTask {
     await connection.one('WATCH', ...ends.keys());
     const stored = await this.#offsets([...ends.keys()]);
     for (const [name, offset] of stored) {
-      // An offset that the server has dropped to make room is no other task's.
+      // An offset that the server has evicted does not indicate another writer.
       if (this.#next.get(name) !== offset)
         throw new Error(`Another task has written ${name}, so this task must restart`);
     }
@@ -178,7 +181,10 @@ class RedisSinkTask implements SinkTask {
     return connection.send([['MULTI'], ...writes.flatMap(({ commands }) => commands), ...moves, ['EXEC']]);
   }
 
-  /** Commands that fail in a transaction do not undo the others: the key has another type, or the JSON is too deep. */
+  /**
+   * Reports commands that failed during execution, such as for a wrong key type or too deeply nested JSON. They do not
+   * roll back the others.
+   */
   async #reportErrors(writes: readonly Write[], results: readonly Reply[]): Promise<void> {
     let at = 0;
     for (const { record, commands } of writes) {
@@ -188,7 +194,7 @@ class RedisSinkTask implements SinkTask {
       try {
         await this.#running.context.report(record, error);
       } catch (failure) {
-        // The record is not in the target: the next run of the task begins with it.
+        // The record was not written, so the task's next run must start with it.
         await this.#running.connection.one('SET', this.#offsetKey(record.original), String(record.offset));
         throw failure;
       }
@@ -196,9 +202,9 @@ class RedisSinkTask implements SinkTask {
   }
 }
 
-/** Marks the records for which a transaction was not run. Throws where the reason lies elsewhere. */
+/** Marks the records that caused a transaction to be discarded. Throws if no record is the cause. */
 function refusedOf(writes: readonly Write[], replies: readonly Reply[]): Write[] {
-  // The reason is the reply to the command at fault; that to EXEC only says that there was one.
+  // The cause is in the reply to the failed command. The reply to EXEC says only that there was an error.
   const first = replies.find((reply) => reply instanceof RedisError);
   if (first === undefined) throw new Error('Another task has written the same partition, so this task must restart');
   if (mayPass(first) || isOfAll(first)) throw first;
@@ -213,7 +219,7 @@ function refusedOf(writes: readonly Write[], replies: readonly Reply[]): Write[]
   return marked;
 }
 
-/** Parts that fit into a transaction, unless one record alone is larger. */
+/** Splits writes into transactions within the limits. An oversized record is written alone. */
 function transactionsOf(writes: readonly Write[]): Write[][] {
   const bytesOf = ({ commands }: Write) => commands.flat().reduce((sum, argument) => sum + argument.length, 0);
   return portions(writes, bytesOf, MOST_AT_ONCE, MOST_BYTES);

@@ -68,7 +68,7 @@ interface Stream {
   readonly name: string;
   readonly topic: string;
   readonly partition: SourcePosition;
-  /** Without a group: what comes after this id is read next. */
+  /** Without a group, the id after which reading resumes. */
   last: string;
 }
 
@@ -78,7 +78,7 @@ class RedisStreamSourceTask implements SourceTask {
   #connection: RedisConnection | undefined;
   #streams: readonly Stream[] = [];
   #group: GroupReader | undefined;
-  /** Offsets of streams that are read from their end, before a record has one. */
+  /** Initial offsets of streams that are read from their end, stored before any record arrives. */
   #beginnings: SourceRecord[] = [];
 
   async start(config: ConnectorConfig, context: SourceTaskContext): Promise<void> {
@@ -132,7 +132,7 @@ class RedisStreamSourceTask implements SourceTask {
   }
 
   async stop(): Promise<void> {
-    // The next run knows by its offset what could not be acknowledged.
+    // The next run uses its offset to recognize entries that could not be acknowledged.
     await this.#group?.acknowledge().catch(() => undefined);
     this.#connection?.close();
   }
@@ -150,14 +150,14 @@ class RedisStreamSourceTask implements SourceTask {
     const places = [...names, ...streams.map(({ last }) => last)];
     const reply = await connection.one('XREAD', 'COUNT', count, 'BLOCK', String(MOST_POLL_MS), 'STREAMS', ...places);
     const found = entriesOf(reply);
-    // While it is behind, the stream may be cut before it was read.
+    // While the task lags, the stream may be trimmed before it is read.
     for (const stream of streams) {
       if (found.get(stream.name)?.length === Number(count)) await this.#warnOfTrimming(connection, stream);
     }
     return streams.flatMap((stream) => this.#recordsOf(stream, found.get(stream.name) ?? []));
   }
 
-  /** A stream is cut at its beginning: while it has what was read last, nothing is missing behind that. */
+  /** Streams are trimmed from the start, so nothing is missing as long as the last entry read is still there. */
   async #warnOfTrimming(connection: RedisConnection, { name, last }: Stream): Promise<void> {
     const [first] = (await connection.one('XRANGE', name, '-', '+', 'COUNT', '1')) as [[Buffer]?];
     if (first === undefined || last === '0-0' || !isAfter(first[0].toString(), last)) return;

@@ -29,7 +29,7 @@ export function readPayload(bytes: Buffer, format: string, contentType?: string)
     try {
       return { value: parseJsonExactly(withoutMark(text)) };
     } catch {
-      // A device may say ON as well.
+      // A device may also send plain text, such as ON.
     }
   }
   return { value: text, valueSchema: { type: 'string' } };
@@ -42,7 +42,7 @@ export function writePayload(value: unknown): Buffer {
   return Buffer.from(typeof value === 'string' ? value : toJson(value));
 }
 
-/** `${NAME}` stands for what `part` has for the name. */
+/** Replaces each `${NAME}` with the result of `part` for that name. */
 export function fill(pattern: string, part: (name: string) => string | undefined): string {
   return pattern.replace(/\$\{([^}]*)\}/g, (_, name: string) => {
     const text = part(name);
@@ -53,7 +53,7 @@ export function fill(pattern: string, part: (name: string) => string | undefined
 
 const MOST_TOPIC = 249;
 
-/** A topic has letters, digits, dots, _ and - in its name. Slashes become dots. */
+/** Topic names allow only letters, digits, dots, underscores and hyphens. Slashes become dots. */
 export function topicName(text: string): string {
   const name = text
     .replace(/^\/+|\/+$/g, '')

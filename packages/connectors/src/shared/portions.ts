@@ -1,6 +1,6 @@
 /** Splits a sink's writes into chunks that the server accepts in one request. Pure. */
 
-/** Portions of at most so many items and, unless one alone is larger, bytes; in order. */
+/** Splits items into chunks, in order, within the count and byte limits. An oversized item forms its own chunk. */
 export function portions<T>(
   items: readonly T[],
   bytesOf: (item: T) => number,

@@ -7,13 +7,13 @@ export interface RetryOptions {
   readonly retries: number;
   readonly backoffMs: number;
   readonly signal: AbortSignal;
-  /** Whether to leave it at this failure, though tries are left. */
+  /** Whether to give up after this failure, even if retries remain. */
   readonly isEnough?: ((error: unknown) => boolean) | undefined;
-  /** Told why a request is tried again, and nothing once it has been answered: a task's `retrying`. */
+  /** Called with the reason for each retry, and without one once there is a response. See a task's `retrying`. */
   readonly onRetry?: ((message?: string) => void) | undefined;
 }
 
-/** What a task's context has for requests. */
+/** The parts of a task's context that requests need. */
 export type RetryContext = Pick<SinkTaskContext, 'signal' | 'retrying'>;
 
 export const retrySignals = (context: RetryContext): Pick<RetryOptions, 'signal' | 'onRetry'> => ({
@@ -21,10 +21,10 @@ export const retrySignals = (context: RetryContext): Pick<RetryOptions, 'signal'
   onRetry: (message) => context.retrying?.(message),
 });
 
-/** An error that no further try will mend. */
+/** An error that is not retriable. */
 export class FinalError extends Error {}
 
-/** The server says when it is to be asked again. */
+/** A retriable error with a delay specified by the server. */
 export class LaterError extends Error {
   constructor(
     message: string,

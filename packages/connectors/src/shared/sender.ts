@@ -10,15 +10,15 @@
  */
 import type { SinkRecord, SinkTaskContext } from '@barnabas/connect';
 
-/** The broker does not take this message, and would not later. */
+/** The broker rejected this message permanently. */
 export class RefusedMessage extends Error {}
 
-/** The connection has ended before the broker has answered. */
+/** The connection closed before the broker responded. */
 export class BrokenOff extends Error {
   readonly retriable = true;
   constructor(
     message: string,
-    /** The broker has said that one message is the reason. */
+    /** Whether the broker blamed a single message. */
     readonly isAboutMessage: boolean,
   ) {
     super(message);
@@ -28,7 +28,7 @@ export class BrokenOff extends Error {
 const MOST_BREAKS = 3;
 
 export interface Sending<Message> {
-  /** Throws where the record itself is at fault. */
+  /** Throws if the record is invalid. */
   readonly prepare: (record: SinkRecord) => Message;
   /** Resolves when the broker has the message. */
   readonly publish: (message: Message) => Promise<void>;
@@ -37,7 +37,7 @@ export interface Sending<Message> {
 
 export class RecordSender {
   readonly #done = new WeakSet<SinkRecord>();
-  /** Without an answer when a connection ended, and how often they were alone then. */
+  /** Records that were unacknowledged at a disconnect, and how often each was the only one in flight. */
   readonly #suspects = new Map<SinkRecord, number>();
 
   constructor(private readonly context: SinkTaskContext) {}
@@ -57,7 +57,7 @@ export class RecordSender {
       try {
         message = sending.prepare(record);
       } catch (error) {
-        // What follows waits: if errors are not tolerated, the next run of the task begins here.
+        // Hold back later records. If errors are not tolerated, the task's next run starts here.
         await Promise.all(open.values());
         await this.#refuse(record, error as Error);
         continue;
@@ -83,7 +83,7 @@ export class RecordSender {
     this.#end(record);
   }
 
-  /** Throws what says how to go on: an error that is final before one that may pass. */
+  /** Throws the error that determines what happens next. Fatal errors take precedence over retriable ones. */
   async #judge(failures: ReadonlyMap<SinkRecord, unknown>): Promise<void> {
     const broken = [...failures].flatMap(([record, error]) => (error instanceof BrokenOff ? [{ record, error }] : []));
     for (const { record, error } of broken) {

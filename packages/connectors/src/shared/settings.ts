@@ -14,7 +14,7 @@ export class Settings {
     this.#keys = new Map(keys.map((key) => [key.name, key]));
   }
 
-  /** The value, or '' where the key is optional and absent. */
+  /** Returns the value, or '' if an optional key is not set. */
   text(name: string): string {
     const value = this.config[name] ?? this.#keys.get(name)?.default;
     if (value === undefined) throw new Error(`Missing required configuration "${name}" which has no default value.`);
@@ -50,7 +50,7 @@ export function splitList(text: string): string[] {
 
 type Validate = NonNullable<ConfigKey['validate']>;
 
-/** What a validator gets may be the text or the value that the runtime has parsed from it. */
+/** A validator may receive either the raw string or the value that the runtime parsed from it. */
 export const atLeast =
   (least: number): Validate =>
   (value) =>
@@ -72,7 +72,7 @@ export const regularExpression: Validate = (value) => {
 
 export const notEmpty: Validate = (value) => (String(value).trim() === '' ? 'must not be empty' : undefined);
 
-/** A string key that may be left out. */
+/** Defines an optional string key. */
 export function optionalKey(name: string, documentation: string): ConfigKey {
   return { name, type: 'string', default: '', importance: 'low', documentation };
 }
@@ -88,12 +88,12 @@ export function unsupportedKey(name: string, remedy: string, harmless?: RegExp):
   };
 }
 
-/** Partitions are shared between tasks by the group, so each gets the same configuration. */
+/** The consumer group distributes the partitions, so all tasks get the same configuration. */
 export function sameForAll(config: ConnectorConfig, maxTasks: number): Promise<ConnectorConfig[]> {
   return Promise.resolve(Array.from({ length: maxTasks }, () => config));
 }
 
-/** Tasks of a source that each take a share: `of` is their number, `task` which one this is. */
+/** Keys that divide a source among tasks: `task` is the task's index and `of` is the task count. */
 export const TASK_KEYS = { task: 'barnabas.task', of: 'barnabas.tasks' } as const;
 
 export function shares(config: ConnectorConfig, count: number): ConnectorConfig[] {

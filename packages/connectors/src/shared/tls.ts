@@ -20,7 +20,7 @@ export const tlsKeys: readonly ConfigKey[] = [
   },
 ];
 
-/** `prefix` stands before the names of the keys. */
+/** `prefix` is prepended to the key names. */
 export function tlsFiles(
   settings: Settings,
   prefix = '',

@@ -11,16 +11,16 @@ export async function wait(delayMs: number, signal: AbortSignal): Promise<void> 
   }
 }
 
-/** The pause before try number `attempt` (from 1): doubled each time, up to `mostMs`, with a random half. */
+/** The delay before `attempt` (starting at 1). It doubles up to `mostMs`, and half of it is random jitter. */
 export function backoff(attempt: number, firstMs: number, mostMs: number, random: () => number = Math.random): number {
   const full = growingPauseMs({ minMs: firstMs, maxMs: mostMs }, attempt);
   return full / 2 + (full / 2) * random();
 }
 
-/** A poll that finds nothing waits this long at most, so that the runtime can commit or pause between two polls. */
+/** The maximum wait of an empty poll, so that the runtime can commit or pause between polls. */
 export const MOST_POLL_MS = 500;
 
-/** Lets a poll wait for what comes in by events. */
+/** Lets a poll wait for data that arrives through events. */
 export class Bell {
   #ring: () => void = () => undefined;
 
@@ -28,7 +28,7 @@ export class Bell {
     this.#ring();
   }
 
-  /** Resolves when it rings, when the task stops, or after MOST_POLL_MS. */
+  /** Resolves when notified, when the task stops, or after MOST_POLL_MS. */
   async wait(signal: AbortSignal): Promise<void> {
     const rung = new AbortController();
     this.#ring = () => rung.abort();
@@ -36,13 +36,13 @@ export class Bell {
   }
 }
 
-/** Says when the next look at a source is due that is looked at again and again. */
+/** Tracks when a periodically polled source is next due. */
 export class Schedule {
   #dueMs = 0;
 
   constructor(private readonly intervalMs: number) {}
 
-  /** Waits for a part of the time that is left; true once it is over. */
+  /** Waits for part of the remaining time. Returns true once the source is due. */
   async isDue(signal: AbortSignal): Promise<boolean> {
     const leftMs = this.#dueMs - performance.now();
     if (leftMs > 0) await wait(Math.min(leftMs, MOST_POLL_MS), signal);
@@ -53,7 +53,7 @@ export class Schedule {
     return performance.now() >= this.#dueMs;
   }
 
-  /** There is nothing more for now. */
+  /** Postpones the next poll, because there is no more data for now. */
   rest(durationMs = this.intervalMs): void {
     this.#dueMs = performance.now() + durationMs;
   }

@@ -5,7 +5,7 @@ import { FileText } from '../file/file-text.js';
 export interface SyslogMessage {
   readonly facility: number;
   readonly severity: number;
-  /** ISO 8601; null where the message has none that can be read. */
+  /** In ISO 8601 format, or null if the message has no valid timestamp. */
   readonly timestamp: string | null;
   readonly host: string | null;
   readonly app: string | null;
@@ -17,7 +17,7 @@ export interface SyslogMessage {
 }
 
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
-/** What RFC 3164 demands for a message without a priority: facility user, severity notice. */
+/** The priority that RFC 3164 requires for a message without one: facility user, severity notice. */
 const DEFAULT_PRIORITY = 13;
 
 export function parseSyslog(text: string, now: Date): SyslogMessage {
@@ -49,7 +49,7 @@ function modern(text: string): Content | undefined {
   };
 }
 
-/** `-`, or elements like `[id name="value"]`, in which `"`, `\` and `]` have a backslash before them. */
+/** Parses `-`, or elements such as `[id name="value"]`, in which `"`, `\` and `]` are escaped with a backslash. */
 function structuredData(text: string, from: number): { readonly data: SyslogMessage['data']; readonly end?: number } {
   if (text[from] === '-') return { data: null, end: from + 1 };
   const data: Record<string, Record<string, string>> = {};
@@ -67,7 +67,10 @@ function structuredData(text: string, from: number): { readonly data: SyslogMess
   return end === undefined ? { data } : { data, end };
 }
 
-/** `Jan  2 01:02:03`, of devices also with a year, parts of a second and a zone; or ISO 8601, as rsyslog forwards it. */
+/**
+ * Matches `Jan  2 01:02:03`, to which devices may add a year, fractional seconds and a zone, or ISO 8601 as rsyslog
+ * forwards it.
+ */
 const CLOCK = '\\d\\d:\\d\\d:\\d\\d(?:[.,]\\d+)?';
 const TIME = new RegExp(
   `^(?:[*.]?([A-Z][a-z]{2}) +(\\d{1,2})(?: (\\d{4}))? (${CLOCK})(?: (UTC|GMT|Z))?:? |(\\d{4}-\\d\\d-\\d\\d[T ]${CLOCK}\\S*) )`,
@@ -86,7 +89,7 @@ function traditional(text: string, now: Date): Content {
   return { ...none, timestamp, host, app, pid, message };
 }
 
-/** In ISO 8601. Without a zone it is that of this machine. */
+/** Returns the time in ISO 8601 format. A time without a zone is taken as local time. */
 function timeOf(
   [, monthName = '', day, ownYear, clock = '', zone, iso]: readonly string[],
   now: Date,
@@ -109,7 +112,7 @@ function timeOf(
     return zone === undefined ? new Date(...parts) : new Date(Date.UTC(...parts));
   };
   if (ownYear !== undefined) return at(Number(ownYear)).toISOString();
-  // The year is missing: it is the one in which the message is not from the future, but for clocks that differ.
+  // The year is missing. Choose the one that does not put the message in the future, allowing for clock skew.
   const year = now.getFullYear();
   return at(at(year).getTime() > now.getTime() + 86_400_000 ? year - 1 : year).toISOString();
 }
@@ -119,18 +122,17 @@ const utf8 = new FileText('utf-8');
 export const textOfMessage = (bytes: Buffer): string => utf8.decode(bytes).text.replace(/[\r\n\0]+$/, '');
 
 /**
- * Cuts what comes over TCP into messages: with their length before them, or ending in a line break (RFC 6587). Of one that
- * is too long the beginning is kept.
+ * Splits a TCP stream into length-prefixed or newline-terminated messages (RFC 6587). Oversized messages are truncated.
  */
 export class SyslogFrames {
   #rest: Buffer = Buffer.alloc(0);
-  /** What is left of a message that is too long: so many bytes, or all up to the line break. */
+  /** The remainder of an oversized message to discard: a byte count, or everything up to the line break. */
   #left: number | 'line' = 0;
   #cut = 0;
 
   constructor(private readonly maxBytes: number) {}
 
-  /** How many messages were too long. */
+  /** The number of truncated messages. */
   get cut(): number {
     return this.#cut;
   }
@@ -145,7 +147,7 @@ export class SyslogFrames {
     return messages;
   }
 
-  /** What came before the sender closed without a line break. */
+  /** Returns any unterminated message left when the sender closes the connection. */
   end(): string[] {
     return this.#rest.length === 0 ? [] : this.push(Buffer.from('\n'));
   }
@@ -173,7 +175,7 @@ export class SyslogFrames {
     return frame;
   }
 
-  /** False while more of a message that is too long has to come. */
+  /** Returns false until the rest of an oversized message has been discarded. */
   #passRest(): boolean {
     if (this.#left === 0) return true;
     const end = this.#left === 'line' ? this.#rest.indexOf(10) + 1 : Math.min(this.#left, this.#rest.length);

@@ -2,14 +2,16 @@
 import type { Schema, SchemaField, SourceRecord } from '@barnabas/connect';
 import { identityOf } from './identity.js';
 
-/** `rows`: the row as it is now, and a tombstone for a deleted one. `changes`: what happened, as Debezium tells it. */
+/**
+ * `rows` emits the current row, or a tombstone for a deleted one. `changes` emits change events in Debezium's format.
+ */
 export type EventFormat = 'rows' | 'changes';
 
 export interface EventColumn {
   readonly name: string;
   readonly schema: Schema;
   readonly isKey: boolean;
-  /** Makes the record's value of what the database gives, which is never null here. */
+  /** Converts a non-null database value to the record's value. */
   readonly valueOf: (given: unknown) => unknown;
 }
 
@@ -18,7 +20,7 @@ export interface EventTable {
   readonly name: string;
   readonly topic: string;
   readonly columns: readonly EventColumn[];
-  /** What `source` tells of a change beside its schema and table, with `output=changes`. */
+  /** The fields of `source` other than schema and table, with `output=changes`. */
   readonly sourceFields: readonly SchemaField[];
 }
 
@@ -26,7 +28,7 @@ export type Row = Readonly<Record<string, unknown>>;
 export type Event = Pick<SourceRecord, 'topic' | 'key' | 'keySchema' | 'value' | 'valueSchema' | 'timestampMs'>;
 
 export interface Origin {
-  /** The table's `sourceFields`. */
+  /** The values of the table's `sourceFields`. */
   readonly source: Row;
   readonly timeMs: number;
 }
@@ -37,7 +39,7 @@ export class TableEvents {
   readonly #keySchema: Schema | undefined;
   readonly #rowSchema: Schema;
   readonly #valueSchema: Schema;
-  /** Of rows that lack columns, by the names of these. */
+  /** Schemas for partial rows, keyed by the names of the missing columns. */
   readonly #partial = new Map<string, Schema>();
 
   constructor(
@@ -55,7 +57,7 @@ export class TableEvents {
     this.#valueSchema = format === 'rows' ? this.#rowSchema : this.#changeSchema(this.#rowSchema);
   }
 
-  /** `row`: the value itself, or its state after the change. */
+  /** `row` is the value itself, or the row's state after the change. */
   #schemaOf(row: Row | undefined): Schema {
     const lacks = this.table.columns.filter(({ name }) => row !== undefined && !(name in row)).map(({ name }) => name);
     if (lacks.length === 0) return this.#valueSchema;
@@ -67,7 +69,7 @@ export class TableEvents {
     return schema;
   }
 
-  /** Of values in the order of the columns. The row lacks a column whose value is undefined: nobody knows it any more. */
+  /** Builds a row from values in column order. An undefined value could not be recovered, and its column is omitted. */
   row(values: readonly unknown[]): Row {
     return Object.fromEntries(
       this.table.columns.flatMap(({ name, valueOf }, index) => {
@@ -77,7 +79,7 @@ export class TableEvents {
     );
   }
 
-  /** The records for one change: a changed key is a deleted row and a new one. */
+  /** Returns the records for one change. A key change becomes a delete and an insert. */
   events(operation: 'r' | 'c' | 'u' | 'd', before: Row | undefined, after: Row | undefined, origin: Origin): Event[] {
     const events: Event[] = [];
     const [oldKey, newKey] = [before, after].map((row) => (row === undefined ? undefined : this.#key(row)));

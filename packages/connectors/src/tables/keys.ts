@@ -19,7 +19,7 @@ export const userKeys: readonly ConfigKey[] = [
   },
 ];
 
-/** Of sources that follow a database's log. */
+/** Keys for sources that read a database's change log. */
 export const followKeys: readonly ConfigKey[] = [
   {
     name: 'table.include.list',

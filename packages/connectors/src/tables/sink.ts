@@ -114,20 +114,20 @@ export interface TableColumn extends Column {
 /** A connection to a database, as the sink uses it. */
 export interface SinkDatabase {
   readonly dialect: Dialect;
-  /** What broke the connection while no statement waited for an answer. */
+  /** The error that broke the connection while no statement was in flight. */
   failure(): Error | undefined;
   /** All values as text. */
   query(text: string, values?: readonly unknown[]): Promise<readonly (readonly (string | null)[])[]>;
-  /** Tells how many rows the statement has found or added. */
+  /** Returns the number of rows that the statement matched or inserted. */
   change(text: string, values?: readonly unknown[]): Promise<number>;
-  /** Runs a statement that makes or alters a table, unless another task has done the same. */
+  /** Runs a statement that creates or alters a table. Succeeds if another task has already made the same change. */
   define(text: string): Promise<void>;
-  /** Undone when `action` throws, which may be called again. */
+  /** Rolls back if `action` throws. `action` may be retried. */
   transaction(action: () => Promise<void>): Promise<void>;
-  /** In a transaction: from now on each statement fails by itself, and not the commit for it (DEFERRABLE constraints). */
+  /** Checks DEFERRABLE constraints after each statement for the rest of the transaction, instead of at commit. */
   checkAtOnce?(): Promise<void>;
   columnsOf(table: string): Promise<readonly TableColumn[] | undefined>;
-  /** Whether the record is at fault, and not the connection, say. */
+  /** Whether the error is caused by the record, as opposed to the connection, for example. */
   isOfData(error: unknown): boolean;
   end(): Promise<void>;
 }
@@ -140,10 +140,10 @@ const OFFSET_COLUMNS: readonly (readonly [string, 'string' | 'int32' | 'int64'])
   ['next_offset', 'int64'],
 ];
 const OFFSET_KEY = ['connector', 'topic', 'partition'];
-/** PostgreSQL and MySQL take 65,535 parameters in a statement. */
+/** PostgreSQL and MySQL allow 65,535 parameters per statement. */
 const MOST_PARAMETERS = 60_000;
 
-/** The server would refuse the statement, and perhaps end the connection: it was not sent. */
+/** The statement was not sent, because the server would reject it and might close the connection. */
 export class StatementTooLarge extends Error {}
 
 /** Rows of one table that go into one statement. */
@@ -181,7 +181,7 @@ export class TableSinkTask implements SinkTask {
     this.#database = database;
     const { dialect } = database;
     const table = dialect.quoteName(OFFSETS);
-    // Who may write but not create is content with a table that is there.
+    // Skip creating an existing table, so that write permission is enough.
     if ((await database.columnsOf(table)) !== undefined) return;
     await database.define(createTable(dialect, table, offsetColumns(dialect), OFFSET_KEY));
   }
@@ -211,7 +211,7 @@ export class TableSinkTask implements SinkTask {
     if (own.length > 0) this.#context?.seek(own);
   }
 
-  /** The offset that counts for the topic that there is now. */
+  /** Returns the offset that applies to the current topic, which may have been recreated. */
   async #identify(
     database: SinkDatabase,
     { topic, partition, topicId }: GivenPartition,
@@ -256,14 +256,14 @@ export class TableSinkTask implements SinkTask {
       const steps = await this.#plan(database, records);
       await this.#transaction(database, records, () => this.#apply(database, steps));
     } catch (error) {
-      // The table may be another one by now.
+      // The table may have been altered or replaced.
       this.#columns.clear();
       if (!isOfData(database, error)) throw error;
       await this.#writeEach(database, records);
     }
   }
 
-  /** One record is at fault: all are written one by one, and that one is reported. */
+  /** Writes the records one at a time, to find and report the invalid one. */
   async #writeEach(database: SinkDatabase, records: readonly SinkRecord[]): Promise<void> {
     const plans: { readonly record: SinkRecord; readonly steps: readonly Step[] | Error }[] = [];
     for (const record of records) {
@@ -293,7 +293,7 @@ export class TableSinkTask implements SinkTask {
     try {
       await write(plans);
     } catch (error) {
-      // What came before the failure is undone with it. Without this the next run would report the same records again.
+      // The failure rolled back the earlier records. Rewrite them, or the next run would report the same records again.
       if (reported.size > 0 && database.failure() === undefined)
         await write(plans.slice(0, done)).catch(() => undefined);
       throw error;
@@ -350,7 +350,7 @@ export class TableSinkTask implements SinkTask {
     if (changed !== 1) throw new Error(`Another task has written records from ${to.topic}-${to.partition}`);
   }
 
-  /** What to write, in order. Tables are ready for it then. */
+  /** Prepares the tables and returns the writes, in order. */
   async #plan(database: SinkDatabase, records: readonly SinkRecord[]): Promise<Step[]> {
     const { dialect } = database;
     const byTable = new Map<string, RowChange[]>();
@@ -422,7 +422,7 @@ export class TableSinkTask implements SinkTask {
     }
   }
 
-  /** The table's columns, after it has been made or widened where that is allowed. */
+  /** Returns the table's columns, after creating the table or adding columns if that is allowed. */
   async #ensure(database: SinkDatabase, table: string, change: RowChange): Promise<readonly TableColumn[]> {
     const { dialect } = database;
     const fields = [...(change.row ?? change.keyValues)];
@@ -449,7 +449,7 @@ export class TableSinkTask implements SinkTask {
     return columns;
   }
 
-  /** JSON without schemas has bytes as base64, and nothing tells it from other text. */
+  /** Schemaless JSON encodes bytes as base64, which cannot be distinguished from other strings. */
   #warnOfBytes(table: string, column: string): void {
     const place = `${table}.${column}`;
     if (this.#warned.has(place)) return;
@@ -480,7 +480,7 @@ const offsetColumns = ({ columnType }: Dialect): Column[] =>
     return { name, type: columnType({ type }, isKey), isNullable: false };
   });
 
-/** A record that does not fit its table, as opposed to a database that is out of reach. */
+/** A record that does not fit its table, as opposed to an unreachable database. */
 class DataError extends Error {}
 
 const isOfData = (database: SinkDatabase, error: unknown): boolean =>
@@ -498,7 +498,7 @@ function keyOf({ topic, partition }: { readonly topic: string; readonly partitio
   return `${topic}+${partition}`;
 }
 
-/** Of a UUID in base64url: 63 bits, which a column of offsets holds. */
+/** Reduces a base64url UUID to 63 bits, which fit in an offset column. */
 function numberOf(topicId: string): bigint {
   return BigInt.asUintN(63, Buffer.from(topicId, 'base64url').readBigUInt64BE());
 }

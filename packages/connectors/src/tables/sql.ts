@@ -13,9 +13,9 @@ export interface Column {
   readonly name: string;
   readonly type: string;
   readonly isNullable: boolean;
-  /** The database computes its values, and refuses others. */
+  /** The database computes this column and rejects explicit values. */
   readonly isGenerated?: boolean;
-  /** The database numbers its rows unless it is told to take the values that are given (PostgreSQL's GENERATED ALWAYS). */
+  /** An identity column that accepts explicit values only with an override (PostgreSQL's GENERATED ALWAYS). */
   readonly isNumbered?: boolean;
 }
 
@@ -24,20 +24,22 @@ export type InsertMode = 'insert' | 'upsert' | 'ignore';
 
 export interface Dialect {
   readonly quoteName: (name: string) => string;
-  /** Stands for a value that goes into a column of this type. Numbers begin at 1. */
+  /** Returns the placeholder for a value of this column type. Numbers start at 1. */
   readonly parameter: (number: number, type: string) => string;
   readonly insert: (mode: InsertMode) => string;
-  /** What an `upsert` or `ignore` says after the rows. `others`: the columns beside the key, quoted as the key is. */
+  /**
+   * Returns the conflict clause of an `upsert` or `ignore`. `others` lists the non-key columns, quoted like the key.
+   */
   readonly onConflict: (mode: InsertMode, key: readonly string[], others: readonly string[]) => string;
   readonly addColumn: string;
   readonly tableOptions: string;
   /** The column type for a field. */
   readonly columnType: (schema: Schema, isKey: boolean) => string;
-  /** What the driver is given for a value that is neither null nor undefined. */
+  /** Converts a value that is neither null nor undefined for the driver. */
   readonly valueFor: (value: unknown, type: string) => unknown;
 }
 
-/** `name`, `schema.name`, or either in double quotes when it has dots of its own. */
+/** Parses `name` or `schema.name`. A part that contains dots must be in double quotes. */
 export function parseTableName(text: string): TableName {
   const match = /^(?:("(?:[^"]|"")+"|[^".]+)\.)?("(?:[^"]|"")+"|[^".]+)$/u.exec(text.trim());
   if (match === null) throw new Error(`Invalid table name ${text}: expected NAME or SCHEMA.NAME`);
@@ -50,7 +52,7 @@ export function quoteTable({ quoteName }: Pick<Dialect, 'quoteName'>, { schema, 
   return schema === undefined ? quoteName(name) : `${quoteName(schema)}.${quoteName(name)}`;
 }
 
-/** The schema for a value that has none. */
+/** Infers a schema for a schemaless value. */
 export function guessSchema(value: unknown): Schema {
   if (typeof value === 'boolean') return { type: 'boolean', optional: true };
   if (typeof value === 'number' || typeof value === 'bigint' || value instanceof Number) {
@@ -74,7 +76,7 @@ export function createTable(
   return `CREATE TABLE IF NOT EXISTS ${table} (${lines.join(', ')})${tableOptions}`;
 }
 
-/** New columns may be null, since the rows that are there have no value for them. */
+/** New columns are nullable, because existing rows have no value for them. */
 export function addColumns({ quoteName, addColumn }: Dialect, table: string, columns: readonly Column[]): string {
   const actions = columns.map(({ name, type }) => `${addColumn} ${quoteName(name)} ${type}`);
   return `ALTER TABLE ${table} ${actions.join(', ')}`;
@@ -82,7 +84,7 @@ export function addColumns({ quoteName, addColumn }: Dialect, table: string, col
 
 type Typed = Pick<Column, 'name' | 'type' | 'isNumbered'>;
 
-/** A place for each value of the rows, one row after the other. */
+/** Returns placeholders for all values, row by row. */
 function places({ parameter }: Dialect, columns: readonly Typed[], rows: number): string {
   let number = 0;
   const row = (): string => `(${columns.map(({ type }) => parameter(++number, type)).join(', ')})`;

@@ -3,7 +3,7 @@ import zlib from 'node:zlib';
 import { decompress } from '@barnabas/protocol';
 import { BinlogError, Bytes } from './bytes.js';
 
-/** More than a server lets an event or a value have: 1 GB. */
+/** Servers limit an event or a value to 1 GB. */
 const MOST_BYTES = 2 ** 30;
 
 function inflated(data: Buffer, isRaw: boolean): Buffer {
@@ -15,7 +15,7 @@ function inflated(data: Buffer, isRaw: boolean): Buffer {
   }
 }
 
-/** Of a MariaDB event: a byte with the length of a length, the length (big-endian), and zlib's data. */
+/** Decompresses a MariaDB event: a byte with the size of the length field, the big-endian length, and the zlib data. */
 export function eventContent(data: Buffer): Buffer {
   const bytes = new Bytes(data);
   const head = bytes.uint(1);
@@ -24,7 +24,10 @@ export function eventContent(data: Buffer): Buffer {
   return inflated(bytes.rest(), false);
 }
 
-/** Of a MariaDB column: as an event's, where a short value stays as it is behind a zero. */
+/**
+ * Decompresses a MariaDB column. The format is that of an event, but a short value is stored uncompressed after a zero
+ * byte.
+ */
 export function columnContent(data: Buffer): Buffer {
   if (data.length === 0) return data;
   const bytes = new Bytes(data);
@@ -38,7 +41,7 @@ export function columnContent(data: Buffer): Buffer {
 const PAYLOAD = { end: 0, compression: 2 } as const;
 const COMPRESSION = { zstd: 0, none: 255 } as const;
 
-/** Of MySQL's Transaction_payload_event: fields with a number, a length and a content, and then the events. */
+/** Unpacks MySQL's Transaction_payload_event: type-length-value fields, followed by the events. */
 export function payloadEvents(data: Buffer): Buffer[] {
   const bytes = new Bytes(data);
   let compression: number = COMPRESSION.none;

@@ -8,15 +8,18 @@ import type { RowsKind } from './rows.js';
 
 export type BinlogEvent =
   | { readonly kind: 'rotate'; readonly file: string; readonly position: number }
-  /** Begins a transaction; it is open at once, or by a statement BEGIN. `gtid` absent: the server gives none. */
+  /**
+   * Starts a transaction, which opens either immediately or with a BEGIN statement. `gtid` is undefined if the server
+   * assigns none.
+   */
   | { readonly kind: 'gtid'; readonly gtid: string | undefined; readonly isOpen: boolean }
   | { readonly kind: 'statement'; readonly schema: string; readonly text: string }
   | { readonly kind: 'commit' }
-  /** What becomes of the transaction is logged later: a statement XA COMMIT or XA ROLLBACK. */
+  /** The outcome is logged later, as an XA COMMIT or XA ROLLBACK statement. */
   | { readonly kind: 'prepare' }
   /** A whole transaction, which the server has compressed. */
   | { readonly kind: 'transaction'; readonly events: readonly LoggedEvent[] }
-  /** `body`: see readTableMap. It comes before each statement's rows, and is the same until the table changes. */
+  /** Precedes each statement's rows, and stays the same until the table changes. For `body`, see readTableMap. */
   | { readonly kind: 'table'; readonly id: number; readonly body: Buffer }
   | {
       readonly kind: 'rows';
@@ -32,10 +35,13 @@ type RowsEvent = Extract<BinlogEvent, { readonly kind: 'rows' }>;
 
 export interface LoggedEvent {
   readonly event: BinlogEvent;
-  /** When the server wrote it, in seconds since 1970; 0: it was made for this connection only. */
+  /**
+   * When the server wrote the event, in seconds since the Unix epoch. 0 for an artificial event generated for this
+   * connection.
+   */
   readonly seconds: number;
   readonly size: number;
-  /** Where the next event begins in the file; 0 as for `seconds`. */
+  /** The file position of the next event. 0 for an artificial event. */
   readonly end: number;
 }
 
@@ -64,7 +70,7 @@ const ROWS: Readonly<Record<number, readonly [RowsKind, version: 1 | 2]>> = {
   32: ['delete', 2],
 };
 
-/** MariaDB's compressed ones. */
+/** MariaDB's compressed row events. */
 const COMPRESSED_ROWS: typeof ROWS = {
   166: ['insert', 1],
   167: ['update', 1],
@@ -78,7 +84,7 @@ const MARIA_STANDALONE = 1;
 
 const CHECKSUM_SIZE = 4;
 
-/** Reads events in their order: the first of each file says whether the others end with a checksum. */
+/** Reads events in order. The first event of each file determines whether the others end with a checksum. */
 export class EventReader {
   #hasChecksums = false;
 
@@ -94,13 +100,14 @@ export class EventReader {
       throw new BinlogError(`A binary log event declares ${size} bytes, but ${packet.length} were received`);
     const body = header.take(header.left - this.#checksumSize(type, packet));
     if (type !== TYPE.transactionPayload) return { event: readBody(type, body, server), seconds, size, end };
-    // They have no checksums, and their places are not those of the file.
+    // Embedded events have no checksums, and their positions are not file positions.
     const events = payloadEvents(body).map((one) => ({ ...new EventReader().read(one), end }));
     return { event: { kind: 'transaction', events }, seconds, size, end };
   }
 
   #checksumSize(type: number, packet: Buffer): number {
-    // The server makes rotate events for a connection. They come between files, of which only one may have checksums.
+    // The server generates rotate events for each connection. They occur between files, whose checksum settings may
+    // differ.
     if (type === TYPE.rotate) return hasChecksum(packet) ? CHECKSUM_SIZE : 0;
     if (type === TYPE.format) {
       this.#hasChecksums = packet.at(-1 - CHECKSUM_SIZE) === 1;
@@ -115,7 +122,7 @@ function hasChecksum(packet: Buffer): boolean {
   return length >= 0 && crc32(packet.subarray(0, length)) === packet.readUInt32LE(length);
 }
 
-/** That of zip files, for short texts. */
+/** The CRC-32 used by zip files, intended for short inputs. */
 function crc32(bytes: Buffer): number {
   let sum = 0xffffffff;
   for (const byte of bytes) {
@@ -170,13 +177,13 @@ function readBody(type: number, body: Buffer, server: number): BinlogEvent {
 function rowsEvent([change, version]: readonly [RowsKind, 1 | 2], bytes: Bytes, isCompressed: boolean): RowsEvent {
   const table = bytes.uint(6);
   bytes.take(2);
-  // The length counts itself.
+  // The length includes its own two bytes.
   if (version === 2) bytes.take(Math.max(0, bytes.uint(2) - 2));
   const body = bytes.rest();
   return { kind: 'rows', change, table, body: isCompressed ? withRows(change, body) : body };
 }
 
-/** Which columns are there is not compressed. */
+/** The column bitmaps are not compressed. */
 function withRows(change: RowsKind, body: Buffer): Buffer {
   const bytes = new Bytes(body);
   const sizes = (bytes.length() + 7) >> 3;

@@ -41,7 +41,7 @@ class MariaGtids implements Gtids {
   }
 }
 
-/** First and last, both included. */
+/** Both ends are inclusive. */
 type Interval = readonly [bigint, bigint];
 
 export class MysqlGtids implements Gtids {
@@ -88,7 +88,7 @@ export class MysqlGtids implements Gtids {
     return [...this.#servers].map(([server, intervals]) => `${server}:${ranges(intervals)}`).join(',');
   }
 
-  /** As COM_BINLOG_DUMP_GTID has it: the end of an interval is the first number behind it. */
+  /** Encodes the set for COM_BINLOG_DUMP_GTID, in which interval ends are exclusive. */
   encode(): Buffer {
     const number = (value: bigint): Buffer => {
       const bytes = Buffer.alloc(8);

@@ -29,13 +29,13 @@ const KIND = {
 /** Deeper than MySQL's own limit of 100. */
 const MOST_DEPTH = 200;
 
-/** The text of a scalar, or what a container has. */
+/** A scalar's text, or the contents of an array or object. */
 type Json = string | Json[] | Map<string, Json>;
 
 export const jsonText = (value: Buffer): string => textOf(parse(value));
 
 function parse(value: Buffer): Json {
-  // MySQL logs an empty value where a JSON column got none.
+  // MySQL logs an empty value if a JSON column was not given one.
   return value.length === 0 ? 'null' : read(value[0] ?? 0, value.subarray(1), 0);
 }
 
@@ -47,10 +47,13 @@ function textOf(json: Json): string {
 
 const CHANGE = { replace: 0, insert: 1, remove: 2 } as const;
 
-/** `changes`: each has an operation, a path, and unless it removes something a value. Lengths stand before them. */
+/**
+ * Each entry in `changes` has an operation, a path and, except for a removal, a value. Paths and values are
+ * length-prefixed.
+ */
 export function changedJsonText(before: Buffer, changes: Buffer): string {
   const bytes = new Bytes(changes);
-  // The path `$` names the only member of this one.
+  // The path `$` refers to the only element of this wrapper.
   const root: Json[] = [parse(before)];
   while (bytes.left > 0) {
     const change = bytes.uint(1);
@@ -63,7 +66,7 @@ export function changedJsonText(before: Buffer, changes: Buffer): string {
   return textOf(root[0] ?? 'null');
 }
 
-/** Of `$.a."b c"[2]`. */
+/** Splits a path such as `$.a."b c"[2]`. */
 const stepsOf = (path: string): (string | number)[] =>
   [...path.matchAll(/\.\s*("(?:[^"\\]|\\.)*"|[^.[\s]+)|\[\s*(\d+)\s*\]/g)].map(([, key, index]) => {
     if (key === undefined) return Number(index);
@@ -81,7 +84,7 @@ function apply(holder: Json | undefined, step: string | number, value: Json | un
   else {
     holder.set(String(step), value);
     if (!isNew) return;
-    // MySQL keeps short keys first.
+    // MySQL sorts shorter keys first.
     const entries = [...holder].map(([key, one]) => ({ key, one, bytes: Buffer.from(key) }));
     entries.sort((a, b) => a.bytes.length - b.bytes.length || Buffer.compare(a.bytes, b.bytes));
     holder.clear();
@@ -126,7 +129,10 @@ function read(kind: number, value: Buffer, depth: number): Json {
   }
 }
 
-/** As MySQL writes it: without an exponent while the point is within 15 digits or there is a fraction, and always with a point then. */
+/**
+ * Formats a double as MySQL does. If the decimal point is within 15 digits or there is a fraction, it has no exponent
+ * and always has a point.
+ */
 function doubleText(number: number): string {
   const [, digits = '', fraction = '', exponent = '0'] = /^-?(\d)\.?(\d*)e(.+)$/.exec(number.toExponential()) ?? [];
   const sign = number < 0 || Object.is(number, -0) ? '-' : '';
@@ -138,7 +144,7 @@ function doubleText(number: number): string {
   return `${sign}${all.slice(0, point).padEnd(point, '0')}.${all.slice(point) || '0'}`;
 }
 
-/** Seven bits a byte, the lowest first. */
+/** Seven bits per byte, least significant first. */
 function variableLength(bytes: Bytes): number {
   let length = 0;
   for (let shift = 0; shift < 35; shift += 7) {
@@ -149,7 +155,9 @@ function variableLength(bytes: Bytes): number {
   throw new BinlogError('A JSON value has an unterminated length field');
 }
 
-/** An object or array: sizes, places of the keys, places of the values, and both. Places count from its beginning. */
+/**
+ * An object or array consists of sizes, key offsets, value offsets, keys and values. Offsets are relative to its start.
+ */
 function container(value: Buffer, isLarge: boolean, isObject: boolean, depth: number): Json {
   const size = isLarge ? 4 : 2;
   const bytes = new Bytes(value);

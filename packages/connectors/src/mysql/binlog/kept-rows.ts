@@ -11,11 +11,11 @@ import type { Transaction } from './transactions.js';
 export interface KeptEvent {
   readonly event: Extract<BinlogEvent, { readonly kind: 'table' | 'rows' }>;
   readonly transaction: Transaction;
-  /** Of the transaction's events with rows, this is the one with this number. */
+  /** This event's number among the transaction's row events. */
   readonly number: number;
 }
 
-/** Of a transaction that is larger, rows are handed on before its end. */
+/** Rows of a larger transaction are emitted before it ends. */
 const MOST_BYTES = 64_000_000;
 
 export class KeptRows {
@@ -29,7 +29,7 @@ export class KeptRows {
     private readonly mostBytes = MOST_BYTES,
   ) {}
 
-  /** Returns the events that are certain now. `transaction`: the one that the event belongs to. */
+  /** Returns the events that are ready to be emitted. `transaction` is the one that the event belongs to. */
   next(event: BinlogEvent, transaction: Transaction | undefined): readonly KeptEvent[] {
     switch (event.kind) {
       case 'table':

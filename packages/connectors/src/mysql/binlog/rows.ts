@@ -19,7 +19,7 @@ export interface RowChange {
 
 export type RowsKind = 'insert' | 'update' | 'delete';
 
-/** `body`: the event behind its table's number and flags. `isPartial`: the rows behind an update say what changed in JSON values. */
+/** `body` is the event after its table id and flags. With `isPartial`, an update's after image contains JSON diffs. */
 export function* readRows(kind: RowsKind, body: Buffer, table: TableMap, isPartial = false): Generator<RowChange> {
   const bytes = new Bytes(body);
   const count = bytes.length();
@@ -30,7 +30,7 @@ export function* readRows(kind: RowsKind, body: Buffer, table: TableMap, isParti
   }
   const first = bytes.bits(count);
   const second = kind === 'update' ? bytes.bits(count) : first;
-  // Rows of no bytes would never end.
+  // Zero-length rows would cause an infinite loop.
   if (!first.includes(true)) throw new BinlogError(`A row event for ${table.schema}.${table.name} has no columns`);
   while (bytes.left > 0) {
     const json = new Map<LoggedColumn, Buffer>();
@@ -50,7 +50,7 @@ export function* readRows(kind: RowsKind, body: Buffer, table: TableMap, isParti
   }
 }
 
-/** Of which JSON columns there are changes and not values. */
+/** Returns the JSON columns that contain diffs instead of values. */
 function changedColumns(bytes: Bytes, columns: readonly LoggedColumn[]): ReadonlySet<LoggedColumn> {
   if ((bytes.length() & 1) === 0) return new Set();
   const all = columns.filter(({ type }) => type === TYPE.json);
@@ -115,7 +115,7 @@ function readValue(bytes: Bytes, { type, size, scale, isUnsigned, values }: Logg
       return `${dateText(Math.floor(date / 1e4), Math.floor(date / 100) % 100, date % 100)} ${decimalClock(clock)}`;
     }
     case TYPE.datetime2:
-      // The highest bit says that it is not negative, which no date is.
+      // The highest bit is the sign, which is always positive for dates.
       return datetimeText(bytes.uintBE(5) % 2 ** 39) + fraction();
     case TYPE.time: {
       const value = bytes.int(3);
@@ -127,7 +127,7 @@ function readValue(bytes: Bytes, { type, size, scale, isUnsigned, values }: Logg
       return bitText(bytes.take((size + 7) >> 3), size);
     case TYPE.enum: {
       const number = bytes.uint(size);
-      // 0 stands for a value that the column did not take.
+      // 0 represents an invalid value.
       return number === 0 ? Buffer.alloc(0) : (values[number - 1] ?? missing('ENUM'));
     }
     case TYPE.set: {
@@ -168,7 +168,7 @@ function timestampText(seconds: number): string {
   return `${new Date(days * 86_400_000).toISOString().slice(0, 10)} ${clockText(seconds % 86_400)}`;
 }
 
-/** Negative times count down from the middle of the range, the fraction with them. */
+/** Negative times, including their fractions, count down from the middle of the range. */
 function timeText(bytes: Bytes, digits: number): string {
   const length = (digits + 1) >> 1;
   const middle = 2 ** 23 * 2 ** (8 * length);
@@ -177,7 +177,7 @@ function timeText(bytes: Bytes, digits: number): string {
   return `${value < 0 ? '-' : ''}${packedClock(clock)}${fractionText(stored, digits)}`;
 }
 
-/** A text of 0 and 1, as PostgreSQL gives bits. */
+/** Formats bits as a string of 0 and 1, as PostgreSQL does. */
 export function bitText(bytes: Buffer, size: number): string {
   const text = [...bytes].map((byte) => byte.toString(2).padStart(8, '0')).join('');
   return text.slice(text.length - size);

@@ -9,7 +9,7 @@ import type { LoggedEvent } from './events.js';
 import { MysqlGtids } from './gtids.js';
 import type { LogPosition } from './transactions.js';
 
-/** What mysql2 has below its queries and does not declare. */
+/** Undeclared internals of mysql2. */
 interface Packet {
   readonly buffer: Buffer;
   readonly start: number;
@@ -27,10 +27,10 @@ interface Wire {
 
 const COMMAND = { dump: 18, dumpGtids: 30 } as const;
 const HEARTBEAT_S = 10;
-/** Reading from the socket pauses while this many bytes wait. */
+/** Reading from the socket pauses while this many bytes are buffered. */
 const MOST_WAITING = 16_000_000;
 
-/** A command that is answered for ever. */
+/** A command whose response is an endless stream. */
 class Dump extends EventEmitter {
   #isSent = false;
 
@@ -41,7 +41,7 @@ class Dump extends EventEmitter {
     super();
   }
 
-  /** mysql2 calls it once without a packet, then with each one. True: the command is over. */
+  /** mysql2 calls this once without a packet, and then for each packet. Returns true when the command has finished. */
   execute(packet: Packet | undefined, wire: Wire): boolean {
     if (!this.#isSent) {
       this.#isSent = true;
@@ -59,7 +59,7 @@ class Dump extends EventEmitter {
       );
       return true;
     }
-    // The first byte behind the packet's header says that there is no error.
+    // Skip the packet header and the OK byte.
     this.listener.onEvent(packet.buffer.subarray(packet.start + 5, packet.end));
     return false;
   }
@@ -68,7 +68,7 @@ class Dump extends EventEmitter {
 export interface StreamOptions {
   readonly connection: ConnectionOptions;
   readonly isMariaDb: boolean;
-  /** Another replica with the same one takes this one's place. */
+  /** Another replica with the same server id disconnects this one. */
   readonly serverId: number;
   readonly from: LogPosition;
 }
@@ -89,7 +89,7 @@ export class BinlogStream {
     const settings = [
       '@master_binlog_checksum = @@global.binlog_checksum',
       `@master_heartbeat_period = ${HEARTBEAT_S * 1e9}`,
-      // Otherwise the server ends a connection that takes no events for a minute, as this one does while rows are read.
+      // Otherwise the server closes a connection that reads no events for a minute, as happens during a snapshot.
       'net_write_timeout = 31536000',
     ];
     if (!isMariaDb)
@@ -118,7 +118,7 @@ export class BinlogStream {
     this.connection.driver.on('end', () => this.#fail(new Error('The server closed the connection')));
   }
 
-  /** The next events: those that are there, or what comes first; none after a while. */
+  /** Returns buffered events, or waits for the next ones. Returns none after a timeout. */
   async next(most: number, signal: AbortSignal): Promise<LoggedEvent[]> {
     if (this.#waiting.length === 0 && this.#failure === undefined) await this.#bell.wait(signal);
     if (this.#waiting.length === 0 && !signal.aborted) {
@@ -180,7 +180,7 @@ export function dumpRequest({ file, position, gtids }: LogPosition, isMariaDb: b
       ...[number(set.length, 4), set],
     ]);
   }
-  // MariaDB finds the file by the GTIDs that the session was given.
+  // MariaDB locates the file from the GTIDs set in the session.
   const [name, from] = gtids === undefined ? [file, position] : ['', 4];
   return Buffer.concat([
     number(COMMAND.dump, 1),

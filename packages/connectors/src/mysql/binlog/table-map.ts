@@ -4,7 +4,7 @@
  */
 import { BinlogError, Bytes } from './bytes.js';
 
-/** MySQL's numbers for column types, as they are in the log. */
+/** MySQL's column type codes, as they appear in the log. */
 export const TYPE = {
   tiny: 1,
   short: 2,
@@ -39,14 +39,14 @@ export const TYPE = {
 
 export interface LoggedColumn {
   readonly type: number;
-  /** By type: the length in bytes, the fraction's digits, or the size of a length. */
+  /** Depending on the type: the length in bytes, the number of fractional digits, or the size of the length prefix. */
   readonly size: number;
-  /** Of a DECIMAL: digits after the point. */
+  /** For a DECIMAL, the digits after the decimal point. */
   readonly scale: number;
   readonly isUnsigned: boolean;
-  /** The number of a text's collation; 63 is binary. */
+  /** The collation id of a text column. 63 is binary. */
   readonly collation: number;
-  /** Of ENUM and SET, in the column's character set. */
+  /** The values of an ENUM or SET, in the column's character set. */
   readonly values: readonly Buffer[];
 }
 
@@ -63,7 +63,7 @@ export interface TableMap {
 
 export const BINARY_COLLATION = 63;
 
-/** How many bytes describe a column of this type beside it. */
+/** The size of the metadata for a column of this type. */
 function metadataSize(type: number): number {
   switch (type) {
     case TYPE.float:
@@ -119,7 +119,8 @@ function shapeOf(type: number, metadata: Buffer): Shape {
     case TYPE.set:
       return { type, size: second, scale: 0 };
     case TYPE.string:
-      // ENUM and SET hide behind it. Of a long CHAR, two bits of the length are in the type.
+      // ENUM and SET are also logged under this type. For a long CHAR, two bits of the length are stored in the type
+      // byte.
       if (first === TYPE.enum || first === TYPE.set) return { type: first, size: second, scale: 0 };
       return { type, size: second | (((first & 0x30) ^ 0x30) << 4), scale: 0 };
     default:
@@ -134,7 +135,7 @@ const TEXTS: ReadonlySet<number> = new Set([
   ...[TYPE.string, TYPE.varString, TYPE.varchar, TYPE.blob, TYPE.blobCompressed, TYPE.varcharCompressed],
 ]);
 
-/** What follows the columns: parts with a number, a length and a content. */
+/** The optional metadata after the columns, as type-length-value fields. */
 const PART = {
   signs: 1,
   defaultCharset: 2,
@@ -159,7 +160,7 @@ function readHead(bytes: Bytes): Pick<TableMap, 'id' | 'schema' | 'name'> {
   return { id, schema: name(), name: name() };
 }
 
-/** Of a table whose columns may be unknown here. */
+/** Reads only the name, so that it also works for tables with unsupported column types. */
 export const readTableName = (body: Buffer): Pick<TableMap, 'schema' | 'name'> => readHead(new Bytes(body));
 
 export function readTableMap(body: Buffer, isMariaDb: boolean): TableMap {
@@ -174,7 +175,7 @@ export function readTableMap(body: Buffer, isMariaDb: boolean): TableMap {
     const part = bytes.uint(1);
     parts.set(part, new Bytes(bytes.take(bytes.length())));
   }
-  // MariaDB counts shapes among the columns with a character set.
+  // MariaDB counts spatial columns among those with a character set.
   const isNumber = ({ type }: Shape): boolean => NUMBERS.has(type);
   const isText = ({ type }: Shape): boolean => TEXTS.has(type) || (type === TYPE.geometry && isMariaDb);
   const isChoice = ({ type }: Shape): boolean => type === TYPE.enum || type === TYPE.set;

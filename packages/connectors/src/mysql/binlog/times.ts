@@ -38,7 +38,7 @@ export const two = (number: number): string => String(number).padStart(2, '0');
 export const dateText = (year: number, month: number, day: number): string =>
   `${String(year).padStart(4, '0')}-${two(month)}-${two(day)}`;
 
-/** `digits` of a fraction that is kept in (digits + 1) / 2 bytes, big-endian. */
+/** Formats `digits` fractional digits, which are stored big-endian in (digits + 1) / 2 bytes. */
 export function fractionText(stored: number, digits: number): string {
   if (digits === 0) return '';
   const kept = 2 * ((digits + 1) >> 1);
@@ -49,18 +49,18 @@ export function clockText(seconds: number): string {
   return `${two(Math.floor(seconds / 3600))}:${two(Math.floor(seconds / 60) % 60)}:${two(seconds % 60)}`;
 }
 
-/** The 17 bits of year and month, five of the day, and 17 of the time. */
+/** The packed value has 17 bits for year and month, 5 for the day and 17 for the time. */
 export function datetimeText(packed: number): string {
   const [date, clock] = [Math.floor(packed / 2 ** 17), packed % 2 ** 17];
   const yearMonth = date >> 5;
   return `${dateText(Math.floor(yearMonth / 13), yearMonth % 13, date & 31)} ${packedClock(clock)}`;
 }
 
-/** Hours in the bits above, six of minutes, six of seconds. */
+/** The packed value has the hours in its upper bits, then 6 bits each for minutes and seconds. */
 export const packedClock = (packed: number): string =>
   `${two(packed >> 12)}:${two((packed >> 6) & 63)}:${two(packed & 63)}`;
 
-/** Of a JSON value: the packed form in the upper bits, microseconds in the lower 24. */
+/** Formats a temporal JSON value, which has the packed form in its upper bits and microseconds in the lower 24. */
 export function packedTime(type: number, value: bigint): string {
   const size = value < 0n ? -value : value;
   const [packed, micros] = [Number(size >> 24n), Number(size & 0xffffffn)];

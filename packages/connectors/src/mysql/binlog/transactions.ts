@@ -7,12 +7,15 @@ import type { LoggedEvent } from './events.js';
 import { parseGtids } from './gtids.js';
 import type { Gtids } from './gtids.js';
 
-/** From here the log goes on. `gtids`: all transactions before, where the server has GTIDs; they hold on any server. */
+/**
+ * A position from which to resume. If the server uses GTIDs, `gtids` covers all earlier transactions and is valid on
+ * any server.
+ */
 export interface LogPosition {
   readonly file: string;
   readonly position: number;
   readonly gtids?: string;
-  /** Where XA transactions begin that are prepared and neither committed nor rolled back, by their ids. */
+  /** The start positions of prepared XA transactions that are not yet committed or rolled back, by id. */
   readonly prepared?: Readonly<Record<string, LogPosition>>;
 }
 
@@ -20,7 +23,7 @@ export interface Transaction {
   readonly start: LogPosition;
   readonly gtid: string | undefined;
   readonly timeMs: number;
-  /** How many events with rows it has had. */
+  /** The number of row events so far. */
   events: number;
 }
 
@@ -29,7 +32,7 @@ export class Transactions {
   readonly #gtids: Gtids | undefined;
   #isOpen = false;
   #current: Transaction | undefined;
-  /** Of an XA transaction. */
+  /** The id of the current XA transaction. */
   #id = '';
 
   constructor(
@@ -40,12 +43,12 @@ export class Transactions {
     this.#gtids = from.gtids === undefined ? undefined : parseGtids(from.gtids, isMariaDb);
   }
 
-  /** The one that the last event belongs to. */
+  /** The transaction that the last event belongs to. */
   get current(): Transaction | undefined {
     return this.#current;
   }
 
-  /** Behind the last whole transaction. */
+  /** The position after the last complete transaction. */
   get position(): LogPosition {
     return this.#position;
   }
@@ -100,7 +103,7 @@ export class Transactions {
     this.#isOpen = false;
   }
 
-  /** Whether all that the transaction did came before the position. */
+  /** Whether the whole transaction precedes the position. */
   isBefore({ gtid, start }: Transaction, position: LogPosition): boolean {
     if (gtid !== undefined && position.gtids !== undefined) return parseGtids(position.gtids, this.isMariaDb).has(gtid);
     const [a, b] = [fileNumber(start.file), fileNumber(position.file)];
@@ -111,8 +114,8 @@ export class Transactions {
 const XA_END = /^XA END (.+)$/s;
 
 /**
- * What a statement does to the transaction around it. MySQL logs CREATE TABLE ... SELECT as one transaction: the text says
- * START TRANSACTION at its end, and the rows follow.
+ * Returns the transaction boundary that a statement marks, if any. MySQL logs CREATE TABLE ... SELECT as one
+ * transaction: the statement ends with START TRANSACTION, and the rows follow.
  */
 export function boundaryOf(text: string): 'begin' | 'commit' | 'rollback' | undefined {
   if (/^(BEGIN|XA START)\b/.test(text) || /^CREATE\b.*\bSTART TRANSACTION\s*$/s.test(text)) return 'begin';
@@ -120,11 +123,11 @@ export function boundaryOf(text: string): 'begin' | 'commit' | 'rollback' | unde
   return /^ROLLBACK\b(?! TO\b)/i.test(text) ? 'rollback' : undefined;
 }
 
-/** What becomes of a prepared XA transaction. */
+/** Parses the outcome of a prepared XA transaction. */
 export function decisionOf(text: string): { readonly id: string; readonly isCommitted: boolean } | undefined {
   const [, verb, id] = /^XA (COMMIT|ROLLBACK) (.+)$/s.exec(text) ?? [];
   return id === undefined ? undefined : { id, isCommitted: verb === 'COMMIT' };
 }
 
-/** Of mysql-bin.000012. */
+/** Extracts the number from a name such as mysql-bin.000012. */
 const fileNumber = (file: string): number => Number(/\d+$/.exec(file)?.[0] ?? 0);
