@@ -46,7 +46,7 @@ export function compatibilityProblems(
         ...(direction === 'BACKWARD' ? [] : language.problems(other, schema, { reader: older, writer: newer })),
       ];
     } catch (error) {
-      // What another registry has taken may break rules here.
+      // A schema that another registry accepted may be invalid here.
       return [
         `cannot compare the schema with version ${version}: ${error instanceof Error ? error.message : String(error)}`,
       ];

@@ -22,7 +22,7 @@ export function avroProblems(reader: AvroType, writer: AvroType, names: SideName
 const MAX_PROBLEMS = 50;
 
 class Comparison {
-  /** Pairs of records that are compared, or were: records may contain themselves. */
+  /** Record pairs that are being or have been compared, because records may be recursive. */
   readonly #seen = new Map<AvroRecord, Map<AvroRecord, readonly string[]>>();
 
   constructor(private readonly names: SideNames) {}
@@ -59,7 +59,7 @@ class Comparison {
     return reader.kind === writer.kind || PROMOTIONS[writer.kind]?.includes(reader.kind) === true ? [] : differ();
   }
 
-  /** One branch that reads it is enough. Where none does, the one of the same name tells why. */
+  /** One compatible branch is enough. If there is none, the branch with the same name explains why. */
   #intoUnion(branches: readonly AvroType[], writer: AvroType, path: string): readonly string[] {
     const found = branches.map((branch) => this.compare(branch, writer, path));
     if (found.some((problems) => problems.length === 0)) return [];
@@ -87,7 +87,7 @@ class Comparison {
       if (field.hasDefault) return [];
       return [`field ${at} of ${this.names.reader} has no default value and is missing in ${this.names.writer}`];
     });
-    // Those of records within come again wherever they are used.
+    // Limit the list, because a nested record's problems are repeated wherever it is used.
     const told = problems.slice(0, MAX_PROBLEMS);
     compared.set(writer, told);
     return told;
@@ -112,7 +112,7 @@ function keepsValues(reader: LogicalType, writer: LogicalType): boolean {
 const logicalName = (type: LogicalType): string =>
   type.name === 'decimal' ? `decimal(${type.precision}, ${type.scale})` : type.name;
 
-/** Namespaces do not count. */
+/** Namespaces are ignored. */
 function isSameName(
   reader: { readonly name: string; readonly aliases: readonly string[] },
   writer: { readonly name: string },

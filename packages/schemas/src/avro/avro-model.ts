@@ -10,7 +10,7 @@ export const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 
 export type Primitive = (typeof PRIMITIVES)[number];
 
 interface Named {
-  /** With its namespace. */
+  /** The full name, including the namespace. */
   readonly name: string;
   readonly aliases: readonly string[];
 }
@@ -39,7 +39,7 @@ export type LogicalType =
   | { readonly name: 'decimal'; readonly precision: number; readonly scale: number }
   | { readonly name: keyof typeof TIME_TYPES };
 
-/** The underlying type and the meaning of each. Local and UTC timestamps of one unit read each other. */
+/** The underlying type and meaning of each time type. Local and UTC timestamps with the same unit are compatible. */
 export const TIME_TYPES = {
   date: ['int', 'days'],
   'time-millis': ['int', 'time of day in ms'],
@@ -106,7 +106,7 @@ function withoutComments(text: string): string {
   return [...parts, text.slice(copied)].join(' ');
 }
 
-/** A schema that is a name may stand without quotes. */
+/** A schema that is only a type name may be given without quotes. */
 function jsonOf(text: string): unknown {
   if (/^\s*[A-Za-z_][\w.]*\s*$/.test(text)) return text.trim();
   try {
@@ -123,7 +123,7 @@ interface Read {
 }
 
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
-/** Attributes with a meaning, which are written in another way or not at all. */
+/** Attributes that Avro interprets, which are written separately or omitted. */
 const OWN_OF_FIELD = new Set(['name', 'type', 'aliases', 'order', 'default', 'doc']);
 const NAMED_KINDS = new Set(['record', 'error', 'enum', 'fixed']);
 
@@ -279,7 +279,10 @@ const UNITS: Readonly<Record<string, number>> = {
   'local-timestamp-micros': 0.001,
 };
 
-/** What of a logical type changes how values are read. Others, and impossible ones, mean nothing, as Avro has it. */
+/**
+ * Returns the logical type parameters that affect decoding. As Avro specifies, unknown and invalid logical types are
+ * ignored.
+ */
 function logical({ type, logicalType, scale = 0 }: JsonObject): { readonly unitMs?: number; readonly scale?: number } {
   if (type === 'bytes' && logicalType === 'decimal' && typeof scale === 'number' && scale >= 0) return { scale };
   const unitMs = UNITS[String(logicalType)];
@@ -297,7 +300,7 @@ function logicalTypeOf({ type, logicalType: name, precision, scale = 0 }: JsonOb
   return TIME_TYPES[time][0] === type ? { logicalType: { name: time } } : {};
 }
 
-/** As JSON; bytes are texts. Of a union, a value of any branch. */
+/** Checks a JSON default value. Bytes are strings, and a union accepts a value of any branch. */
 function isDefault(type: AvroType, value: unknown): boolean {
   switch (type.kind) {
     case 'null':
@@ -359,7 +362,7 @@ function namesOf(value: unknown, what: string, isNeeded = false): readonly strin
   throw new Error(`${what} must be an array of strings`);
 }
 
-/** Members in the order of their names, on all levels that are not sorted yet. */
+/** Sorts an object's members by name. */
 function sorted(value: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(value).toSorted(([one], [other]) => (one < other ? -1 : 1)));
 }

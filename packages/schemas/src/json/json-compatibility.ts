@@ -12,7 +12,7 @@ import type { Document, JsonObject, JsonSchema, Located, Node } from './json-doc
 const TYPES = ['null', 'boolean', 'string', 'number', 'integer', 'object', 'array'] as const;
 type Type = (typeof TYPES)[number];
 
-/** Keywords that say of which type a value is, where `type` does not. */
+/** Keywords that imply a value's type when `type` is absent. */
 const KEYWORDS: Readonly<Record<string, readonly Type[]>> = {
   ...Object.fromEntries(['minLength', 'maxLength', 'pattern'].map((key) => [key, ['string']])),
   ...Object.fromEntries(
@@ -32,7 +32,7 @@ const KEYWORDS: Readonly<Record<string, readonly Type[]>> = {
   ),
 };
 
-/** Limits, and whether more of them allows more. */
+/** Limit keywords, and whether a higher value is more permissive. */
 const LIMITS: readonly (readonly [keyword: string, type: Type, isUpper: boolean])[] = [
   ['maxLength', 'string', true],
   ['minLength', 'string', false],
@@ -49,12 +49,12 @@ const LIMITS: readonly (readonly [keyword: string, type: Type, isUpper: boolean]
 ];
 
 /**
- * Schemas whose comparison takes more steps are refused, as a node must not stand still for them: alternatives within
- * alternatives multiply, and so do patterns and properties.
+ * Comparisons that take more steps are rejected, so that they cannot stall a node. The cost multiplies with nested
+ * alternatives, and with patterns and properties.
  */
 const MAX_STEPS = 200_000;
 
-/** Of one node: those of nodes within come again wherever they are referred to. */
+/** Per schema node. The problems of nested nodes are repeated wherever they are referenced. */
 const MAX_PROBLEMS = 20;
 
 class Budget {
@@ -72,7 +72,7 @@ export function jsonProblems(reader: JsonSchema, writer: JsonSchema, names: Side
 }
 
 class Comparison {
-  /** Pairs under way are taken for compatible: schemas may contain themselves. */
+  /** Pairs still being compared are assumed to be compatible, because schemas may be recursive. */
   readonly #seen = new Map<Node, Map<Node, readonly string[]>>();
 
   constructor(
@@ -82,7 +82,7 @@ class Comparison {
     private readonly budget = new Budget(),
   ) {}
 
-  /** What the writer allows and the reader does not. */
+  /** Lists the cases that the writer allows and the reader does not. */
   compare(givenReader: Located, givenWriter: Located, path: string): readonly string[] {
     this.budget.spend(1);
     const reader = followed(givenReader, this.reader);
@@ -94,13 +94,13 @@ class Comparison {
     if (known !== undefined) return known;
     if (isKept) this.#seen.set(reader.node, compared.set(writer.node, []));
     const found = this.#decide(reader, writer, path);
-    // Conditions that contradict each other are not understood, but what is the same is compatible.
+    // Contradictory conditions are not analyzed, but identical schemas are always compatible.
     const problems = found.length > 0 && this.#isSame(reader.node, writer.node) ? [] : found.slice(0, MAX_PROBLEMS);
     if (isKept) compared.set(writer.node, problems);
     return problems;
   }
 
-  /** References may lead elsewhere. */
+  /** Identical text is not enough if it contains references, which may resolve differently. */
   #isSame(reader: Node, writer: Node): boolean {
     const text = JSON.stringify(reader);
     this.budget.spend(text.length / 100);
@@ -109,7 +109,7 @@ class Comparison {
 
   #decide(reader: Located, writer: Located, path: string): readonly string[] {
     const [readerParts, writerParts] = [partsOf(reader), partsOf(writer)];
-    // Each of the writer's alternatives must be read.
+    // The reader must accept each of the writer's alternatives.
     const alternatives = alternativesOf(writer);
     if (alternatives !== undefined) return alternatives.flatMap((one) => this.compare(reader, one, path));
     // Each of the reader's conditions must hold.
@@ -131,7 +131,7 @@ class Comparison {
     return this.#plain(reader, writer, path);
   }
 
-  /** Neither has alternatives or conditions within. */
+  /** Compares two nodes that have no alternatives or nested conditions. */
   #plain(reader: Located, writer: Located, path: string): readonly string[] {
     const [own, other] = [reader.node, writer.node];
     if (own === false) return [`${place(path)} is not allowed in ${this.names.reader}`];
@@ -232,7 +232,9 @@ class Comparison {
     return [...problems, ...this.#dependencies(own, before, path), ...this.#same('propertyNames', own, before, path)];
   }
 
-  /** Properties that neither names. What has no pattern in common may meet any other. */
+  /**
+   * Compares properties that neither schema declares. A pattern that the schemas do not share may overlap any other.
+   */
   #unnamed(reader: Located, writer: Located, path: string): readonly string[] {
     const [patterns, before] = [patternsOf(reader), patternsOf(writer)];
     const unknown = [...before].flatMap(([pattern, node]) => (patterns.has(pattern) ? [] : [node]));
@@ -263,7 +265,7 @@ class Comparison {
     );
   }
 
-  /** Of keywords that are not looked into. */
+  /** Requires equality for keywords that are not analyzed. */
   #same(keyword: string, own: JsonObject, before: JsonObject, path: string): readonly string[] {
     if (own[keyword] === undefined || JSON.stringify(own[keyword]) === JSON.stringify(before[keyword])) return [];
     return [`${place(path)} has a different ${keyword} in ${this.names.reader} than in ${this.names.writer}`];
@@ -287,9 +289,9 @@ class Comparison {
   }
 }
 
-// --- what a schema says ---
+// --- schema inspection ---
 
-/** Nodes that are made of others are made once, so that schemas that contain themselves come to an end. */
+/** Memoizes derived nodes, so that comparing recursive schemas terminates. */
 function once<K extends object, V>(make: (key: K, document: Document) => V): (key: K, document: Document) => V {
   const made = new WeakMap<K, V>();
   return (key, document) => {
@@ -312,7 +314,7 @@ function withoutReference({ $ref: _, ...beside }: JsonObject): JsonObject {
   return beside;
 }
 
-/** Where `$ref` leads. Keywords beside it are another condition, from draft 2019-09 on. */
+/** Resolves `$ref`. From draft 2019-09, sibling keywords are an additional condition. */
 function followed(given: Located, { resolve }: JsonSchema): Located {
   let { node, document } = given;
   for (let steps = 0; steps < 100 && isObject(node) && typeof node['$ref'] === 'string'; steps++) {
@@ -326,7 +328,7 @@ function followed(given: Located, { resolve }: JsonSchema): Located {
   return { node, document };
 }
 
-/** Of a node with anyOf or oneOf; what stands beside them holds for each. */
+/** Returns the alternatives of anyOf or oneOf. Sibling keywords apply to each. */
 function alternativesOf({ node, document }: Located): readonly Located[] | undefined {
   return isObject(node) ? alternatives(node, document) : undefined;
 }
@@ -344,7 +346,7 @@ const alternatives = once((node: JsonObject, document): readonly Located[] | und
 const isCondition = (key: string): boolean =>
   KEYWORDS[key] !== undefined || ['type', 'enum', 'const', 'not', 'allOf', 'anyOf', 'oneOf', '$ref'].includes(key);
 
-/** Of a node with allOf: the conditions that must all hold. */
+/** Returns the conditions of allOf, which must all hold. */
 function partsOf({ node, document }: Located): readonly Located[] | undefined {
   return isObject(node) && Array.isArray(node['allOf']) ? parts(node, document) : undefined;
 }
@@ -355,7 +357,7 @@ const parts = once((node: JsonObject, document): readonly Located[] => {
   return [...own, ...(allOf as Node[])].map((part) => ({ node: part, document }));
 });
 
-/** One node for conditions that say different things; undefined where two say something by the same keyword. */
+/** Merges conditions into one node. Returns undefined if two of them use the same keyword. */
 const mergedOf = once((conditions: readonly Located[], _document): Located | undefined => {
   const [first] = conditions;
   const merged: Record<string, unknown> = {};
@@ -397,7 +399,7 @@ function typeOfValue(json: string): Type {
   return typeof value === 'number' && Number.isInteger(value) ? 'integer' : (typeof value as Type);
 }
 
-/** Of enum and const, each as JSON. */
+/** Returns the values of enum or const, each serialized as JSON. */
 function valuesOf(node: Node): Set<string> | undefined {
   if (!isObject(node)) return undefined;
   const { enum: listed, const: only } = node;
@@ -406,8 +408,8 @@ function valuesOf(node: Node): Set<string> | undefined {
 }
 
 /**
- * What a property may be, also one that is not named: what its name and all patterns say. Where it is not known whether a
- * pattern matches, the writer promises nothing by it, and the reader insists on it.
+ * Returns the constraints on a declared or undeclared property, from its name and all patterns. If it is unknown
+ * whether a pattern matches, the pattern is ignored for the writer and applied for the reader.
  */
 function propertyOf(at: Located, name: string, isWriter: boolean): Located {
   const { node, document } = at;
@@ -428,7 +430,10 @@ function patternsOf({ node, document }: Located): ReadonlyMap<string, Located> {
   return new Map(patterns.map(([pattern, one]) => [pattern, { node: one as Node, document }]));
 }
 
-/** Of plain beginnings, ends and texts; undefined for other patterns, which could take very long to match. */
+/**
+ * Evaluates literal patterns, with optional anchors. Returns undefined for other patterns, which could be very slow to
+ * match.
+ */
 function isMatch(pattern: string, name: string): boolean | undefined {
   const plain = /^(\^?)([\w \-/:]*)(\$?)$/.exec(pattern);
   if (plain === null) return undefined;
@@ -442,7 +447,7 @@ function othersOf({ node, document }: Located): Located {
   return { node: (others as Node | undefined) ?? true, document };
 }
 
-/** The first items by their places, and all others. */
+/** Returns the schemas of the positional items, and that of all remaining items. */
 function itemsOf({ node, document }: Located): { readonly first: readonly Located[]; readonly others: Located } {
   const at = (item: unknown): Located => ({ node: (item as Node | undefined) ?? true, document });
   if (!isObject(node)) return { first: [], others: at(true) };

@@ -11,7 +11,7 @@ export function jsonCodec({ text, references }: SchemaSource): ValueCodec {
   const base = isObject(root) ? String(root['$id'] ?? '') : '';
   for (const { name, text: other } of references) {
     const schema = withKnownDraft(parseJson(other) as Node);
-    // It is found by the name that the schema calls it by, whatever it calls itself.
+    // Register it under the name by which it is referenced, regardless of its own $id.
     const $id = URL.canParse(name, base) ? new URL(name, base).href : name;
     if (isObject(schema)) validator.addSchema({ ...schema, $id }, $id);
   }
@@ -19,7 +19,7 @@ export function jsonCodec({ text, references }: SchemaSource): ValueCodec {
   return {
     encode: (value) => {
       const encoded = stringifyJson(value);
-      // What is checked is what readers get: dates as texts, for example.
+      // Validate the serialized form that readers receive, in which dates are strings, for example.
       if (validate(JSON.parse(encoded)) !== true) {
         const why = validator.errorsText(validate.errors?.slice(0, 3), { dataVar: 'the record' });
         throw new Error(why.replaceAll('the record/', 'field /'));

@@ -6,7 +6,7 @@ import { FileDescriptorProto } from 'protobufjs/ext/descriptor';
 import { isMessage } from './proto-file.js';
 import type { Options, ProtoEnum, ProtoField, ProtoFile, ProtoMessage, Types } from './proto-file.js';
 
-/** Names of the fields are those of descriptor.proto in camel case. */
+/** Field names are those of descriptor.proto, in camel case. */
 interface Descriptor {
   readonly name?: string;
   readonly package?: string;
@@ -144,7 +144,7 @@ function enumOf({ name = '', value = [], options }: EnumDescriptor): ProtoEnum {
   return { name, values: value.map((one) => [one.name ?? '', one.number ?? 0]), options: snakeOptions(options) };
 }
 
-/** Names as texts have them. */
+/** Converts option names to the snake case used in .proto files. */
 function snakeOptions(options: Options = {}): Options {
   const plain = Object.entries(options).filter(([, value]) => typeof value !== 'object' && value !== null);
   return Object.fromEntries(
@@ -152,7 +152,7 @@ function snakeOptions(options: Options = {}): Options {
   );
 }
 
-// --- and back ---
+// --- writing descriptors ---
 
 export function writeDescriptor({ file, types }: { readonly file: ProtoFile; readonly types: Types }): Uint8Array {
   const isEdition = !file.syntax.startsWith('proto');
@@ -182,7 +182,7 @@ export function writeDescriptor({ file, types }: { readonly file: ProtoFile; rea
 function messageDescriptor(message: ProtoMessage, types: Types, isProto3: boolean): MessageDescriptor {
   const { name, fields, messages, enums, reserved, extensionRanges, options } = message;
   const oneofs = [...new Set(fields.flatMap(({ oneof }) => (oneof === undefined ? [] : [oneof])))];
-  // Proto3's `optional` makes a oneof for the field alone, behind all others.
+  // In proto3, `optional` creates a synthetic oneof for the field, after all other oneofs.
   const alone = isProto3
     ? fields.filter(({ label }) => label === 'optional').map(({ name: field }) => `_${field}`)
     : [];
@@ -223,7 +223,7 @@ function messageDescriptor(message: ProtoMessage, types: Types, isProto3: boolea
   };
 }
 
-/** As compilers call the message of a map's entries. */
+/** The name that compilers give to a map's entry message. */
 const entryName = (field: string): string =>
   `${field.replace(/(^|_)([a-z0-9]?)/g, (_, _line, letter: string) => letter.toUpperCase())}Entry`;
 
@@ -245,7 +245,7 @@ function fieldDescriptor(field: ProtoField, types: Types, oneofs: readonly strin
 function typeFields(type: string, types: Types): Pick<FieldDescriptor, 'type' | 'typeName'> {
   const known = types.get(type);
   if (known !== undefined) return { type: isMessage(known) ? 'TYPE_MESSAGE' : 'TYPE_ENUM', typeName: type };
-  // A reader finds out itself of what kind a type is that is not known here.
+  // The kind of an unknown type is left for the reader to resolve.
   return /^[a-z0-9]+$/.test(type) ? { type: `TYPE_${type.toUpperCase()}` } : { typeName: type };
 }
 

@@ -6,7 +6,7 @@ import { isMessage } from './proto-file.js';
 import type { Options, ProtoEnum, ProtoField, ProtoFile, ProtoMessage, Types } from './proto-file.js';
 
 const LAST_NUMBER = 536_870_911;
-/** Of the library itself. */
+/** Field numbers reserved for the Protobuf implementation. */
 const [FIRST_OWN, LAST_OWN] = [19_000, 19_999];
 const KEY_TYPES = /^(?:u?int|s(?:int|fixed)|fixed)(?:32|64)$|^bool$|^string$/;
 
@@ -15,7 +15,7 @@ export function checkProto(file: ProtoFile, types: Types): void {
   new Rules(file, types).check();
 }
 
-/** Of descriptor.proto. Others are extensions, whose names stand in brackets. */
+/** The options defined in descriptor.proto. Others are extensions, whose names are in parentheses. */
 const OPTIONS = {
   file: [
     ...['java_package', 'java_outer_classname', 'java_multiple_files', 'java_generate_equals_and_hash'],
@@ -42,7 +42,7 @@ function checkOptions(options: Options, kind: keyof typeof OPTIONS, place: strin
 }
 
 class Rules {
-  /** What each name in full is, as two things of one scope must not share one. */
+  /** The kind of each fully qualified name. Names must be unique within a scope. */
   readonly #defined = new Map<string, string>();
   readonly #isProto3: boolean;
 
@@ -114,7 +114,7 @@ class Rules {
       if (one === name) throw new Error(`${place}: the name is reserved`);
       if (typeof one !== 'string' && isIn(number, one)) throw new Error(`${place} uses the reserved number ${number}`);
     }
-    // The parser puts an extension where it extends, under its full name.
+    // The parser adds an extension to the message that it extends, under its full name.
     const isExtension = name.startsWith('.');
     if (extensionRanges.some((range) => isIn(number, range)) !== isExtension) {
       throw new Error(`${place}: ${number} is ${isExtension ? 'not in' : 'in'} an extension range of ${message}`);
@@ -172,7 +172,7 @@ class Rules {
       throw new Error(`the first value of enum ${full} must be zero in ${this.file.syntax}`);
     const numbers = new Map<number, string>();
     for (const [value, number] of values) {
-      // Values are in the scope of their enum, not within it, as in C++.
+      // As in C++, enum values are siblings of their enum, not children of it.
       this.#define(value, scope, 'value');
       const other = numbers.get(number);
       if (other !== undefined && options['allow_alias'] !== true) {
@@ -212,7 +212,7 @@ class Rules {
     if (twice !== undefined) throw new Error(`message ${message}: the name ${JSON.stringify(twice)} is reserved twice`);
   }
 
-  /** In JSON `foo_bar` and `fooBar` would be one. */
+  /** Rejects names that collide in JSON, such as `foo_bar` and `fooBar`. */
   #jsonNames(message: string, fields: readonly ProtoField[]): void {
     const known = new Map<string, string>();
     for (const { name, options } of fields) {

@@ -79,7 +79,7 @@ function optionLines(options: Options, indent: string): readonly string[] {
     .map(([key, value]) => `${indent}option ${key} = ${valueText(value, key)};`);
 }
 
-/** Names of enums' values stand without quotes. */
+/** Options whose values are enum names, which are printed without quotes. */
 const ENUM_VALUES = /^(optimize_for|ctype|jstype|retention|idempotency_level)$|^features\./;
 
 function valueText(value: unknown, key: string): string {

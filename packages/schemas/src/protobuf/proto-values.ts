@@ -143,7 +143,7 @@ function toTimestamp(value: unknown, path: string): object {
   return { seconds: String(seconds), nanos: (ms - seconds * 1_000) * 1e6 };
 }
 
-/** Fields that can tell whether they were set are left out if they were not; others have their default value. */
+/** Unset fields are omitted if they track presence. Other fields get their default value. */
 function fromMessage(type: Type, message: Fields): unknown {
   if (type.fullName === '.google.protobuf.Timestamp') {
     return new Date(Number(String(message['seconds'])) * 1_000 + Math.floor(Number(message['nanos']) / 1e6));
