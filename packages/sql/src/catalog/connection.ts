@@ -3,12 +3,12 @@ import type { Catalog } from './catalog.js';
 
 export interface ConnectionSettings {
   readonly all: readonly (readonly [string, string])[];
-  /** Throws for a setting that is not there. */
+  /** Throws if the setting does not exist. */
   get(name: string): string;
   set(name: string, value: string): unknown;
 }
 
-/** As a client has opened it. */
+/** A connection's properties, as opened by the client. */
 export interface ConnectionInfo {
   readonly user: string;
   readonly database: string;
@@ -17,7 +17,7 @@ export interface ConnectionInfo {
 }
 
 export interface Connection extends ConnectionInfo {
-  /** What the caller may see. */
+  /** The objects visible to the caller. */
   readonly catalog: Catalog;
   readonly nowMs: number;
 }

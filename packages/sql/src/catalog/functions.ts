@@ -9,7 +9,7 @@ import { typeName, typeNamed } from './type-numbers.js';
 
 interface ConnectionFunction {
   readonly type: SqlType;
-  /** Called with NULLs too; without it the result is NULL where a value is. */
+  /** Whether the function is called with NULL arguments. Otherwise any NULL argument yields NULL. */
   readonly takesNull?: boolean;
   readonly call: (given: readonly unknown[], connection: Connection) => unknown;
 }
@@ -57,7 +57,7 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
     PG_POSTMASTER_START_TIME: now,
     INET_SERVER_ADDR: nothing,
     INET_SERVER_PORT: nothing,
-    // What there is, and who may see it: the catalog lists nothing else.
+    // Visibility and privileges. The catalog lists only what the caller may see.
     PG_TABLE_IS_VISIBLE: yes,
     PG_TYPE_IS_VISIBLE: yes,
     PG_FUNCTION_IS_VISIBLE: yes,
@@ -107,7 +107,7 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
     PG_STAT_GET_NUMSCANS: int8(() => 0),
     PG_SIZE_PRETTY: text(([bytes]) => `${Number(bytes)} bytes`),
     QUOTE_IDENT: text(([value]) => quoted(value)),
-    // %s, %I for a name, and %L for a text.
+    // %s inserts a value, %I an identifier and %L a literal.
     FORMAT: text(([pattern, ...values]) => {
       let next = 0;
       const shown = String(pattern).replace(/%([sIL%])/g, (_, kind: string) => {
@@ -128,7 +128,7 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
   }),
 );
 
-/** Written without parentheses. A column of this name comes before them. */
+/** Functions written without parentheses. A column with the same name takes precedence. */
 const CONSTANTS = new Set([
   'CURRENT_CATALOG',
   'CURRENT_ROLE',
@@ -138,7 +138,7 @@ const CONSTANTS = new Set([
   'USER',
 ]);
 
-/** Undefined where the catalog has no such function. */
+/** Returns undefined if the catalog has no such function. */
 export function connectionCall(
   called: string,
   given: readonly Compiled[],
@@ -161,14 +161,14 @@ export function connectionCall(
 export const connectionConstant = (called: string, connection: Connection | undefined): Compiled | undefined =>
   CONSTANTS.has(called.toUpperCase()) ? connectionCall(called.toUpperCase(), [], connection) : undefined;
 
-/** `'clicks'::regclass` is the number of a table, and `'int8'::regtype` that of a type. */
+/** `'clicks'::regclass` is a table's OID, and `'int8'::regtype` is a type's OID. */
 export function toNumber(of: Compiled, to: SqlType, at: number, connection: Connection | undefined): Compiled {
   const numberOf = (value: unknown): unknown => {
     if (typeof value === 'number') return value;
     const wanted = String(value);
     if (variantOf(to) === 'regtype') return typeNamed(wanted)?.oid ?? (/^\d+$/.test(wanted) ? Number(wanted) : 0);
     const oid = connection?.catalog.oidOf(wanted);
-    // The catalog's own tables have no numbers here, and nothing is filed under one.
+    // System tables have no OIDs here, and no catalog rows refer to them.
     if (oid === undefined && /^"?pg_/.test(wanted.replace(/^pg_catalog\./, ''))) return 0;
     if (oid === undefined) throw new SqlError(`table ${wanted} does not exist`, at, 'relation');
     return oid;
@@ -176,7 +176,7 @@ export function toNumber(of: Compiled, to: SqlType, at: number, connection: Conn
   return strict([of], to, ([value]) => numberOf(value));
 }
 
-/** Names in place of the numbers of tables and types, for texts and for clients; undefined for all other values. */
+/** Converts table and type OIDs to names, for strings and for clients. Returns undefined for other values. */
 export function shownNumber(of: Compiled, connection: Connection | undefined): Compiled | undefined {
   const variant = variantOf(of.type);
   if (variant === 'regtype') return strict([of], VARCHAR, ([oid]) => typeName(Number(oid)));

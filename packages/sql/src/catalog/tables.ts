@@ -19,7 +19,7 @@ const [PG_CATALOG, PUBLIC, INFORMATION_SCHEMA] = [11, 2200, 13_000];
 const DATABASE = 16_000;
 const BTREE = 403;
 const OWNER = 10;
-/** Of pg_type: letters for the kind, such as N for numbers. */
+/** The type categories of pg_type, such as N for numeric types. */
 const CATEGORIES: Readonly<Record<string, string>> = {
   bool: 'B',
   int2: 'N',
@@ -234,7 +234,7 @@ const TABLES: Readonly<Record<string, Definition>> = {
         conkey: places,
       })),
   ),
-  // Words that are none in other databases.
+  // Words that are not keywords in other databases.
   'pg_catalog.pg_get_keywords': define({ word: TEXT, catcode: CHAR, catdesc: TEXT }, () =>
     ['changes', 'emit', 'hopping', 'stream', 'tumbling', 'within'].map((word) => ({
       word,
@@ -566,7 +566,7 @@ const TABLES: Readonly<Record<string, Definition>> = {
   ),
 };
 
-/** Always empty here: topics have no indexes, constraints, functions and so on that SQL knows of. */
+/** Tables that are always empty, because topics have no SQL indexes, constraints, functions and so on. */
 const EMPTY = new Set(
   (
     'pg_attrdef pg_auth_members pg_cast pg_collation pg_cursors pg_depend pg_description pg_enum ' +
@@ -584,7 +584,10 @@ const EMPTY_INFORMATION = new Set(
   ).split(' '),
 );
 
-/** Where a table of that name is, or undefined: then it is a topic. Names without a schema are looked for in pg_catalog. */
+/**
+ * Returns a system table's qualified name, or undefined if the name refers to a topic. Unqualified names are looked up
+ * in pg_catalog.
+ */
 export function placeOf(schema: string | undefined, name: string): string | undefined {
   const place = `${schema ?? 'pg_catalog'}.${name}`;
   if (Object.hasOwn(TABLES, place)) return place;
@@ -593,10 +596,10 @@ export function placeOf(schema: string | undefined, name: string): string | unde
   return undefined;
 }
 
-/** Whether a function gives one of the catalog's tables. */
+/** Whether a function returns one of the catalog's tables. */
 export const isTable = (name: string): boolean => Object.hasOwn(TABLES, `pg_catalog.${name.toLowerCase()}`);
 
-/** The table at a place that `placeOf` gives; undefined for one that is always empty, and has any column. */
+/** Returns the table for a name from `placeOf`. Undefined means that it is always empty and accepts any column name. */
 export function storedTable(place: string, catalog: Catalog): StoredTable | undefined {
   const definition = TABLES[place];
   if (definition === undefined) return undefined;
@@ -605,7 +608,7 @@ export function storedTable(place: string, catalog: Catalog): StoredTable | unde
   return { columns, rows };
 }
 
-/** Whether a place is that of a table that PostgreSQL has too. */
+/** Whether a qualified name refers to a table that also exists in PostgreSQL. */
 export const isPlace = (place: string): boolean => {
   const [schema, name = ''] = place.split('.');
   return Object.hasOwn(TABLES, place) || (schema === 'pg_catalog' ? EMPTY : EMPTY_INFORMATION).has(name);

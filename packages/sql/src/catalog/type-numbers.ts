@@ -5,9 +5,9 @@ import type { SqlType } from '../values/types.js';
 export interface PostgresTypeNumbers {
   readonly name: string;
   readonly oid: number;
-  /** Of the type's arrays; 0 where there are none. */
+  /** The OID of the corresponding array type, or 0 if there is none. */
   readonly arrayOid: number;
-  /** In bytes; -1 where values differ in it. */
+  /** In bytes, or -1 for variable-length types. */
   readonly size: number;
 }
 
@@ -38,10 +38,10 @@ export const SCALAR_TYPES: readonly PostgresTypeNumbers[] = [
 
 const arrayOf = ({ name, arrayOid }: PostgresTypeNumbers): PostgresTypeNumbers => type(`_${name}`, arrayOid, 0, -1);
 
-/** Each with the type of its arrays. */
+/** Every scalar type and its array type. */
 export const POSTGRES_TYPES: readonly PostgresTypeNumbers[] = SCALAR_TYPES.flatMap((one) => [one, arrayOf(one)]);
 
-/** Names that people read, where they differ from those of the catalog. */
+/** Display names, where they differ from the catalog names. */
 const SHOWN_NAMES: Readonly<Record<string, string>> = {
   bool: 'boolean',
   int2: 'smallint',
@@ -59,13 +59,13 @@ export const shownName = (name: string): string => SHOWN_NAMES[name] ?? name;
 export const elementOf = (oid: number): PostgresTypeNumbers | undefined =>
   SCALAR_TYPES.find(({ arrayOid }) => arrayOid === oid);
 
-/** `int8`, `bigint` or `pg_catalog.int8`. */
+/** Looks up a name such as `int8`, `bigint` or `pg_catalog.int8`. */
 export function typeNamed(text: string): PostgresTypeNumbers | undefined {
   const name = text.toLowerCase().replace(/^pg_catalog\./, '');
   return POSTGRES_TYPES.find((one) => one.name === (CATALOG_NAMES.get(name) ?? name));
 }
 
-/** As FORMAT_TYPE shows it. */
+/** Returns the name as FORMAT_TYPE displays it. */
 export function typeName(oid: number): string {
   const found = POSTGRES_TYPES.find((one) => one.oid === oid);
   if (found === undefined) return oid === 0 ? '-' : '???';
@@ -84,7 +84,10 @@ const BY_KIND: Partial<Record<SqlType['kind'], string>> = {
   TIMESTAMP: 'timestamptz',
   JSON: 'json',
 };
-/** What has members is JSON, and so are arrays of arrays: PostgreSQL's must have items of one length. */
+/**
+ * Structs and maps are sent as JSON. So are nested arrays, because PostgreSQL requires their elements to be of equal
+ * length.
+ */
 const JSON_NUMBERS = SCALAR_TYPES.find(({ name }) => name === 'json') as PostgresTypeNumbers;
 
 function scalarOf(of: SqlType): PostgresTypeNumbers | undefined {

@@ -9,38 +9,38 @@ import { TokenReader } from '../language/token-reader.js';
 import type { Relation } from '../planning/relation.js';
 import { quotedName, typeText } from '../values/types.js';
 
-/** A query that runs until it is dropped. */
+/** A persistent query, which runs until it is dropped. */
 export interface RunningQuery {
   /**
-   * Its text, from SELECT on. Nodes that would write it otherwise must not run it: of what older ones do not know this is
-   * the whole statement, in which they find no query.
+   * The query text, from SELECT on. If older nodes would write different output and must not run it, this is the whole
+   * statement, in which they find no query.
    */
   readonly select: string;
   /**
-   * Its text where rows of one group travel together to their state. Older nodes would count such a batch as one row, and
-   * find no query in `select` then.
+   * The query text if the rows of each group are sent to their state in batches. Older nodes would count a batch as one
+   * row, so `select` then contains no query.
    */
   readonly batched?: string | undefined;
-  /** Names its group and its internal topics; another one begins again. */
+  /** Names the query's group and internal topics. A new id restarts the query from scratch. */
   readonly id: string;
   readonly isPaused: boolean;
-  /** Where it begins in topics that it has not read. */
+  /** Where to start reading topics that have no committed offsets. */
   readonly from: 'earliest' | 'latest';
-  /** Names of what it reads, in small letters. */
+  /** The lowercase names of its sources. */
   readonly reads: readonly string[];
 }
 
-/** Stands where older nodes look for a query that they must not run. */
+/** A placeholder that older nodes find instead of a query that they must not run. */
 export const NOT_FOR_OLDER_NODES = 'SHOW QUERIES';
 
 export const textOfQuery = ({ select, batched }: RunningQuery): string => batched ?? select;
 
 export interface Definition {
-  /** Where a query adds to a stream that is there without it: that stream, by the name of the query. */
+  /** For a query that inserts into an existing stream, that stream under the query's name. */
   readonly relation: Relation;
-  /** The name of that stream, in small letters; undefined for streams and tables. */
+  /** The lowercase name of that target stream. Undefined for streams and tables. */
   readonly into?: string | undefined;
-  /** As it was written. */
+  /** The statement as written. */
   readonly statement: string;
   readonly principal: string;
   readonly query: RunningQuery | undefined;
@@ -74,7 +74,7 @@ export class Definitions implements StateOfRecords {
     return [...this.#all.values()].sort((a, b) => (a.relation.name < b.relation.name ? -1 : 1));
   }
 
-  /** A stream, a table, or a query that adds to a stream: no two have one name. */
+  /** Looks up a stream, a table or an INSERT query. They share one namespace. */
   named(name: string): Definition | undefined {
     return this.#all.get(keyOf(name));
   }

@@ -42,29 +42,32 @@ export interface SqlEngineParts extends Omit<QueryRunnerParts, 'schemas'> {
   readonly router: ClusterRouter;
   readonly topic: string;
   readonly makeTopic: () => Promise<void>;
-  /** Whether this node runs queries that are kept. */
+  /** Whether this node runs persistent queries. */
   readonly runsQueries: boolean;
-  /** What one SELECT may hold in memory. */
+  /** The memory limit of one SELECT. */
   readonly maxQueryBytes: number;
   readonly newId: () => string;
   readonly nowMs: () => number;
 }
 
 export interface ExecuteOptions {
-  /** EMIT CHANGES begins with what is there. */
+  /** Whether EMIT CHANGES starts with the existing records. */
   readonly fromBeginning: boolean;
   /** For `$1`, `$2` and so on. */
   readonly parameters?: readonly Parameter[];
-  /** Of a client of PostgreSQL: columns are named as there. Without it a statement runs on a connection of its own. */
+  /**
+   * Set for PostgreSQL clients, and selects PostgreSQL's column naming. Otherwise each statement has its own
+   * connection.
+   */
   readonly connection?: ConnectionInfo;
 }
 
 const WITH_ROWS: ReadonlySet<Statement['kind']> = new Set(['select', 'show', 'describe', 'explain']);
 const MAX_TEXT = 1_000_000;
-/** A topic that could not be read is tried again so often. */
+/** Retry interval if the topic cannot be read. */
 const LOOK_MS = 5_000;
 const FOLLOW_MS = 20;
-/** A statement that ends a query waits so long for it. */
+/** How long a statement that stops a query waits for it. */
 const FORGET_MS = 5_000;
 
 export class SqlEngine {
@@ -87,7 +90,7 @@ export class SqlEngine {
     this.#state = new SharedState({ router, topic, makeTopic, empty: () => new Definitions(), onChange });
   }
 
-  /** Follows the queries that there are, from when another node or this one has made the topic. */
+  /** Starts tracking the persistent queries, once any node has created the topic. */
   start(): void {
     if (!this.#parts.runsQueries) return;
     const look = (): void => {
@@ -98,7 +101,7 @@ export class SqlEngine {
     this.#stopListening = this.#parts.router.onChange(() => this.#followSoon());
   }
 
-  /** Not with each record: one query may need what the next record says. */
+  /** Deferred instead of run for each record, because a query may depend on the next record. */
   #followSoon(): void {
     this.#following ??= this.#parts.timers.after(FOLLOW_MS, () => {
       this.#following = undefined;
@@ -132,8 +135,8 @@ export class SqlEngine {
   }
 
   /**
-   * The columns that one statement would answer; undefined where it has no rows. Changes nothing. Parameters without a type
-   * are told theirs.
+   * Returns a statement's result columns without running it, or undefined if it returns no rows. Untyped parameters
+   * receive their inferred types.
    */
   async describe(
     text: string,
@@ -161,7 +164,7 @@ export class SqlEngine {
     }
   }
 
-  /** Its queries have `timeoutMs` to commit what they have read; what they have not is read again. */
+  /** Queries have `timeoutMs` to commit. Uncommitted records are read again. */
   async close(timeoutMs?: number): Promise<void> {
     this.#looking?.cancel();
     this.#following?.cancel();
@@ -236,7 +239,10 @@ export class SqlEngine {
     }
   }
 
-  /** What a query was made of goes, unless it goes on. Resolves then, or when that takes long: it goes on by itself. */
+  /**
+   * Cleans up a query's resources unless it is still defined. Resolves when done or after a timeout, in which case
+   * cleanup continues in the background.
+   */
   async #forget(before: Definition | undefined): Promise<void> {
     if (before?.query === undefined) return;
     const isOver = await this.#state
@@ -253,7 +259,7 @@ export class SqlEngine {
     });
   }
 
-  /** Streams and tables of topics that the caller may not see are not there for it. */
+  /** Hides the streams and tables whose topics the caller may not see. */
   async #visible({ client }: Caller): Promise<readonly Definition[]> {
     const all = await this.#state.read((state) => state.all);
     if (all.length === 0) return all;
@@ -277,7 +283,7 @@ export class SqlEngine {
         steps = builder.build().describe().toString().trimEnd().split('\n');
       } else {
         const { maxQueryBytes: maxBytes } = this.#parts;
-        // Finds what is wrong with it.
+        // Validates the query.
         const info = ownConnection(caller);
         const asked = { query: select, parameters: [], definitions, caller, schemas, info };
         const connection = { ...info, catalog: await this.#system.read(asked), nowMs: this.#parts.nowMs() };
@@ -355,7 +361,7 @@ export class SqlEngine {
   }
 }
 
-/** Of a caller that has not said more of its connection. */
+/** The default for a caller that supplies no connection details. */
 const ownConnection = ({ principal }: Caller): ConnectionInfo => ({
   user: principal.replace(/^User:/, ''),
   database: 'barnabas',

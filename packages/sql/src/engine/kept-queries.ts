@@ -17,10 +17,10 @@ import { find, missing, mustBeAllowed, mustBeUnchanged, replicasOf } from './sta
 import type { Of, StatementParts } from './statement-parts.js';
 import { derivedSchema, register, versionFor } from './value-schemas.js';
 
-/** Windows are kept for so long after their last change. */
+/** How long windows are retained after their last update. */
 const WINDOWS_KEPT_MS = 7 * 86_400_000;
 
-/** A stream or table that a query makes, from now on until it is dropped. */
+/** Defines a stream or table that a query populates until it is dropped. */
 export async function queried(statement: Of<'create'>, parts: StatementParts): Promise<Definition> {
   const { name, of: kind, properties, as: select, at } = statement;
   if (select === undefined) throw new SqlError('expected AS', at);
@@ -63,7 +63,7 @@ export async function queried(statement: Of<'create'>, parts: StatementParts): P
   };
 }
 
-/** Finds what is wrong with a query before it is kept, also with the rights of its maker. */
+/** Validates a query, including its creator's permissions, before it is stored. */
 function checked(query: Query, parts: StatementParts): Planned {
   const [first] = query.orderBy;
   if (first !== undefined) throw new SqlError('ORDER BY is not supported in streaming queries', first.by.at);
@@ -75,7 +75,7 @@ function checked(query: Query, parts: StatementParts): Planned {
   return planned;
 }
 
-/** Each record would make the next one, without an end. */
+/** A query that reads its own output would loop forever. */
 async function mustNotReadItself(
   { sources }: Planned,
   topic: string,
@@ -85,7 +85,7 @@ async function mustNotReadItself(
   const read = await change((state) => {
     const topics = new Set(sources.map((source) => source.topic));
     for (const one of topics) {
-      // What is added to a set is visited too.
+      // A set's iterator also visits elements added during iteration.
       for (const { relation, query } of state.all) {
         if (relation.topic !== one) continue;
         for (const name of query?.reads ?? []) topics.add(state.relation(name)?.topic ?? one);
@@ -97,7 +97,7 @@ async function mustNotReadItself(
     throw new SqlError(`the query cannot write to topic ${topic}, because it would read its own output`, at);
 }
 
-/** A query that adds to a stream, from now on until TERMINATE. */
+/** Creates a query that inserts into a stream until TERMINATE. */
 export async function insertSelect(statement: Of<'insert-select'>, parts: StatementParts): Promise<string> {
   const { into, properties, select, at } = statement;
   const { caller } = parts;
@@ -186,7 +186,7 @@ export async function setPaused(
   return `the query of ${known.relation.name} ${isPaused ? 'is paused and will resume from its current position' : 'has resumed'}`;
 }
 
-/** Ends a query. The stream or table that it has made stays as it is. */
+/** Stops a query. The stream or table that it created is left unchanged. */
 export async function terminate({ name, at }: Of<'terminate'>, parts: StatementParts): Promise<string> {
   const { relation, into } = findQuery(parts, name, at);
   mustBeAllowed(parts, findQuery(parts, name, at));

@@ -36,11 +36,14 @@ export class QueryLags {
     }
   }
 
-  /** A notice for each query behind these streams and tables, directly or not, whose results are incomplete. */
+  /**
+   * Returns a notice for each query that feeds these streams and tables, directly or indirectly, and has incomplete
+   * results.
+   */
   async notices(names: readonly string[], all: readonly Definition[]): Promise<readonly string[]> {
     const read = new Set(names.map(keyOf));
     const queries = new Set<Definition>();
-    // A set's iterator also visits what is added meanwhile.
+    // A set's iterator also visits elements added during iteration.
     for (const name of read) {
       for (const one of all.filter(({ relation, into }) => (into ?? keyOf(relation.name)) === name)) {
         if (one.query !== undefined) queries.add(one);

@@ -14,10 +14,10 @@ export interface Found {
   readonly columns: readonly RelationColumn[];
 }
 
-/** Of each partition, at most. */
+/** Maximum records sampled per partition. */
 const RECORDS = 50;
 const MAX_PARTITIONS = 20;
-/** So many last records show what a topic is used for now, whatever came before. */
+/** This many of the latest records indicate a topic's current use, regardless of earlier ones. */
 const NEWEST = 2;
 const TIMEOUT_MS = 10_000;
 
@@ -58,7 +58,7 @@ export async function sampleColumns(
     );
   }
   const found = await columnsOf(values, schemas);
-  // Tables are made of keys; in streams a key is a column where all records have one.
+  // Tables require keys. In a stream, the key becomes a column only if every record has one.
   if (keys < records && wantsKey) {
     throw new BarnabasError(
       'INVALID_REQUEST',
@@ -99,7 +99,7 @@ async function columnsOf(values: readonly Buffer[], schemas: SchemaDecoder): Pro
     };
     const objects = values.flatMap(read);
     const newest = values.slice(-NEWEST);
-    // One record that is none does not make the others text; nor do lines from before the topic had objects.
+    // A stray non-object record does not make the topic text, nor do lines from before it switched to objects.
     const isMost = objects.length * 2 > values.length || newest.flatMap(read).length === NEWEST;
     if (isMost && objects.every(isObject)) return { format, columns: membersOf(objects as never) };
   }
@@ -126,7 +126,7 @@ function typeOf(value: unknown): SqlType {
     case 'boolean':
       return BOOLEAN;
     case 'bigint':
-      // Beyond 64 bits only JSON has all digits.
+      // Beyond 64 bits, only JSON preserves all digits.
       return wholeNumber(value) === undefined ? JSON_TYPE : BIGINT;
     case 'number':
       return Number.isSafeInteger(value) ? BIGINT : DOUBLE;

@@ -27,7 +27,7 @@ export interface RunParts {
   readonly maxBytes: number;
   readonly connection?: Connection | undefined;
   readonly naming: Naming;
-  /** EMIT CHANGES begins with what is there. */
+  /** Whether EMIT CHANGES starts with the existing records. */
   readonly fromBeginning: boolean;
 }
 
@@ -61,7 +61,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
   const { planned } = query;
   const reading = { log: parts.caller.log, signal: parts.caller.signal };
   let left = select.limit ?? Number.POSITIVE_INFINITY;
-  /** Keys of a table's rows that the caller has been told of: only those can be gone. */
+  /** Keys of the table rows sent to the caller. Only those can be reported as deleted. */
   const told = new Keys(parts.maxBytes);
   const shown = function* (found: readonly Change[]): Generator<Answer, void> {
     for (const change of found) {
@@ -76,9 +76,9 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
     }
   };
   const pause = turns();
-  /** Where each partition goes on after its past. */
+  /** The offset at which each partition continues after its existing records. */
   const next = new Map<string, number>();
-  // What is there of tables belongs to what new records meet; of streams it does where the caller wants it.
+  // Tables are always loaded, because new records join with them. Streams are replayed only on request.
   const past = planned.sources.filter(({ kind }) => kind === 'TABLE' || parts.fromBeginning);
   const isShown = parts.fromBeginning || planned.sources.every(({ kind }) => kind === 'TABLE');
   for (const kind of ['TABLE', 'STREAM'] as const) {
@@ -92,7 +92,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
       await pause();
     }
   }
-  // One for all: what waits for a partition without news would pile up behind those that have some.
+  // One promise for all partitions. Otherwise waiters on an idle partition would accumulate while others are active.
   let news = deferred<void>();
   const followed = planned.sources.flatMap((source) =>
     partitionsOf(source).map(({ topic, partition }) => {
@@ -112,7 +112,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
           await pause();
         }
         if (!one.isOver) continue;
-        // Streams that follow end with what is wrong, or with their caller.
+        // A following stream ends only on an error or when its caller cancels.
         await one.ready();
         return;
       }
@@ -122,7 +122,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
   }
 }
 
-/** Of a row that is gone: its key. */
+/** Represents a deleted row by its key. */
 function keyRow(length: number, key: readonly number[] | undefined, change: Change): Row {
   const row: unknown[] = Array.from({ length }, () => null);
   key?.forEach((at, index) => {

@@ -12,11 +12,11 @@ import type { WithProperties } from './properties.js';
 export interface StatementParts {
   readonly caller: Caller;
   readonly text: string;
-  /** What the caller may see. */
+  /** The definitions visible to the caller. */
   readonly definitions: readonly Definition[];
   readonly schemas: SchemaDecoder;
   readonly change: <T>(decide: (state: Definitions) => StateDecision<T>) => Promise<T>;
-  /** For the ids of queries. */
+  /** Generates query ids. */
   readonly newId: () => string;
 }
 
@@ -34,7 +34,9 @@ export function mustBeAllowed({ caller }: StatementParts, { relation, query, pri
   if (query !== undefined || caller.principal !== principal) caller.require('WRITE', relation.topic);
 }
 
-/** Queries read and write what a name stands for with the rights that were checked when they were made. */
+/**
+ * Rejects redefining a name that a query uses, because the query's permissions were checked only when it was created.
+ */
 export function mustBeUnused(parts: StatementParts, state: Definitions, name: string): void {
   const user = state.all.find(({ query, into }) => query?.reads.includes(keyOf(name)) === true || into === keyOf(name));
   if (user === undefined) return;
@@ -44,7 +46,7 @@ export function mustBeUnused(parts: StatementParts, state: Definitions, name: st
   throw new BarnabasError('INVALID_REQUEST', `${name} is ${does} by ${shown}, which you must ${end} first`);
 }
 
-/** What a statement was checked with must be what it will mean. */
+/** Ensures that the definitions used to validate a statement have not changed since. */
 export function mustBeUnchanged(names: readonly string[], parts: StatementParts, state: Definitions): void {
   for (const name of names) {
     if (state.relation(name)?.topic === find(parts, name)?.relation.topic) continue;

@@ -29,13 +29,13 @@ export async function create(statement: Of<'create'>, parts: StatementParts): Pr
   const mustBeFree = (state: Definitions): void => {
     const before = state.named(name);
     if (before === undefined) return;
-    // What the caller may not see is another's, whatever REPLACE says.
+    // REPLACE cannot overwrite a definition that the caller may not see.
     if (!replaces || known === undefined) throw taken();
     mustBeAllowed(parts, before);
-    // Its queries read what it stands for with the rights that were checked when they were made.
+    // Queries that read it had their permissions checked only when they were created.
     mustBeUnused(parts, state, name);
   };
-  // Before a topic is made for it, and again when it is written.
+  // Check before creating the topic, and again when writing the definition.
   await parts.change((state) => ({ records: [], answer: mustBeFree(state) }));
   const definition = select === undefined ? await defined(statement, parts) : await queried(statement, parts);
   await parts.change((state) => {
@@ -48,7 +48,7 @@ export async function create(statement: Of<'create'>, parts: StatementParts): Pr
   return `created ${of} ${name} with a persistent query that writes to topic ${topic}`;
 }
 
-/** A stream or table of a topic that others write. */
+/** Defines a stream or table over a topic that other clients write. */
 async function defined(statement: Of<'create'>, parts: StatementParts): Promise<Definition> {
   const { name, of: kind, properties, at } = statement;
   const given = new WithProperties(properties);
@@ -101,7 +101,7 @@ function checkColumns({ kind, columns, valueFormat }: Relation, at: number): voi
   }
 }
 
-/** Makes the topic if it is wanted so and not there. */
+/** Creates the topic if that is requested and it does not exist. */
 async function partitionsOf(
   topic: string,
   kind: Relation['kind'],
@@ -191,7 +191,7 @@ export async function insert({ into, columns, rows, at }: Of<'insert'>, parts: S
   return `inserted ${records.length} ${records.length === 1 ? 'record' : 'records'} into ${relation.name}`;
 }
 
-/** Which columns of the relation the values are for. */
+/** Returns the indexes of the columns that the values are for. */
 function placesOf(relation: Relation, columns: readonly string[], at: number): readonly number[] {
   if (columns.length === 0) return relation.columns.map((_, place) => place);
   return columns.map((name) => {
@@ -201,7 +201,7 @@ function placesOf(relation: Relation, columns: readonly string[], at: number): r
   });
 }
 
-/** Parameters that are values of a row have the types of its columns. */
+/** Gives the parameters in VALUES the types of their columns. */
 export function tellTypes({ into, columns, rows, at }: Of<'insert'>, definitions: readonly Definition[]): void {
   const relation = find({ definitions }, into)?.relation;
   if (relation === undefined) throw missing(into, at);
@@ -214,7 +214,7 @@ export function tellTypes({ into, columns, rows, at }: Of<'insert'>, definitions
   }
 }
 
-/** Texts stand for times, and whole numbers for smaller types, as databases take them. */
+/** As in other databases, strings are coerced to timestamps, and integers to smaller types. */
 function literal(expression: Parameters<typeof compile>[0], type: RelationColumn['type']): unknown {
   const compiled = compile(expression, { columns: [] });
   const isConverted = compiled.type.kind === 'VARCHAR' || (compiled.type.kind === 'BIGINT' && type.kind === 'INTEGER');

@@ -13,10 +13,10 @@ import type { Caller } from './caller.js';
 import { catalogOf } from './catalog.js';
 import type { Definition } from './definitions.js';
 
-/** Whose columns are found out for one query, where it does not say of which topics it wants them. */
+/** Maximum topics whose columns are inferred for a query that does not name specific topics. */
 const MAX_SAMPLED = 100;
 const SAMPLED_AT_ONCE = 8;
-/** Columns of a topic that has no definition are asked for several times by one program. */
+/** How long inferred columns are cached, because client programs request them repeatedly. */
 const REMEMBERED_MS = 30_000;
 const WITH_COLUMNS = new Set(['pg_catalog.pg_attribute', 'information_schema.columns']);
 
@@ -39,7 +39,7 @@ export class SystemCatalog {
 
   constructor(private readonly nowMs: () => number) {}
 
-  /** With columns only where they are asked for: those of most topics must be read from records. */
+  /** Includes columns only if they are requested, because for most topics they must be inferred from records. */
   async read(asked: SystemQuery): Promise<Catalog> {
     const { query, info, caller, definitions } = asked;
     const { user, database } = info;
@@ -84,7 +84,7 @@ export class SystemCatalog {
     const known = remembered.get(name);
     const nowMs = this.nowMs();
     if (known !== undefined && known.untilMs > nowMs) return known.columns;
-    // Of a topic without records nothing is known.
+    // The columns of an empty topic are unknown.
     const relation = await catalogOf({ name }, [], caller, schemas).then(
       (catalog) => catalog(name),
       () => undefined,
@@ -95,7 +95,7 @@ export class SystemCatalog {
   }
 }
 
-/** `'clicks'::regclass`, and calls that take the name or the number of a table. */
+/** Matches `'clicks'::regclass`, and calls that take a table's name or OID. */
 const namesTable = (node: object): boolean =>
   ('type' in node && variantOf(node.type as SqlType) === 'regclass') ||
   ('kind' in node &&

@@ -8,7 +8,7 @@ import { inputOf, partitionsOf } from '../running/feed.js';
 import { inOrder } from '../running/partition-records.js';
 import type { Caller } from './caller.js';
 
-/** What a record that is kept for a while takes beside its bytes, about. */
+/** Approximate overhead of a buffered record, in addition to its bytes. */
 const RECORD_BYTES = 200;
 
 export const topicRecords =
@@ -36,7 +36,7 @@ async function* read(
   for await (const record of records) yield inputOf(record);
 }
 
-/** The rows that a table has: the last record of each key, unless it is a deletion. */
+/** A table's current rows: the latest record of each key, unless it is a tombstone. */
 async function newest(
   records: AsyncIterable<v1.ConsumedRecord>,
   maxBytes: number,
@@ -60,7 +60,7 @@ async function newest(
   return rows.values();
 }
 
-/** undefined where the topic has no index of its keys: then all must be read. */
+/** Returns undefined if the topic has no key index, in which case it must be scanned. */
 async function newestOfKey(
   topic: string,
   key: Buffer,

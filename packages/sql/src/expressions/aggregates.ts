@@ -13,43 +13,43 @@ import { orderOf } from './operands.js';
 import { countValue, distinctCount, mergeCounts, NO_VALUES } from './distinct-counter.js';
 
 /**
- * Values of a group that travel together: `merge` makes of a state what adding them one by one would make of it, to the last
- * digit. Sums of fractions depend on their order, so those batches are lists.
+ * A group's values, sent together. `merge` must give exactly the same state as adding them one by one. Floating-point
+ * sums depend on order, so their batches are lists.
  */
 export interface Batch {
   readonly type: SqlType;
   readonly empty: () => unknown;
-  /** May change the batch that it is given. */
+  /** May mutate the batch. */
   readonly add: (batch: never, value: unknown) => unknown;
   readonly merge: (state: never, batch: never) => unknown;
-  /** It grows with each value. */
+  /** Whether the batch grows with each value. */
   readonly isList: boolean;
 }
 
-/** NULLs are left out before, as SQL has it. */
+/** As SQL requires, NULLs are filtered out beforehand. */
 export interface Aggregate {
   readonly result: SqlType;
   readonly state: SqlType;
   readonly empty: unknown;
   readonly add: (state: never, value: unknown) => unknown;
-  /** For groups of tables, whose rows change. Undefined where the state does not say what was there before. */
+  /** Retracts a value, for aggregations over tables. Undefined if the state does not allow that. */
   readonly remove?: (state: never, value: unknown) => unknown;
-  /** Of two sessions that become one; the earlier one first. */
+  /** Combines the states of two merging sessions. */
   readonly merge: (earlier: never, later: never) => unknown;
   readonly give: (state: never) => unknown;
-  /** Undefined where values reach the state one by one. */
+  /** Undefined if values must be added one by one. */
   readonly batch?: Batch | undefined;
 }
 
 type WithoutBatch = Omit<Aggregate, 'batch'>;
 
-/** A batch is a state of its own. */
+/** Uses a partial state as the batch. */
 const withOwnBatch = (aggregate: WithoutBatch): Aggregate => {
   const { state, empty, add, merge } = aggregate;
   return { ...aggregate, batch: { type: state, empty: () => empty, add, merge, isList: false } };
 };
 
-/** A batch is a list of values, which are added behind the way. */
+/** Uses a list of values as the batch. They are added to the state after repartitioning. */
 const withListedBatch = (aggregate: WithoutBatch, type: SqlType): Aggregate => {
   const add = (values: unknown[], value: unknown): unknown[] => {
     values.push(value);
@@ -75,7 +75,7 @@ const count: Make = () =>
     give: itself,
   });
 
-/** Beyond 64 bits a sum of whole numbers is NULL. */
+/** An integer sum that overflows 64 bits is NULL. */
 const plus = (a: Whole | null, b: Whole | null): Whole | null =>
   a === null || b === null
     ? null
@@ -83,7 +83,7 @@ const plus = (a: Whole | null, b: Whole | null): Whole | null =>
         typeof a === 'number' && typeof b === 'number' && Number.isSafeInteger(a + b) ? a + b : BigInt(a) + BigInt(b),
       ) ?? null);
 
-/** A sum with how many there are: of none it is NULL. */
+/** A sum and its count. The sum of no values is NULL. */
 const pair = (kind: SqlType): SqlType => ({
   kind: 'STRUCT',
   fields: [
@@ -96,7 +96,7 @@ interface Sum {
   readonly count: number;
 }
 
-/** Values that are not finite numbers are ignored like NULL: in a sum that is kept, one NaN would stay forever. */
+/** Non-finite values are ignored like NULL, because one NaN would corrupt a persistent sum forever. */
 function ifFinite(value: unknown, state: never, change: Aggregate['remove']): unknown {
   const number = finiteNumber(value);
   return number === undefined ? state : change?.(state, number);
@@ -133,7 +133,7 @@ const average: Make = (type, at) => {
   return { ...of, result, give: (state: Sum) => (state.count === 0 ? null : Number(state.sum) / state.count) };
 };
 
-/** Types of which any two values can be compared: NaN cannot, nor can JSON. */
+/** Totally ordered types. This excludes JSON and, because of NaN, DOUBLE. */
 const IN_ORDER: ReadonlySet<SqlType['kind']> = new Set([
   ...(['BOOLEAN', 'INTEGER', 'BIGINT', 'VARCHAR', 'BYTES', 'TIMESTAMP'] as const),
 ]);
@@ -156,7 +156,7 @@ const extreme =
     return IN_ORDER.has(type.kind) ? withOwnBatch(aggregate) : aggregate;
   };
 
-/** Groups keep no more elements than this: each update writes them all. */
+/** Maximum elements per group, because each update rewrites them all. */
 export const MOST_ELEMENTS = 1_000;
 
 const listed =
@@ -242,7 +242,7 @@ const ALIASES: Readonly<Record<string, string>> = {
 export const isAggregate = (name: string): boolean =>
   BY_NAME.has(ALIASES[name] ?? name) || collectedAggregate(name) !== undefined;
 
-/** What a kept query can keep of its groups. */
+/** Returns an aggregate whose state a persistent query can store. */
 export function aggregateOf(call: Call, type: SqlType): Aggregate {
   const { name, isDistinct, at } = call;
   const known = ALIASES[name] ?? name;

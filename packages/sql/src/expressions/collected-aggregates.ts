@@ -7,24 +7,24 @@ import { cast, finiteNumber, toJson } from '../values/convert.js';
 import { DOUBLE, isNumeric, JSON_TYPE, NUMERIC, typeText, VARCHAR, variantOf } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 
-/** The values of one row that the aggregate is called with. */
+/** The aggregate's arguments for one row. */
 export type Given = readonly unknown[];
 
 export interface CollectedAggregate {
   readonly name: string;
   readonly text: string;
   readonly parameters: number;
-  /** It takes rows whose first value is NULL too. */
+  /** Whether it also receives rows whose first argument is NULL. */
   readonly takesNull?: boolean;
   readonly result: (types: readonly SqlType[], at: number) => SqlType;
-  /** Of one row at least. */
+  /** Called with at least one row. */
   readonly compute: (rows: readonly Given[], types: readonly SqlType[]) => unknown;
 }
 
 const firstOf = (types: readonly SqlType[]): SqlType => types[0] ?? VARCHAR;
 
 function variance(rows: readonly Given[], isOfAll: boolean): number | null {
-  // From the first one, so that equal values differ by nothing.
+  // Subtract the first value, so that equal values differ by exactly zero.
   const numbers = rows.flatMap(([value]) => finiteNumber(value) ?? []);
   const values = numbers.map((value) => value - (numbers[0] ?? 0));
   const count = values.length - (isOfAll ? 0 : 1);

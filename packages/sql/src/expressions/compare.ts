@@ -26,17 +26,17 @@ export function compare(operator: Comparison, left: Compiled, right: Compiled, a
   }
   const holds = COMPARISONS[operator];
   return strict([a, b], BOOLEAN, ([one, other]) => {
-    // A text and a number inside of JSON are not equal, and have no order.
+    // A JSON string and a JSON number are unequal and unordered.
     const order = orderOf(one, other) ?? (isEquality ? Number.NaN : undefined);
     return order === undefined ? undefined : holds(order);
   });
 }
 
-/** Both in the type in which they are compared. A literal takes the type of what it is compared with. */
+/** Coerces both operands to their comparison type. A literal takes the type of the other operand. */
 export function alike(one: Compiled, other: Compiled, at: number): readonly [Compiled, Compiled, SqlType] {
   const [left, right] = [quoted(one, other.type, at), quoted(other, one.type, at)];
   const [a, b] = [left.type, right.type];
-  // Texts beside times are times: ordered_at > '2026-01-01'.
+  // A string compared with a timestamp is a timestamp: ordered_at > '2026-01-01'.
   const time = (a.kind === 'TIMESTAMP' && b.kind === 'VARCHAR') || (b.kind === 'TIMESTAMP' && a.kind === 'VARCHAR');
   const json = a.kind === 'JSON' ? b : b.kind === 'JSON' ? a : undefined;
   const type = time ? TIMESTAMP : (json ?? commonType(a, b));
@@ -52,7 +52,7 @@ export function alike(one: Compiled, other: Compiled, at: number): readonly [Com
   return [to(left), to(right), type];
 }
 
-/** A text that stands for a time, or for a number, since programs put quotes around these too: ms IN ('10', '20'). */
+/** Coerces a string literal to a timestamp or a number, because client programs quote those too: ms IN ('10', '20'). */
 export function quoted(compiled: Compiled, type: SqlType, at: number): Compiled {
   const { text } = compiled;
   if (text === undefined || !(isNumeric(type) || type.kind === 'BOOLEAN' || type.kind === 'TIMESTAMP')) return compiled;

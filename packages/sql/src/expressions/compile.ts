@@ -100,7 +100,7 @@ function callOf(name: string, values: readonly Compiled[], scope: Scope, at: num
   } catch (error) {
     if (!(error instanceof SqlError) || error.missing !== 'function' || connection?.catalog.isAsked !== true)
       throw error;
-    // Queries over the catalog have branches for other databases, which are not taken here.
+    // Catalog queries contain branches for other databases, which are never evaluated here.
     const fail = (): never => {
       throw error;
     };
@@ -108,7 +108,7 @@ function callOf(name: string, values: readonly Compiled[], scope: Scope, at: num
   }
 }
 
-/** To so many digits behind the point, or so many characters. */
+/** Rounds a number to `size` decimal places, or truncates a string to `size` characters. */
 function sized(value: unknown, size: number): unknown {
   if (typeof value === 'string') return [...value].slice(0, size).join('');
   return typeof value === 'number' ? roundTo(value, size) : value;
@@ -168,7 +168,7 @@ function binary(expression: Binary, scope: Scope): Compiled {
   return isComparison(operator) ? compare(operator, left, right, at) : calculate(operator, left, right, at);
 }
 
-/** (a, b) = (1, 2) is a = 1 AND b = 2, also where a value is NULL. Undefined for all others. */
+/** (a, b) = (1, 2) means a = 1 AND b = 2, even if a value is NULL. Returns undefined for other expressions. */
 function rowEqualities({ operator, left, right, at }: Binary): readonly Expression[] | undefined {
   const areRows = left.kind === 'array' && left.isRow && right.kind === 'array' && right.isRow;
   if (!areRows || (operator !== '=' && operator !== '<>')) return undefined;
@@ -184,7 +184,7 @@ function rowEqualities({ operator, left, right, at }: Binary): readonly Expressi
   }));
 }
 
-/** Of two arrays, or of an array and an element. */
+/** Concatenates two arrays, or an array and an element. */
 function joinedArrays(left: Compiled, right: Compiled, at: number): Compiled {
   const { type } = left.type.kind === 'ARRAY' ? left : right;
   const element = type.kind === 'ARRAY' ? type.element : type;
@@ -203,7 +203,7 @@ const textOf = ({ type, evaluate }: Compiled): Compiled => ({
   evaluate: (row) => cast(evaluate(row), type, VARCHAR),
 });
 
-/** a AND b AND c as a list: long chains need no deep stack. */
+/** Flattens a AND b AND c to a list, so that long chains do not need a deep stack. */
 function chainOf(expression: Binary, operator: 'AND' | 'OR'): readonly Expression[] {
   const found: Expression[] = [];
   let left: Expression = expression;
@@ -214,7 +214,7 @@ function chainOf(expression: Binary, operator: 'AND' | 'OR'): readonly Expressio
   return [left, ...found.reverse()];
 }
 
-/** With NULL as "unknown": false AND NULL is false, true OR NULL is true. */
+/** Three-valued logic: false AND NULL is false, and true OR NULL is true. */
 function both(parts: readonly Expression[], operator: 'AND' | 'OR', scope: Scope): Compiled {
   const conditions = parts.map((part) => condition(part, scope));
   const decides = operator === 'OR';
@@ -312,14 +312,14 @@ function field(of: Compiled, name: string, at: number): Compiled {
   throw new SqlError(`cannot access a field of type ${typeText(type)}`, at);
 }
 
-/** Texts that hold JSON open by themselves. */
+/** Strings that contain JSON are parsed implicitly. */
 const opened = (value: unknown, isText: boolean): unknown =>
   isText && typeof value === 'string' ? parsed(value) : value;
 
 const memberOfAny = (value: unknown, name: string): unknown =>
   isObject(value) ? (memberOf(value, name) ?? null) : null;
 
-/** Elements are counted from 1, and from the end with a minus. */
+/** Indexes start at 1. Negative indexes count from the end. */
 function element({ type, evaluate }: Compiled, index: Compiled, at: number): Compiled {
   if (type.kind === 'MAP') {
     const name = as(index, VARCHAR, at);

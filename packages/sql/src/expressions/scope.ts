@@ -12,45 +12,45 @@ export interface Column {
   readonly type: SqlType;
   /** The alias of the stream or table that it comes from. */
   readonly source: string;
-  /** Not a part of `*`. */
+  /** Excluded from `*`. */
   readonly isHidden?: boolean | undefined;
-  /** Together with others of its source that are so, it has another value in each row. */
+  /** Whether the column is part of its source's unique key. */
   readonly isKey?: boolean | undefined;
 }
 
-/** An expression that is ready to be computed. */
+/** A compiled expression. */
 export interface Compiled {
   readonly type: SqlType;
   readonly evaluate: (row: Row) => unknown;
-  /** It is this value, whose type comes from its place. */
+  /** Set if the expression is a parameter whose type is inferred from context. */
   readonly untyped?: Parameter | undefined;
-  /** It is this text, as it is written in the statement. */
+  /** Set if the expression is a string literal. */
   readonly text?: string | undefined;
-  /** It gives an array, and behind SELECT a row for each element. */
+  /** Whether it evaluates to an array that the select list expands to one row per element. */
   readonly isSet?: boolean | undefined;
 }
 
-/** What expressions of a query that ends have beside its own rows. */
+/** The context available to a batch query's expressions, in addition to its own rows. */
 export interface Surroundings {
-  /** A column of a query around this one. */
+  /** Resolves a column of an outer query. */
   column(expression: Extract<Expression, { kind: 'column' }>): Compiled | undefined;
   query(query: Query, scope: Scope): InnerQuery;
   readonly connection: Connection | undefined;
 }
 
-/** A query inside of an expression. */
+/** A subquery in an expression. */
 export interface InnerQuery {
   readonly types: readonly SqlType[];
-  /** Its rows for a row of the query around it. They are the same array where they are always the same. */
+  /** Returns its rows for one outer row. An uncorrelated subquery always returns the same array. */
   rows(around: Row): readonly Row[];
 }
 
 export interface Scope {
   readonly columns: readonly Column[];
   readonly around?: Surroundings | undefined;
-  /** Sources that are always empty, and so have any column. */
+  /** Sources that are always empty, and therefore accept any column name. */
   readonly open?: ReadonlySet<string>;
-  /** Gives an expression as a whole another meaning: that of a group, for example. */
+  /** Substitutes a whole expression, for example with a group's value. */
   readonly replace?: (expression: Expression) => Compiled | undefined;
 }
 
@@ -62,7 +62,7 @@ export function findColumn({ columns }: Scope, expression: Extract<Expression, {
   const isMeant = (column: Column): boolean =>
     same(column.name, name) && (source === undefined || same(column.source, source));
   const found = columns.flatMap((column, index) => (isMeant(column) ? [index] : []));
-  // Hidden columns are there for each source: the first one's are meant.
+  // Every source has the hidden columns. An unqualified name refers to the first source's.
   const [first] = found;
   if (first !== undefined && (found.length === 1 || columns[first]?.isHidden === true)) return first;
   const shown = found.filter((index) => columns[index]?.isHidden !== true);
@@ -72,7 +72,7 @@ export function findColumn({ columns }: Scope, expression: Extract<Expression, {
     throw new SqlError(`column ${name} is ambiguous; write ${places}`, at);
   }
   if (source !== undefined && !columns.some((column) => same(column.source, source))) {
-    // order.items->name is a field of a column, for people who write points.
+    // The user may have written a dot to access a column's field.
     const isColumn = columns.some((column) => same(column.name, source));
     const why = isColumn ? `to access a field, write ${source}->${name}` : 'it does not appear in FROM or JOIN';
     throw new SqlError(`unknown table or alias ${source}; ${why}`, at, 'relation');

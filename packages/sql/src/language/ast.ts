@@ -10,14 +10,14 @@ export type Expression =
       readonly kind: 'literal';
       readonly value: unknown;
       readonly type: SqlType;
-      /** Where the value came beside the text. */
+      /** Set if the value was supplied as a parameter. */
       readonly parameter?: Parameter | undefined;
     })
   | (Placed & {
       readonly kind: 'column';
       readonly source: string | undefined;
       readonly name: string;
-      /** Which one, where * stands for several of this name. */
+      /** The column index, if * expands to several columns with this name. */
       readonly place?: number;
     })
   | (Placed & { readonly kind: 'unary'; readonly operator: '-' | 'NOT'; readonly of: Expression })
@@ -29,7 +29,10 @@ export type Expression =
     })
   | (Placed & { readonly kind: 'is-null'; readonly of: Expression })
   | (Placed & { readonly kind: 'in'; readonly of: Expression; readonly among: readonly Expression[] })
-  /** `x = ANY (…)` and `x <> ALL (…)`, of an array or of a query with one column; so are IN and NOT IN with a query. */
+  /**
+   * `x = ANY (…)` and `x <> ALL (…)` over an array or a single-column query. Also represents IN and NOT IN with a
+   * query.
+   */
   | (Placed & {
       readonly kind: 'quantified';
       readonly operator: Comparison;
@@ -37,15 +40,15 @@ export type Expression =
       readonly isAll: boolean;
       readonly among: Expression | Query;
     })
-  /** ARRAY[a, b]. A row such as (a, b) is only compared, and its values may be of different types. */
+  /** ARRAY[a, b], or a row such as (a, b). Rows can only be compared, and may mix types. */
   | (Placed & { readonly kind: 'array'; readonly items: readonly Expression[]; readonly isRow: boolean })
-  /** SCALAR: the one value of its row. ARRAY: the values of its column. */
+  /** SCALAR yields the single value of the query's row. ARRAY yields the values of its column. */
   | (Placed & { readonly kind: 'subquery'; readonly form: 'SCALAR' | 'EXISTS' | 'ARRAY'; readonly query: Query })
   | (Placed & {
       readonly kind: 'like';
       readonly of: Expression;
       readonly pattern: Expression;
-      /** Takes the meaning of the next character; a backslash unless ESCAPE has another one. */
+      /** The escape character: a backslash, unless ESCAPE specifies another. */
       readonly escape?: string;
     })
   | (Placed & {
@@ -57,12 +60,12 @@ export type Expression =
       readonly kind: 'cast';
       readonly of: Expression;
       readonly type: SqlType;
-      /** Digits behind the point of NUMERIC(10, 2), and characters of VARCHAR(10). */
+      /** The scale of NUMERIC(10, 2), or the length of VARCHAR(10). */
       readonly size?: number;
     })
   | (Placed & {
       readonly kind: 'call';
-      /** In capitals. */
+      /** In uppercase. */
       readonly name: string;
       readonly given: readonly Expression[];
       readonly isDistinct: boolean;
@@ -70,7 +73,7 @@ export type Expression =
       readonly isStar: boolean;
       /** FILTER (WHERE …) of an aggregate. */
       readonly filter?: Expression;
-      /** In which order an aggregate takes its values. */
+      /** The order in which an aggregate receives its values. */
       readonly orderBy?: readonly OrderItem[];
       readonly over?: WindowOfRows;
     })
@@ -80,11 +83,11 @@ export type Expression =
 /** A value for `$1`, `$2` and so on. */
 export interface Parameter {
   readonly value: unknown;
-  /** NULL for a text that is of whatever type its place has. */
+  /** NULL for a string whose type is inferred from context. */
   readonly type: SqlType;
-  /** Told the type of its place, where `type` is NULL. */
+  /** Called with the inferred type if `type` is NULL. */
   readonly onType?: ((type: SqlType) => void) | undefined;
-  /** Reads a text without a type in that of its place; undefined for what is none. Default: as CAST does. */
+  /** Parses an untyped string as the inferred type, returning undefined if it is invalid. Default: the same as CAST. */
   readonly read?: ((type: SqlType) => unknown) | undefined;
 }
 
@@ -93,7 +96,7 @@ export type BinaryOperator = 'OR' | 'AND' | Comparison | '+' | '-' | '*' | '/' |
 
 export type Call = Extract<Expression, { kind: 'call' }>;
 
-/** OVER (…): the rows among which a function looks. */
+/** OVER (…): the rows that a window function operates on. */
 export interface WindowOfRows {
   readonly partitionBy: readonly Expression[];
   readonly orderBy: readonly OrderItem[];
@@ -105,49 +108,49 @@ export type SelectItem =
       readonly kind: 'expression';
       readonly expression: Expression;
       readonly name: string | undefined;
-      /** The name stands in quotes, and so keeps its capitals in PostgreSQL. */
+      /** Whether the name is quoted, which preserves its case in PostgreSQL. */
       readonly isQuoted?: boolean;
     };
 
 export interface Source extends Placed, SourceContent {
   readonly name: string;
-  /** By which its columns are called; its name unless AS says otherwise. */
+  /** The qualifier for its columns: its name, unless AS gives another. */
   readonly alias: string;
 }
 
-/** What is read instead of a stream or table: one of these. */
+/** A source other than a stream or table. Only one kind is set. */
 export interface SourceContent {
   readonly select?: Query;
-  /** VALUES. Without FROM: one row that has no columns. */
+  /** VALUES, or a single row without columns if there is no FROM. */
   readonly rows?: readonly (readonly Expression[])[];
-  /** A function that gives rows. */
+  /** A set-returning function. */
   readonly call?: Call;
   /** WITH ORDINALITY: the rows of `call` are numbered. */
   readonly isNumbered?: boolean;
   readonly recursion?: Recursion;
-  /** The rows that the last step of this recursion has found. */
+  /** The id of the recursion whose previous iteration this source reads. */
   readonly stepOf?: number;
-  /** `pg_catalog` or `information_schema`, where that is written. */
+  /** `pg_catalog` or `information_schema`, if specified. */
   readonly schema?: string;
-  /** Other names of its columns, from the first one on. */
+  /** Column aliases, starting with the first column. */
   readonly columnNames?: readonly string[];
 }
 
-/** WITH RECURSIVE: `step` reads what `base`, and then itself, has found last, until it finds nothing. */
+/** WITH RECURSIVE: `step` reads the rows of `base`, and then its own previous rows, until it produces none. */
 export interface Recursion {
   readonly id: number;
   readonly base: Query;
   readonly step: Query;
-  /** UNION without ALL: rows that were there already are left out. */
+  /** UNION without ALL, which removes duplicates. */
   readonly isDistinct: boolean;
 }
 
 export interface Join extends Placed {
   readonly kind: 'INNER' | 'LEFT' | 'RIGHT' | 'FULL';
   readonly source: Source;
-  /** Undefined: each row of one side meets each of the other, unless `using` has columns. */
+  /** If undefined and `using` is empty, this is a cross join. */
   readonly on: Expression | undefined;
-  /** Columns of this name on both sides are equal. */
+  /** Columns that must be equal on both sides. */
   readonly using: readonly string[];
   /** How far apart records of two streams may be, in milliseconds. */
   readonly within:
@@ -182,18 +185,18 @@ export interface Select extends Placed {
   readonly partitionBy: readonly Expression[];
   readonly orderBy: readonly OrderItem[];
   readonly limit: number | undefined;
-  /** How many rows are left out before the first one. */
+  /** The number of rows to skip. */
   readonly offset: number;
-  /** CHANGES: goes on with what is new. FINAL: each window once, when it is over. */
+  /** CHANGES continues with new records. FINAL emits each window once, when it closes. */
   readonly emit: 'CHANGES' | 'FINAL' | undefined;
 }
 
-/** The rows of several queries, by the columns of the first one. ORDER BY, EMIT and LIMIT are of them all. */
+/** Combines the rows of several queries, with the columns of the first. ORDER BY, EMIT and LIMIT apply to the whole. */
 export interface Union extends Pick<Select, 'at' | 'orderBy' | 'limit' | 'offset'> {
   readonly parts: readonly Query[];
-  /** How many parts, from the first one on, leave doubles out: UNION does, UNION ALL does not. */
+  /** The number of leading parts that are deduplicated. UNION removes duplicates, and UNION ALL does not. */
   readonly distinctParts: number;
-  /** Of two parts: rows of the first one that the second one has, or has not. */
+  /** For two parts, keeps the rows of the first that are, or are not, in the second. */
   readonly comparison?: 'INTERSECT' | 'EXCEPT';
   readonly emit: 'CHANGES' | undefined;
 }
@@ -202,22 +205,22 @@ export type Query = Select | Union;
 
 export const isUnion = (query: Query): query is Union => 'parts' in query;
 
-/** Without subqueries. */
+/** Returns a query's SELECTs, excluding subqueries. */
 export const selectsOf = (query: Query): readonly Select[] =>
   isUnion(query) ? query.parts.flatMap(selectsOf) : [query];
 
-/** All sources that are read by their names, also those of subqueries. */
+/** Returns all named sources, including those in subqueries. */
 export const namedSources = (query: Query): readonly Source[] => sourcesIn(query).filter(isNamedSource);
 
-/** Whether a query reads the last step of this recursion. */
+/** Whether a query reads the previous iteration of this recursion. */
 export const readsStep = (query: Query, id: number): boolean => sourcesIn(query).some(({ stepOf }) => stepOf === id);
 
 const sourcesIn = (query: Query): readonly Source[] => nodesIn(query).filter((node) => 'alias' in node) as Source[];
 
-/** Everything that a query is made of. */
+/** Returns all nodes of a query's syntax tree. */
 export function nodesIn(query: Query): readonly object[] {
   const found: object[] = [];
-  // Long chains of operators are deeper than the stack.
+  // Iterate instead of recursing, because long operator chains would overflow the stack.
   const waiting: unknown[] = [query];
   while (waiting.length > 0) {
     const part = waiting.pop();
@@ -228,7 +231,7 @@ export function nodesIn(query: Query): readonly object[] {
   return found;
 }
 
-/** It is read by its name: a stream, a table or a topic. */
+/** Whether the source is a named stream, table or topic. */
 export const isNamedSource = ({ select, rows, call, recursion, stepOf }: Source): boolean =>
   [select, rows, call, recursion, stepOf].every((content) => content === undefined);
 
@@ -269,7 +272,7 @@ export type Statement = Placed &
         readonly rows: readonly (readonly Expression[])[];
       }
     | {
-        /** Rows of a query are added to a stream, from now on. */
+        /** Continuously inserts a query's rows into a stream. */
         readonly kind: 'insert-select';
         readonly into: string;
         readonly columns: readonly string[];
@@ -284,7 +287,7 @@ export type Statement = Placed &
     | { readonly kind: 'select'; readonly select: Query }
   );
 
-/** A statement with its own text, without what stood before and behind it. */
+/** A statement and its own text, without any surrounding text. */
 export interface ParsedStatement {
   readonly statement: Statement;
   readonly text: string;

@@ -53,10 +53,10 @@ const MS: Readonly<Record<string, number>> = {
 const MONTHS: Readonly<Record<string, number>> = { mon: 1, month: 1, y: 12, yr: 12, year: 12 };
 const PART = /\s*([+-]?\d+(?:\.\d+)?)\s*([a-z]+)\s*/iy;
 const CLOCK = /^\s*(-?)(\d+):(\d\d)(?::(\d\d(?:\.\d+)?))?\s*$/;
-/** Months have no fixed length, so that they are more than a number. It is no function that SQL has. */
+/** An internal call for intervals with months, which have no fixed length. It is not an SQL function. */
 const MONTHS_CALL = 'INTERVAL';
 
-/** `1 day 2 hours`, `01:30:00`, `-3 months`. Milliseconds, unless there are months. */
+/** Parses `1 day 2 hours`, `01:30:00` or `-3 months`. The result is in milliseconds unless it has months. */
 function interval(text: string, at: number): Expression {
   const [, sign, ...clock] = CLOCK.exec(text) ?? [];
   if (sign !== undefined) {
@@ -83,7 +83,7 @@ function interval(text: string, at: number): Expression {
   return months === 0 ? rest : called(MONTHS_CALL, at, literal(months, BIGINT, at), rest);
 }
 
-/** `time + INTERVAL '1 month'` is a call, since months differ. */
+/** `time + INTERVAL '1 month'` becomes a call, because months vary in length. */
 export function calculated(operator: BinaryOperator, left: Expression, right: Expression, at: number): Expression {
   const isMonths = right.kind === 'call' && right.name === MONTHS_CALL && (operator === '+' || operator === '-');
   const [months, ms] = isMonths ? right.given : [];
@@ -92,7 +92,7 @@ export function calculated(operator: BinaryOperator, left: Expression, right: Ex
   return { kind: 'binary', operator, left: called('ADD_MONTHS', at, left, signed), right: ms, at };
 }
 
-/** Each is the time of the statement, or its day. */
+/** Keywords for the statement's time or date. */
 const NOW = new Set(['CURRENT_TIMESTAMP', 'LOCALTIMESTAMP', 'CURRENT_DATE']);
 
 /** `TIMESTAMP '2026-01-01'`, `INTERVAL '1 hour'`, `int '5'`, and CURRENT_TIMESTAMP; undefined for anything else. */
@@ -134,11 +134,11 @@ const dayOf = (time: Expression, at: number): Expression => ({
 
 interface CastType {
   readonly type: SqlType;
-  /** Digits behind the point of NUMERIC(10, 2), and characters of VARCHAR(10). */
+  /** The scale of NUMERIC(10, 2), or the length of VARCHAR(10). */
   readonly size: number | undefined;
 }
 
-/** Behind `::` and in CAST there are types that columns cannot have. */
+/** `::` and CAST also accept types that columns cannot have. */
 export function readCast(reader: TokenReader, of: Expression, at: number, readType: Read<SqlType>): Expression {
   if (reader.isWord('INTERVAL') && of.kind === 'literal' && typeof of.value === 'string') {
     reader.skip();
@@ -184,7 +184,7 @@ function castTo({ type, size }: CastType, of: Expression, at: number): Expressio
   return { kind: 'cast', of, type, at, ...(size !== undefined && { size }) };
 }
 
-/** Calls that are written in another way than `name(a, b)`. The bracket is read; undefined for all others. */
+/** Parses calls whose syntax is not `name(a, b)`, after the opening parenthesis. Returns undefined for other calls. */
 export function readOwnCall(
   reader: TokenReader,
   name: string,
@@ -238,10 +238,10 @@ export function readOwnCall(
 
 const NOW_CALLS = new Set(['NOW', 'CLOCK_TIMESTAMP', 'STATEMENT_TIMESTAMP', 'TRANSACTION_TIMESTAMP']);
 
-/** Operators between comparisons and sums. */
+/** Operators whose precedence is between comparison and addition. */
 export const isOther = (sign: string): boolean => /^(!?~~?\*?|\|\||@>|<@|&&?|\||#>>?)$/.test(sign);
 
-/** Undefined for one that is not there. */
+/** Returns undefined for an unknown operator. */
 export function otherOperator(sign: string, left: Expression, right: Expression, at: number): Expression | undefined {
   if (sign === '||') return { kind: 'binary', operator: '||', left, right, at };
   const found = /^(!?)(~~?)(\*?)$/.exec(sign);
@@ -259,7 +259,7 @@ export function otherOperator(sign: string, left: Expression, right: Expression,
   return not === '' ? matches : { kind: 'unary', operator: 'NOT', of: matches, at };
 }
 
-/** `= ANY (list)` and `<> ALL (list)`, whose operator is read. */
+/** Parses `= ANY (list)` and `<> ALL (list)`, after the operator. */
 export function readListed(
   reader: TokenReader,
   of: Expression,
@@ -281,7 +281,7 @@ export function readListed(
   return isAll ? { kind: 'unary', operator: 'NOT', of: found, at } : found;
 }
 
-/** Of an array that is written in the statement: ARRAY['a', 'b'] or '{a,b}'. */
+/** Returns the items of an array literal: ARRAY['a', 'b'] or '{a,b}'. */
 function itemsOf(list: Expression): readonly Expression[] | undefined {
   if (list.kind === 'array') return list.items;
   const text = list.kind === 'literal' && list.parameter === undefined ? list.value : undefined;

@@ -12,10 +12,13 @@ import type { TokenReader } from './token-reader.js';
 
 export const readExpression = (reader: TokenReader): Expression => reader.nested(() => readLevel(reader, 0));
 
-/** Each operator of a chain, as in a OR b OR c, is inside of the next one. */
+/** Limits chains such as a OR b OR c, in which each operator adds a level of nesting. */
 const MAX_CHAIN = 2_000;
 
-/** Operators that are read from left to right, the weakest first. Between the second and the third come NOT, comparisons and all others. */
+/**
+ * Left-associative operators, lowest precedence first. NOT, comparisons and all other operators rank between the second
+ * and third levels.
+ */
 const LEVELS: readonly (readonly BinaryOperator[])[] = [['OR'], ['AND'], ['+', '-'], ['*', '/', '%']];
 const COMPARED = 2;
 
@@ -38,7 +41,9 @@ function checkChain(reader: TokenReader, length: number): void {
     reader.fail(`the expression chains more than ${MAX_CHAIN} operators; use IN for a long list of values`);
 }
 
-/** Between comparisons and sums: ||, ~, @> and so on, also written as OPERATOR(pg_catalog.~). */
+/**
+ * Parses the operators between comparison and addition: ||, ~, @> and so on, also written as OPERATOR(pg_catalog.~).
+ */
 function readOperators(reader: TokenReader): Expression {
   let left = readLevel(reader, COMPARED);
   for (let length = 1; ; length++) {
@@ -137,13 +142,13 @@ function readComparison(reader: TokenReader): Expression {
 
 const PLAIN_CALL = { kind: 'call' as const, isDistinct: false, isStar: false };
 
-/** Undefined where no query begins here. */
+/** Returns undefined if no query starts here. */
 function readInnerQuery(reader: TokenReader): Query | undefined {
   const begins = ['SELECT', 'WITH', 'VALUES'].some((word) => reader.isWord(word));
   return begins ? reader.nested(() => reader.readQuery(reader)) : undefined;
 }
 
-/** a ^ b: signs bind more than it does. */
+/** Parses a ^ b. Unary signs bind more tightly. */
 function readPower(reader: TokenReader): Expression {
   let left = readSigned(reader);
   for (;;) {
@@ -180,7 +185,7 @@ function readPostfix(reader: TokenReader): Expression {
       if (!/^(utc|gmt)$/i.test(reader.token.text)) reader.fail("AT TIME ZONE supports only 'UTC'");
       reader.skip();
     } else if (reader.words('COLLATE')) {
-      // Texts have one order.
+      // There is only one collation.
       do reader.anyName('a collation name');
       while (reader.sign('.'));
     } else if ((isEnclosed || of.kind !== 'column') && reader.sign('.')) {
@@ -189,7 +194,7 @@ function readPostfix(reader: TokenReader): Expression {
   }
 }
 
-/** `->name` and `->'name'`; `->0` is the first element, which [1] is too. */
+/** Parses `->name` and `->'name'`. `->0` is the first element, the same as [1]. */
 function readMember(reader: TokenReader, of: Expression, at: number): Expression {
   const { kind } = reader.token;
   const isNegative = reader.isSign('-') && reader.ahead(1).kind === 'number';
@@ -329,7 +334,7 @@ function readBehindCall(reader: TokenReader, call: Call): Call {
   return { ...found, over };
 }
 
-/** ORDER BY, if it stands here. */
+/** Parses an optional ORDER BY. */
 export function readOrder(reader: TokenReader): readonly OrderItem[] {
   if (!reader.words('ORDER', 'BY')) return [];
   return reader.list(() => {
@@ -364,7 +369,7 @@ export function readType(reader: TokenReader): SqlType {
   if (name === 'TIMESTAMP' && !reader.words('WITH', 'TIME', 'ZONE')) reader.words('WITHOUT', 'TIME', 'ZONE');
   const scalar = TYPE_NAMES[name];
   if (scalar !== undefined) {
-    // VARCHAR(255): lengths are not kept.
+    // The length in VARCHAR(255) is ignored.
     if (name === 'VARCHAR' && reader.sign('(')) {
       reader.wholeNumber('a length');
       reader.expectSign(')');

@@ -13,11 +13,11 @@ const WORD = /[\p{L}_][\p{L}\p{N}_$]*/uy;
 const NUMBER = /(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?/y;
 const PARAMETER = /\$\d{1,5}/y;
 const SIGN = /->>?|#>>?|<=|>=|<>|!=|!?~~?\*?|\|\||::|@>|<@|&&|[-+*/%(),;.=<>[\]:&|^]/y;
-/** E'…', in which a backslash takes the meaning of the next character or gives it one. */
+/** E'…', a string with backslash escapes. */
 const ESCAPED = /[eE]'((?:[^'\\]|\\[\s\S]|'')*)'/y;
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f' };
 
-/** Quotes that may enclose something, and what is enclosed. Doubled, a quote stands for itself. */
+/** Quote characters and the token kinds that they produce. A doubled quote is a literal quote. */
 const QUOTES: Readonly<Record<string, Token['kind']>> = { "'": 'text', '"': 'name', '`': 'name' };
 
 export function tokensOf(sql: string): readonly Token[] {

@@ -6,10 +6,10 @@ import { readCall, readExpression, readOrder, readType } from './expressions.js'
 import { isPublic, isSchema } from './token-reader.js';
 import type { TokenReader } from './token-reader.js';
 
-/** Each has steps and a state of its own. */
+/** Limited because each SELECT has its own steps and state. */
 const MAX_SELECTS = 100;
 
-/** A SELECT, or several with UNION between them. */
+/** Parses a SELECT, or several combined with UNION. */
 export function readQuery(reader: TokenReader): Query {
   if (!reader.words('WITH')) return readParts(reader);
   return reader.scoped(() => {
@@ -30,7 +30,7 @@ export function readQuery(reader: TokenReader): Query {
   });
 }
 
-/** A query that may read itself by its name, behind its only UNION. */
+/** Parses a query that may refer to itself after its only UNION. */
 function readRecursion(reader: TokenReader, name: string, id: number, read: () => Query): SourceContent {
   const query = reader.scoped(() => {
     reader.define(name, () => ({ stepOf: id }));
@@ -100,7 +100,7 @@ function readParts(reader: TokenReader): Query {
   return union;
 }
 
-/** INTERSECT binds more than UNION and EXCEPT do. */
+/** INTERSECT binds more tightly than UNION and EXCEPT. */
 function readIntersected(reader: TokenReader): Query {
   let left = readPart(reader);
   while (reader.words('INTERSECT')) {
@@ -120,7 +120,7 @@ const compared = (comparison: 'INTERSECT' | 'EXCEPT', left: Query, right: Query,
   distinctParts: isAll ? 0 : 1,
 });
 
-/** A query between UNIONs, without what stands behind the last one. */
+/** Parses one operand of a UNION, without the clauses that follow the last operand. */
 function readPart(reader: TokenReader): Query {
   if (reader.isSign('(')) return enclosed(reader, () => readQuery(reader));
   return reader.isWord('VALUES') ? readValues(reader) : readSelect(reader);
@@ -170,7 +170,7 @@ function readEnd(reader: TokenReader): Pick<Select, 'orderBy' | 'limit' | 'offse
   return { orderBy, limit, offset, emit };
 }
 
-/** Programs say what type it has: `LIMIT $1::INTEGER`. */
+/** Client programs may add a cast: `LIMIT $1::INTEGER`. */
 function readCount(reader: TokenReader, what: string): number {
   const isEnclosed = reader.sign('(');
   const count = reader.wholeNumber(what);
@@ -244,14 +244,14 @@ function readSource(reader: TokenReader): Source {
   return named(reader, { name, at, ...content });
 }
 
-/** Gives a source its alias, and its columns the names that stand behind it. */
+/** Parses a source's alias and the column aliases that follow it. */
 function named(reader: TokenReader, source: Omit<Source, 'alias'>): Source {
   const alias = reader.alias();
   const columnNames = alias === undefined ? [] : readColumnNames(reader);
   return { ...source, alias: alias ?? source.name, ...(columnNames.length > 0 && { columnNames }) };
 }
 
-/** The schema `public` has all topics, streams and tables, and need not be named. */
+/** The `public` schema contains all topics, streams and tables, and may be omitted. */
 function readPlace(reader: TokenReader): { readonly schema: string | undefined; readonly name: string } {
   const what = 'a stream or table name';
   const first = reader.name(what);

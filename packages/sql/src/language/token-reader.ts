@@ -5,7 +5,7 @@ import type { Parameter, Query, SourceContent } from './ast.js';
 import { tokensOf } from './lexer.js';
 import type { Token } from './lexer.js';
 
-/** Words that end an expression or a source, and so cannot be names without quotes there. */
+/** Words that end an expression or a source, and must be quoted to be used as names there. */
 const RESERVED = new Set(
   (
     'ALL AND AS ASC BETWEEN BY CASE CREATE DESC DISTINCT DROP ELSE EMIT END EXISTS FROM FULL GROUP HAVING IN INNER ' +
@@ -14,7 +14,7 @@ const RESERVED = new Set(
   ).split(' '),
 );
 
-/** Words that go on with a query: without AS they are no names of sources and items. */
+/** Words that continue a query, and so can be aliases only after AS. */
 const CONTINUING = new Set(
   'COLLATE CROSS EXCEPT FETCH HAVING INTERSECT LATERAL NATURAL OFFSET OPERATOR USING'.split(' '),
 );
@@ -29,14 +29,14 @@ const UNITS: Readonly<Record<string, number>> = {
   DAY: 86_400_000,
 };
 
-/** WITH makes many queries of a few: each use of a name stands for all that the name has. */
+/** Limits the expansion of WITH, because each reference to a name copies its whole definition. */
 const MAX_COPIED_SELECTS = 1_000;
 
 export const isText = (token: Token): boolean => token.kind === 'text';
 export const isPublic = (schema: string): boolean => schema.toLowerCase() === 'public';
 export const isSchema = (name: string): boolean => /^(public|pg_catalog|information_schema)$/i.test(name);
 
-/** What a name of WITH stands for, and how many SELECTs that has. */
+/** A WITH definition and its number of SELECTs. */
 interface Named {
   readonly content: SourceContent;
   readonly size: number;
@@ -50,15 +50,15 @@ export class TokenReader {
   #lastNowAt = -1;
   #selects = 0;
   #copied = 0;
-  /** Reads a query inside of an expression. */
+  /** Parses a subquery in an expression. */
   readQuery: (reader: TokenReader) => Query = () => this.fail('a subquery is not allowed here');
-  /** By names in small letters. */
+  /** Keyed by lowercase name. */
   #named: ReadonlyMap<string, Named> = new Map();
 
   constructor(
     readonly sql: string,
     readonly parameters: readonly Parameter[] = [],
-    /** What NOW() is. */
+    /** The value of NOW(). */
     readonly nowMs = 0,
   ) {
     this.#tokens = tokensOf(sql);
@@ -76,7 +76,7 @@ export class TokenReader {
     return this.token.at;
   }
 
-  /** Of those that have been read; -1 without any. */
+  /** The position of the last parameter read, or -1 if there is none. */
   get lastParameterAt(): number {
     return this.#lastParameterAt;
   }
@@ -86,7 +86,7 @@ export class TokenReader {
     return this.#lastNowAt;
   }
 
-  /** Where the token before this one ends. */
+  /** The end position of the previous token. */
   get endOfLast(): number {
     const last = this.#tokens[this.#next - 1];
     const between = this.sql.slice(last?.at ?? 0, this.at);
@@ -99,7 +99,7 @@ export class TokenReader {
     return token;
   }
 
-  /** A token behind this one. */
+  /** Peeks at a later token. */
   ahead(count: number): Token {
     return (this.#tokens[this.#next + count] ?? this.#tokens.at(-1)) as Token;
   }
@@ -115,21 +115,21 @@ export class TokenReader {
     });
   }
 
-  /** Takes the sign if it is there. */
+  /** Consumes the symbol if it is next. */
   sign(text: string): boolean {
     if (!this.isSign(text)) return false;
     this.skip();
     return true;
   }
 
-  /** Takes the words if all are there. */
+  /** Consumes the words if they all come next. */
   words(...words: readonly string[]): boolean {
     if (!this.isWord(...words)) return false;
     this.#next += words.length;
     return true;
   }
 
-  /** Takes the first of these words. */
+  /** Consumes whichever of these words comes next. */
   oneOf<W extends string>(...words: readonly W[]): W | undefined {
     return words.find((word) => this.words(word));
   }
@@ -146,7 +146,7 @@ export class TokenReader {
     throw new SqlError(why, this.at);
   }
 
-  /** A name as it is written; without quotes it is no reserved word. */
+  /** Reads a name as written. An unquoted name must not be a reserved word. */
   name(what: string): string {
     const name = this.optionalName();
     if (name !== undefined) return name;
@@ -155,18 +155,18 @@ export class TokenReader {
     return this.fail(`expected ${what}`);
   }
 
-  /** Of a stream, a table or a topic. All are in the schema `public`, for programs that name it. */
+  /** Reads the name of a stream, table or topic, with an optional `public` schema. */
   relationName(what: string): string {
     const name = this.name(what);
     return isPublic(name) && this.sign('.') ? this.name(what) : name;
   }
 
-  /** Behind AS and behind a point each word is a name. */
+  /** After AS or a dot, any word is a valid name. */
   anyName(what: string): string {
     return this.token.kind === 'word' ? this.skip().text : this.name(what);
   }
 
-  /** What stands behind a source or an item: AS and its name, or the name alone. */
+  /** Reads the alias of a source or select item, with or without AS. */
   alias(): string | undefined {
     if (this.words('AS')) return this.anyName('a name');
     const { kind, text } = this.token;
@@ -194,7 +194,7 @@ export class TokenReader {
     return value;
   }
 
-  /** What was given for `$1`, which stays to be read. */
+  /** Returns the value of a parameter such as `$1`, without consuming the token. */
   parameter(): Parameter {
     const { text, at } = this.token;
     this.#lastParameterAt = at;
@@ -212,14 +212,14 @@ export class TokenReader {
     this.#selects += 1;
   }
 
-  /** Reads what a name of WITH stands for. */
+  /** Parses and registers a WITH definition. */
   define(name: string, read: () => SourceContent): void {
     const before = this.#selects;
     const content = read();
     this.#named = new Map([...this.#named, [name.toLowerCase(), { content, size: this.#selects - before }]]);
   }
 
-  /** What a name stands for, if it is one of WITH. */
+  /** Returns the WITH definition of a name, if any. */
   defined(name: string): SourceContent | undefined {
     const found = this.#named.get(name.toLowerCase());
     if (found === undefined) return undefined;
@@ -229,7 +229,7 @@ export class TokenReader {
     return found.content;
   }
 
-  /** Names that are given inside are unknown outside. */
+  /** Names defined within `read` are not visible afterwards. */
   scoped<T>(read: () => T): T {
     const outer = this.#named;
     const found = read();
@@ -247,7 +247,7 @@ export class TokenReader {
     return count * size;
   }
 
-  /** What is inside of so much else would take more stack than there is. */
+  /** Limits the nesting depth, to prevent a stack overflow. */
   nested<T>(read: () => T): T {
     this.#depth += 1;
     if (this.#depth > MAX_DEPTH) this.fail(`the statement is nested more than ${MAX_DEPTH} levels deep`);

@@ -7,7 +7,7 @@ import type { KeyValues } from './formats.js';
 export interface FlowKey {
   readonly columns: readonly NamedType[];
   readonly serde: Serde<KeyValues>;
-  /** Where the row has the key's columns; undefined where it has not all of them. */
+  /** The indexes of the key columns in the row, or undefined if any are missing. */
   readonly at: readonly number[] | undefined;
 }
 

@@ -8,10 +8,10 @@ import { typeText, VARCHAR } from '../values/types.js';
 import type { NamedType, SqlType } from '../values/types.js';
 import type { KeyFormat, Relation } from './relation.js';
 
-/** What the columns of a key have. */
+/** The values of a key's columns. */
 export type KeyValues = readonly unknown[];
 
-/** Errors say nothing of what stands in a record: who sees how a query is doing need not be allowed to read it. */
+/** Errors omit record contents, because a user who can see a query's status may not be allowed to read its records. */
 function converted(value: unknown, { name, type }: NamedType): unknown {
   const found = convert(value, type);
   if (found !== undefined) return found;
@@ -24,7 +24,7 @@ function kindOf(value: unknown): string {
   return typeof value === 'string' ? 'a string' : `a ${typeof value}`;
 }
 
-/** Rows on their way between steps, and in stores: an array of JSON. */
+/** Serializes rows as JSON arrays, between steps and in stores. */
 export function rowSerde(columns: readonly { readonly type: SqlType }[]): Serde<Row> {
   return {
     serialize: (row) => Buffer.from(stringifyJson(columns.map(({ type }, at) => toJson(row[at], type)))),
@@ -41,7 +41,7 @@ const KAFKA_KEYS: Partial<Record<SqlType['kind'], Serde<unknown>>> = {
   DOUBLE: Serdes.number as Serde<unknown>,
 };
 
-/** Keys of a relation. Several columns make a JSON object. */
+/** Serializes a relation's keys. A multi-column key is a JSON object. */
 export function keySerde(columns: readonly NamedType[], format: KeyFormat): Serde<KeyValues> {
   const [only] = columns;
   if (only === undefined) return PASSED_KEY;
@@ -80,24 +80,24 @@ export function keySerde(columns: readonly NamedType[], format: KeyFormat): Serd
   };
 }
 
-/** Of streams without a key column: it is passed on as it is. */
+/** For streams without a key column, the key is passed through unchanged. */
 export const PASSED_KEY: Serde<KeyValues> = {
   serialize: ([bytes]) => bytes as Uint8Array,
   deserialize: (bytes) => [Buffer.from(bytes)],
 };
 
-/** Values of a relation, as its columns have them. */
+/** Decodes a relation's record values to columns. */
 export interface ValueReader {
-  /** Where the value cannot be read at once: resolves when it can. */
+  /** If the value cannot be decoded yet, returns a promise that resolves when it can. */
   readonly ready?: (bytes: Buffer) => Promise<void> | undefined;
-  /** Undefined where a column stands in the key. */
+  /** Key columns are undefined in the result. */
   readonly read: (bytes: Buffer) => readonly unknown[];
 }
 
-/** Reads records by their registered schemas, once these are there. */
+/** Decodes records with their registered schemas, once those are loaded. */
 export interface SchemaDecoder {
   ready(bytes: Buffer): Promise<void> | undefined;
-  /** `hasDates`: what is a time by its schema comes as a Date, and not as a number in some unit. */
+  /** With `hasDates`, values that the schema declares as times are returned as Dates instead of numbers. */
   decode(bytes: Buffer, options?: { readonly hasDates?: boolean }): unknown;
 }
 
@@ -141,10 +141,10 @@ function hasTime(type: SqlType): boolean {
   }
 }
 
-/** Writes a row by a registered schema. Throws for a row that it does not allow. */
+/** Encodes a row with a registered schema. Throws if the row does not conform. */
 export type RowEncoder = (row: Row) => Buffer;
 
-/** What queries write: all columns, those of the key too, so that a reader needs the value alone. */
+/** Serializes query output. It includes the key columns, so that consumers need only the value. */
 export function valueSerde(
   { columns, valueFormat }: Pick<Relation, 'columns' | 'valueFormat'>,
   encoder?: RowEncoder,

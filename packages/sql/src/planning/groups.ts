@@ -16,23 +16,23 @@ import type { KeyValues } from './formats.js';
 export const WINDOW_START = 'window_start';
 export const WINDOW_END = 'window_end';
 
-/** How late records may be, unless GRACE PERIOD says otherwise. With EMIT FINAL results would wait for it: none then. */
+/** The default GRACE PERIOD. With EMIT FINAL the default is none, because it would delay the results. */
 const GRACE_MS = 24 * 3_600_000;
 
-/** What is kept of each group: a state for each aggregate, and behind them how many rows there are. */
+/** Each group's state consists of one state per aggregate, followed by the row count. */
 export interface Grouping {
-  /** By which scope expressions on groups are computed: on what `rowOf` gives. */
+  /** The scope for expressions over groups, which are evaluated on the result of `rowOf`. */
   readonly scope: Scope;
-  /** The values of GROUP BY, then what aggregates take. */
+  /** Returns the GROUP BY values, followed by the aggregates' arguments. */
   readonly toInputs: (row: Row) => Row;
-  /** How many of the inputs are the values of GROUP BY. */
+  /** The number of inputs that are GROUP BY values. */
   readonly keyLength: number;
   readonly empty: () => Row;
   readonly add: (key: KeyValues, inputs: Row, states: Row) => Row;
   readonly rowOf: (key: KeyValues, window: Window | undefined, states: Row) => Row;
-  /** Without GROUP BY there is a row even of nothing: COUNT(*) is 0 then. */
+  /** Without GROUP BY, empty input still yields one row, in which COUNT(*) is 0. */
   readonly ofNothing: Row | undefined;
-  /** GROUP BY, and the window behind it. */
+  /** The GROUP BY columns, followed by the window. */
   readonly key: FlowKey;
   readonly calls: readonly AggregateCall[];
   readonly inputs: readonly Compiled[];
@@ -41,13 +41,13 @@ export interface Grouping {
 export interface AggregateCall {
   readonly text: string;
   readonly aggregate: Aggregate;
-  /** Undefined: COUNT(*). */
+  /** Undefined for COUNT(*). */
   readonly value: Compiled | undefined;
 }
 
 /**
- * An expression without its places: two that are written alike are one. With a scope, `t.a` and `a` are too where they are the
- * same column.
+ * Serializes an expression without positions, so that identical expressions compare equal. With a scope, `t.a` and `a`
+ * are also equal if they are the same column.
  */
 export const textOf = (expression: Expression, scope?: Scope): string =>
   JSON.stringify(expression, (name, value: unknown) => {
@@ -58,7 +58,7 @@ export const textOf = (expression: Expression, scope?: Scope): string =>
     return (isColumn ? placeOf(value as Expression, scope) : undefined) ?? value;
   });
 
-/** Where the scope has a column; undefined for all other expressions. */
+/** Returns a column's index in the scope, or undefined for any other expression. */
 export function placeOf(expression: Expression, scope: Scope): number | undefined {
   if (expression.kind !== 'column') return undefined;
   try {
@@ -69,7 +69,7 @@ export function placeOf(expression: Expression, scope: Scope): number | undefine
   }
 }
 
-/** All calls of aggregates in an expression, but those of windows of rows and of inner queries. */
+/** Returns an expression's aggregate calls, excluding window functions and subqueries. */
 export function aggregatesIn(expression: Expression): readonly Call[] {
   if (expression.kind === 'call' && expression.over === undefined && isAggregate(expression.name)) {
     const inside = partsOf(expression).flatMap(aggregatesIn);
@@ -79,7 +79,7 @@ export function aggregatesIn(expression: Expression): readonly Call[] {
   return partsOf(expression).flatMap(aggregatesIn);
 }
 
-/** What an expression is made of, without inner queries. */
+/** Returns an expression's children, excluding subqueries. */
 export function partsOf(expression: Expression): readonly Expression[] {
   switch (expression.kind) {
     case 'binary':
@@ -113,10 +113,10 @@ export function partsOf(expression: Expression): readonly Expression[] {
   }
 }
 
-/** What an aggregate takes of each row, and what it makes of that. */
+/** Resolves an aggregate call to its per-row input and its implementation. */
 export type ReadAggregate = (call: Call, scope: Scope) => Pick<AggregateCall, 'value' | 'aggregate'>;
 
-/** `by`: GROUP BY, or what SELECT DISTINCT selects. `computed`: what is computed on groups. */
+/** `by` holds the GROUP BY or SELECT DISTINCT expressions. `computed` holds the expressions evaluated per group. */
 export function groupingOf(
   flow: Scope,
   select: Select,
@@ -174,7 +174,7 @@ export function groupingOf(
         const at = places.get(textOf(expression, flow));
         if (at !== undefined) return { type: (columns[at] as Column).type, evaluate: (row) => row[at] };
         const isOfRows = expression.kind === 'column' && !isWindowTime(expression, windowColumns);
-        // It may be a column of a query around this one.
+        // It may be a column of an outer query.
         if (isOfRows && (flow.around === undefined || placeOf(expression, flow) !== undefined)) {
           throw notGrouped(expression);
         }
@@ -184,7 +184,7 @@ export function groupingOf(
   };
 }
 
-/** The states of a group with a row more, or one less. */
+/** Returns a group's states after adding or removing a row. */
 export function changed(
   calls: readonly AggregateCall[],
   first: number,
@@ -200,7 +200,7 @@ export function changed(
   return next;
 }
 
-/** Throws for what has no meaning of this flow. */
+/** Throws if the grouping is not valid for this flow. */
 export function checkGroups(flow: Flow, select: Select, { calls }: Grouping, computed: readonly Expression[]): void {
   const { window, emit, at } = select;
   if (emit === 'FINAL' && window === undefined) {
@@ -249,7 +249,7 @@ const keptAggregate: ReadAggregate = (call, scope) => {
   return { value, aggregate: aggregateOf(call, value?.type ?? BIGINT) };
 };
 
-/** What an aggregate takes of each row: NULL of those that FILTER leaves out. Undefined: COUNT(*). */
+/** Returns an aggregate's per-row input, which is NULL for rows that FILTER excludes. Undefined for COUNT(*). */
 export function valueOf({ given, filter, at }: Call, scope: Scope): Compiled | undefined {
   const [first] = given;
   if (filter === undefined) return first && compile(first, scope);

@@ -6,7 +6,7 @@ import { VARCHAR, variantOf } from '../values/types.js';
 import type { NamedType } from '../values/types.js';
 
 export interface PlannedColumn extends NamedType {
-  /** Only NULL stands there: a UNION gives it the type that others have. */
+  /** Whether the column is a bare NULL, which in a UNION takes the type of the other parts. */
   readonly isNull: boolean;
 }
 
@@ -21,15 +21,15 @@ export interface Written {
 }
 
 /**
- * How columns are named. `unique`: each has a name of its own, as a JSON object needs it. `any`: those of inner queries, of
- * which only what is used must be clear. `postgres`: as PostgreSQL names them; `catalog`: also in small letters where they have
- * no quotes, which names of topics' columns keep.
+ * How columns are named. `unique` gives each a distinct name, as a JSON object requires. `any` is for subqueries, in
+ * which only referenced names must be unambiguous. `postgres` follows PostgreSQL. `catalog` also lowercases unquoted
+ * names, unlike the names of topic columns.
  */
 export type Naming = 'unique' | 'any' | 'postgres' | 'catalog';
 
 const isOfPostgres = (naming: Naming): boolean => naming === 'postgres' || naming === 'catalog';
 
-/** What an item selects; * stands for all columns. Where two have one name, the source's alias comes before it. */
+/** Expands a select item, where * means all columns. Duplicate names are prefixed with their source's alias. */
 export function expressionsOf(item: SelectItem, { columns }: Scope, naming: Naming = 'unique'): readonly Written[] {
   if (item.kind === 'expression') {
     const { expression } = item;
@@ -112,7 +112,7 @@ function nameOf(expression: Expression): string {
   }
 }
 
-/** ORDER BY 2, or by the name that an item was given. */
+/** Resolves a reference to a select item by position, as in ORDER BY 2, or by alias. */
 export function resolved(by: Expression, written: readonly Written[]): Expression {
   if (by.kind === 'literal' && typeof by.value === 'number') {
     const chosen = written[by.value - 1];
@@ -123,7 +123,7 @@ export function resolved(by: Expression, written: readonly Written[]): Expressio
   return written.find(({ name }) => name.toLowerCase() === by.name.toLowerCase())?.expression ?? by;
 }
 
-/** Names for all. */
+/** Compiles the items and gives each a name. */
 export function named(
   written: readonly Written[],
   compiled: (expression: Expression) => Compiled,

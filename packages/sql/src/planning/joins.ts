@@ -12,7 +12,9 @@ import type { Flow, FlowKey, StreamFlow, TableFlow } from './flow.js';
 import { keySerde, rowSerde } from './formats.js';
 import type { KeyValues } from './formats.js';
 
-/** Kept queries have one equality in ON: by it each row finds the partition and the state of the other. */
+/**
+ * Persistent queries require a single equality in ON, which determines the partition and state of the matching rows.
+ */
 type EqualityJoin = Join & { readonly kind: 'INNER' | 'LEFT' | 'FULL'; readonly on: Expression };
 
 function checked(clause: Join): EqualityJoin {
@@ -39,7 +41,7 @@ export function join(left: Flow, right: Flow, given: Join): Flow {
 interface Equality {
   readonly left: Compiled;
   readonly right: Compiled;
-  /** Where the rows have the column, if the side is one. */
+  /** The column's index in the row, if that side of the equality is a plain column. */
   readonly leftAt: number | undefined;
   readonly rightAt: number | undefined;
 }
@@ -65,7 +67,7 @@ function equality(left: Flow, right: Flow, on: Expression): Equality {
   );
 }
 
-/** Whether the expression can be computed on the one side. Where both sides have such columns, it must say which. */
+/** Whether the expression can be evaluated on one side. A column that exists on both sides must be qualified. */
 function belongs(expression: Expression, side: Flow, other: Flow): boolean {
   const fits = (of: Flow): boolean => {
     try {
@@ -100,7 +102,7 @@ function both(
   };
 }
 
-/** The rows of a stream by another key. What is NULL equals nothing, and so meets nothing. */
+/** Rekeys a stream. NULL equals nothing, so a NULL key never matches. */
 const keyed = ({ stream }: StreamFlow, { evaluate }: Compiled) =>
   stream.selectKey((_key, row) => {
     const value = evaluate(row);
@@ -144,7 +146,7 @@ function withTable(left: StreamFlow, right: TableFlow, { kind, on, at }: Equalit
   return { kind: 'STREAM', stream, columns, key };
 }
 
-/** A table is found by its whole key. */
+/** A table can be joined only on its whole key. */
 function keyType({ key, columns }: TableFlow, at: number | undefined, on: Expression): Column['type'] {
   const [only, ...more] = key.at ?? [];
   if (at !== undefined && at === only && more.length === 0) return (columns[at] as Column).type;
@@ -185,7 +187,7 @@ function tables(left: TableFlow, right: TableFlow, { kind, on, at }: EqualityJoi
   return { kind: 'TABLE', table, columns, key: left.key };
 }
 
-/** Whether equal keys have equal bytes, so that they are in partitions of the same number. */
+/** Whether equal keys serialize to the same bytes, and therefore map to the same partition number. */
 function isSameSerde(a: FlowKey, b: FlowKey): boolean {
   const sample = a.columns.map(({ type }) => SAMPLES[type.kind] ?? 'a');
   const bytes = (serde: Serde<KeyValues>) => Buffer.from(serde.serialize(sample)).toString('hex');

@@ -14,7 +14,7 @@ export interface MemoryGroup {
   states: Row;
 }
 
-/** What a group takes beside its key and its states, and a state beside a plain number, about. */
+/** Approximate overhead of a group beyond its key and states, and of a state beyond a plain number. */
 const GROUP_BYTES = 200;
 const STATE_BYTES = 16;
 const COLLECTED_BYTES = 32;
@@ -36,7 +36,7 @@ export class MemoryGroups {
     return this.#groups.values();
   }
 
-  /** The groups that have changed: one for each window that the row is in. */
+  /** Returns the updated groups, one for each window that contains the row. */
   add(row: Row, timestamp: number): readonly MemoryGroup[] {
     const { toInputs, keyLength } = this.grouping;
     const inputs = toInputs(row);
@@ -59,7 +59,7 @@ export class MemoryGroups {
   }
 }
 
-/** Different for different values, and quick for texts. */
+/** Builds a distinct string for each combination of values, with a fast path for strings. */
 export function nameOf(inputs: Row, length: number): string {
   let name = '';
   for (let at = 0; at < length; at++) {
@@ -70,7 +70,7 @@ export function nameOf(inputs: Row, length: number): string {
   return name;
 }
 
-/** Each change of a group goes on. */
+/** Forwards every update to a group. */
 export class GroupingProcessor implements Processor<KeyValues, Row, KeyValues, MemoryGroup> {
   #context: ProcessorContext<KeyValues, MemoryGroup> | undefined;
 

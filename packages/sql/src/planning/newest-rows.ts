@@ -8,7 +8,7 @@ import type { Row } from '../expressions/scope.js';
 import type { KeyValues } from './formats.js';
 import { nameOf } from './memory-groups.js';
 
-/** More rows are not held back: they go on early. */
+/** Maximum buffered rows. Beyond this, rows are forwarded early. */
 const MOST_ROWS = 10_000;
 
 type Change = StreamRecord<KeyValues, Row | null>;

@@ -24,27 +24,30 @@ export interface PlanParts {
   readonly builder: StreamsBuilder;
   readonly catalog: Catalog;
   readonly schemas?: SchemaDecoder | undefined;
-  /** The result is kept in a topic by its key, so that each row needs one. */
+  /** Whether the result is stored in a topic by key, in which case every row needs one. */
   readonly isKept: boolean;
-  /** Of a kept query: rows of one group travel together. Default false: so do queries that are older. */
+  /** Whether a persistent query batches the rows of each group. Default false, as for older queries. */
   readonly isBatched?: boolean;
 }
 
 export interface Planned {
   readonly kind: Flow['kind'];
   readonly columns: readonly PlannedColumn[];
-  /** Which of the columns are the key; undefined where the rows have not all of it. */
+  /** The indexes of the key columns, or undefined if the rows do not contain the whole key. */
   readonly key: readonly number[] | undefined;
-  /** Of the keys of `output`, in the order of GROUP BY with the window behind, or as PARTITION BY or the source has them. */
+  /**
+   * The serde for the keys of `output`: the GROUP BY columns and then the window, or the key from PARTITION BY or the
+   * source.
+   */
   readonly keySerde: Serde<KeyValues>;
-  /** null: the row of this key is gone. */
+  /** A null value deletes the key's row. */
   readonly output: KStream<KeyValues, Row | null>;
-  /** Of groups in memory, where the query is not kept. */
+  /** The memory used by in-memory groups, if the query is not persistent. */
   readonly usedBytes?: () => number;
   readonly sources: readonly Relation[];
 }
 
-/** `sources`: those that other queries of one topology have as well. */
+/** `sources` is shared with the other queries in the same topology. */
 export function planSelect(
   select: Select,
   { isKept, isBatched = false }: Pick<PlanParts, 'isKept' | 'isBatched'>,
@@ -129,7 +132,7 @@ function grouped(
     select.having === undefined ? undefined : as(compile(select.having, scope), { kind: 'BOOLEAN' }, select.having.at);
   const holds = (row: Row): boolean => having === undefined || having.evaluate(row) === true;
   const project = (row: Row): Row => all.map(({ evaluate }) => evaluate(row));
-  // A row's key is what it is grouped by, and the window.
+  // A row's key consists of its GROUP BY values and its window.
   const wanted = [...by, ...key.columns.slice(by.length).map(({ name }) => columnNamed(name))].map((one) =>
     textOf(one, flow),
   );
@@ -169,7 +172,7 @@ function grouped(
 
 const columnNamed = (name: string): Expression => ({ kind: 'column', source: undefined, name, at: 0 });
 
-/** Rows as they come, each with the columns that are selected. */
+/** Projects each row to the selected columns as it arrives. */
 function projected(flow: Flow, select: Select, { written, order }: Selected): Result {
   const exploded = written.find(({ expression }) => isExplosion(expression));
   const items = named(written, (expression) => {

@@ -2,10 +2,10 @@
 import type { RelationKind } from '../language/ast.js';
 import type { NamedType } from '../values/types.js';
 
-/** How values are written: a JSON object, one text, or by a registered schema. */
+/** Value formats: a JSON object, plain text, or a registered schema. */
 export const VALUE_FORMATS = ['json', 'text', 'schema'] as const;
 export type ValueFormat = (typeof VALUE_FORMATS)[number];
-/** How keys are written: as people read them, as JSON, or by the serializers of Kafka's clients for numbers. */
+/** Key formats: plain text, JSON, or the numeric serializers of Kafka's clients. */
 export const KEY_FORMATS = ['text', 'json', 'kafka'] as const;
 export type KeyFormat = (typeof KEY_FORMATS)[number];
 
@@ -20,12 +20,12 @@ export interface Relation {
   readonly topic: string;
   readonly columns: readonly RelationColumn[];
   readonly valueFormat: ValueFormat;
-  /** The version of the topic's schema by which rows are written; undefined: the latest. */
+  /** The version of the topic's schema used to write rows. Default: the latest. */
   readonly schemaVersion?: number | undefined;
   readonly keyFormat: KeyFormat;
-  /** A column that tells the time of each record instead of the time that the log has. */
+  /** The column that supplies each record's time, instead of its timestamp in the log. */
   readonly timestamp: string | undefined;
-  /** Of the topic. */
+  /** The topic's partition count. */
   readonly partitions: number;
 }
 

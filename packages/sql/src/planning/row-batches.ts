@@ -18,24 +18,24 @@ import type { KeyValues } from './formats.js';
 import type { Grouping } from './groups.js';
 import { nameOf } from './memory-groups.js';
 
-/** More groups, or rows, do not wait: they go on early. */
+/** Maximum buffered groups and rows. Beyond these, batches are forwarded early. */
 const MOST_GROUPS = 10_000;
 const MOST_ROWS = 100_000;
-/** Values in the lists of one record, of some 20 bytes each. */
+/** Maximum values in the lists of one record, at about 20 bytes each. */
 const MOST_LISTED = 8_000;
 
 export interface Batches {
   readonly serde: Serde<Row>;
-  /** Puts a batch into the state of its group. */
+  /** Merges a batch into its group's state. */
   readonly merge: (key: KeyValues, batch: Row, states: Row) => Row;
   readonly parts: readonly Batch[];
   readonly keyLength: number;
   readonly windows: TimeWindows | undefined;
-  /** Of the rows' values. */
+  /** The types of the rows' values. */
   readonly types: readonly SqlType[];
 }
 
-/** Undefined where an aggregate takes its values one by one. */
+/** Returns undefined if any aggregate must receive its values one by one. */
 export function batchesOfRows(
   { calls, inputs, keyLength }: Grouping,
   windows: TimeWindows | undefined,
@@ -72,7 +72,7 @@ export class RowBatches implements Processor<KeyValues, Row, KeyValues, Row> {
   #earliest = Number.POSITIVE_INFINITY;
   #latest = Number.NEGATIVE_INFINITY;
   readonly #mostRows: number;
-  /** Whose values may turn out to be none that can be written: such a row is left out alone. */
+  /** Columns whose values may fail to serialize. Only the affected row is then skipped. */
   readonly #doubtful: readonly number[];
 
   constructor(private readonly batches: Batches) {
@@ -131,7 +131,7 @@ export class RowBatches implements Processor<KeyValues, Row, KeyValues, Row> {
     this.#latest = Math.max(this.#latest, timestamp);
   }
 
-  /** Different for times that are not in the same windows. */
+  /** Returns a string that is the same only for timestamps in the same windows. */
   #windowOf(timestamp: number): string {
     const windows = this.batches.windows?.windowsFor(timestamp);
     return windows === undefined ? '' : `${windows[0]?.start} ${windows.at(-1)?.start} `;

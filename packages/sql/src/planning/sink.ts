@@ -45,7 +45,7 @@ export function relationOf({ kind, columns, key }: Planned, options: SinkOptions
   return { name, kind, topic, columns: made, valueFormat, keyFormat, timestamp: undefined, partitions };
 }
 
-/** What a query adds to a stream that is there: by the names of its columns, or in the order of those that are listed. */
+/** Maps a query's columns to an existing stream's, by name or in the order of the listed columns. */
 export function rowsOf(
   planned: Planned,
   { columns }: Relation,
@@ -110,7 +110,7 @@ export function writeTo(
     places.map((at) => columns[at] as RelationColumn),
     keyFormat,
   );
-  // Keys are in the order of GROUP BY, and are written in that of the columns.
+  // Keys are in GROUP BY order, but are written in column order.
   const order = places.map((at) => (key as readonly number[]).indexOf(at));
   const keyOf = (of: KeyValues | null, row: Row | null): KeyValues | null => {
     const values = row === null || kind === 'TABLE' ? order.map((at) => of?.[at] ?? null) : places.map((at) => row[at]);

@@ -23,7 +23,7 @@ export class Sources {
 
   constructor(private readonly parts: SourceParts) {}
 
-  /** What has been read so far. */
+  /** The relations read so far. */
   get relations(): readonly Relation[] {
     return [...this.#read.values()].map(({ relation }) => relation);
   }
@@ -72,7 +72,7 @@ export class Sources {
     const columns = hasRowtime
       ? [...own, { name: ROWTIME, type: TIMESTAMP, source: relation.name, isHidden: true }]
       : own;
-    // A schema may have to be waited for, which a table's lookups cannot.
+    // Decoding may have to wait for a schema, which table lookups cannot do.
     if (kind === 'TABLE' && reader.ready === undefined) {
       const table = builder.table(topic, { key: serde, value: Serdes.bytes });
       const rows = table.mapValues((value, of) => rowOf(relation, reader, of, Buffer.from(value)) as Row, {
@@ -87,7 +87,7 @@ export class Sources {
   }
 }
 
-/** The columns of the value, with those of the key in their places. */
+/** Builds a row from the value's columns and the key's columns. */
 export function rowOf(
   { columns }: Relation,
   reader: ValueReader,
@@ -102,7 +102,7 @@ export function rowOf(
   return row;
 }
 
-/** Makes rows of records, in the order in which they came, also where a schema has to be waited for. */
+/** Converts records to rows, preserving their order even while waiting for a schema. */
 class RowReader implements Processor<KeyValues, Uint8Array, KeyValues, Row> {
   #context: ProcessorContext<KeyValues, Row> | undefined;
   readonly #timeAt: number;

@@ -20,7 +20,7 @@ export function plan(query: Query, parts: PlanParts): Planned {
 const planWith = (query: Query, parts: PlanParts, sources: Sources): Planned =>
   isUnion(query) ? merged(query, parts, sources) : planSelect(query, parts, sources);
 
-/** Streams that go on: each row is passed on as it comes, whichever query it is of. */
+/** Merges streaming queries. Each row is forwarded as it arrives, from any of them. */
 function merged(union: Union, parts: PlanParts, sources: Sources): Planned {
   if (union.comparison !== undefined)
     throw new SqlError(`${union.comparison} is not supported in streaming queries`, union.at);
@@ -43,7 +43,7 @@ function merged(union: Union, parts: PlanParts, sources: Sources): Planned {
   const { columns, converters } = unionColumns(
     planned.map((one, at) => ({ columns: one.columns, at: union.parts[at]?.at ?? union.at })),
   );
-  // A key of all is one that has the same columns everywhere. Others are passed on as the bytes that they are.
+  // The union is keyed only if all parts have the same key columns. Other keys are passed through as bytes.
   const [first] = planned as [Planned];
   const isKeyed = planned.every(({ key }) => key?.join() === first.key?.join()) && (first.key?.length ?? 0) > 0;
   const outputs = planned.map(({ output, keySerde }, at) => {
@@ -64,11 +64,11 @@ function merged(union: Union, parts: PlanParts, sources: Sources): Planned {
 
 export interface UnionPart {
   readonly columns: readonly PlannedColumn[];
-  /** Where its text begins. */
+  /** The start position of its text. */
   readonly at: number;
 }
 
-/** The columns of all, by the names of the first one, and for each part what makes such rows of its own. */
+/** Returns the union's columns, named after the first part, and a row converter for each part. */
 export function unionColumns(parts: readonly UnionPart[]): {
   readonly columns: readonly PlannedColumn[];
   readonly converters: readonly ((row: Row) => Row)[];

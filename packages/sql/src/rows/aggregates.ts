@@ -32,7 +32,7 @@ export const readAggregate =
     return { value, aggregate: aggregateOf(call, value?.type ?? BIGINT) };
   };
 
-/** Its state is a list of rows: what the aggregate is called with, and behind that what they are ordered by. */
+/** The state is a list of rows, each with the aggregate's arguments followed by its sort keys. */
 function collected(call: Call, scope: Scope, memory: Memory): ReturnType<ReadAggregate> {
   const { given, filter, orderBy = [], isDistinct, name, at } = call;
   const values = given.map((one) => compile(one, scope));
@@ -68,7 +68,7 @@ function collected(call: Call, scope: Scope, memory: Memory): ReturnType<ReadAgg
     give: (state: Map<string, Row> | null) => {
       if (state === null) return own === undefined ? compute([], types) : null;
       const rows = [...state.values()];
-      // DISTINCT comes in the order of the values.
+      // DISTINCT values are sorted.
       const isOrdered = orderBy.length > 0 || isDistinct;
       const order = orderBy.length > 0 ? orderBy : [{ isDescending: false, areNullsFirst: false }];
       return compute(isOrdered ? orderRows(rows, order, orderBy.length > 0 ? values.length : 0) : rows, types);
@@ -82,7 +82,7 @@ interface Computed {
   readonly compute: (rows: readonly Given[], types: readonly SqlType[]) => unknown;
 }
 
-/** An aggregate that takes its values one by one. */
+/** An aggregate that folds its values one by one. */
 function folded(call: Call, type: SqlType): Computed {
   const { result, empty, add, give } = aggregateOf({ ...call, isDistinct: false }, type);
   return {

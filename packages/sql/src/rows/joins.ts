@@ -11,7 +11,7 @@ import type { Turns } from './memory.js';
 import { listOf } from './rows.js';
 import type { Rows } from './rows.js';
 
-/** What rows of both sides must have equal, so that one is looked up by the other. */
+/** An equality between the two sides, which serves as the lookup key. */
 interface Key {
   readonly left: Compiled;
   readonly right: Compiled;
@@ -20,22 +20,22 @@ interface Key {
 export interface JoinParts {
   readonly kind: Join['kind'];
   readonly right: Rows;
-  /** Differs from row to row of the left side. */
+  /** Whether the right side depends on the current left row. */
   readonly isLateral: boolean;
   readonly leftWidth: number;
   readonly keys: readonly Key[];
-  /** Other conditions, on rows of both sides. */
+  /** The remaining conditions, evaluated on joined rows. */
   readonly on: readonly Compiled[];
   readonly turns: Turns;
 }
 
 interface Index {
   readonly rows: readonly Row[];
-  /** Undefined without keys. */
+  /** Undefined if the join has no keys. */
   readonly places: ReadonlyMap<string, readonly number[]> | undefined;
 }
 
-/** Undefined where a value is NULL, which equals nothing. */
+/** Returns undefined if any value is NULL, which equals nothing. */
 function nameOf(keys: readonly Compiled[], row: Row): string | undefined {
   let name = '';
   for (const { evaluate } of keys) {
@@ -52,12 +52,12 @@ export class JoinStep {
 
   constructor(readonly parts: JoinParts) {}
 
-  /** Once for all rows of the left side. */
+  /** Starts one pass over the left side's rows. */
   begin(): JoinRun {
     return new JoinRun(this);
   }
 
-  /** Of the rows as they are now. */
+  /** Indexes the right side's current rows. */
   index(): Index {
     const { right, keys, turns } = this.parts;
     const rows = listOf(right.now());
@@ -82,7 +82,7 @@ export class JoinStep {
 
 export class JoinRun {
   #index: Index | undefined;
-  /** Rows of the right side that have met one. */
+  /** The right rows that have matched. */
   readonly #met = new Set<number>();
   readonly #left: readonly Compiled[];
 
@@ -90,7 +90,7 @@ export class JoinRun {
     this.#left = step.parts.keys.map(({ left }) => left);
   }
 
-  /** The row with each that it meets. */
+  /** Yields the row joined with each of its matches. */
   *joined(left: Row): Generator<Row, void> {
     const { kind, right, isLateral, on, turns } = this.step.parts;
     const index = isLateral ? this.step.index() : (this.#index ??= this.step.index());
@@ -110,7 +110,7 @@ export class JoinRun {
     if (!hasMet && (kind === 'LEFT' || kind === 'FULL')) yield [...left, ...right.columns.map(() => null)];
   }
 
-  /** After all: rows of the right side that have met none. */
+  /** Yields the unmatched right rows, after all left rows. */
   *left(): Generator<Row, void> {
     const { kind, leftWidth } = this.step.parts;
     if (kind !== 'RIGHT' && kind !== 'FULL') return;
@@ -120,7 +120,7 @@ export class JoinRun {
   }
 }
 
-/** What AND joins. */
+/** Splits an expression into the operands of AND. */
 export function conjunctsOf(expression: Expression | undefined): readonly Expression[] {
   const parts: Expression[] = [];
   let rest = expression;
@@ -134,8 +134,8 @@ export function conjunctsOf(expression: Expression | undefined): readonly Expres
 type Side = 'left' | 'right' | 'both' | 'none';
 
 /**
- * Which columns an expression needs. An inner query may need any. `hasAll`: what the scope has not is of a query around this
- * one; else it may be of a source that comes later.
+ * Determines which side's columns an expression needs. A subquery may need any. With `hasAll`, a column that is not in
+ * the scope belongs to an outer query. Otherwise it may belong to a later source.
  */
 function sideOf(expression: Expression, scope: Scope, leftWidth: number, hasAll: boolean): Side {
   const hasQuery =
@@ -150,7 +150,7 @@ function sideOf(expression: Expression, scope: Scope, leftWidth: number, hasAll:
   return more.length > 0 ? 'both' : only;
 }
 
-/** `both`: the columns of both sides, those of the left one first. */
+/** `both` holds the columns of both sides, left first. */
 export function keysIn(
   conditions: readonly Expression[],
   both: Scope,
@@ -172,7 +172,7 @@ export function keysIn(
   return found;
 }
 
-/** The conditions of ON, and of USING. */
+/** Returns the conditions of ON and USING. */
 export function conditionsOf(
   { on, using, at }: Join,
   left: readonly Column[],
@@ -192,7 +192,10 @@ export function conditionsOf(
 export const compiledConditions = (conditions: readonly Expression[], scope: Scope): readonly Compiled[] =>
   conditions.map((one) => condition(one, scope));
 
-/** WITHIN: how much earlier and later the right row may be. `left`, `right`: where a row has the times of both. */
+/**
+ * WITHIN limits how much earlier or later the right row may be. `left` and `right` are the indexes of each side's
+ * timestamps.
+ */
 export function withinTime(
   { beforeMs, afterMs }: NonNullable<Join['within']>,
   left: readonly number[],

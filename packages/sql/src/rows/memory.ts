@@ -14,14 +14,14 @@ export class Memory {
 
   constructor(private readonly maxBytes: number) {}
 
-  /** Negative for what is given back. */
+  /** A negative value releases memory. */
   take(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > this.maxBytes) throw tooLarge(this.maxBytes);
   }
 }
 
-/** About what a value takes in memory. */
+/** Estimates a value's size in memory. */
 export function sizeOf(value: unknown): number {
   if (typeof value === 'string') return 16 + value.length;
   if (ArrayBuffer.isView(value)) return 64 + value.byteLength;
@@ -31,7 +31,7 @@ export function sizeOf(value: unknown): number {
   return bytes;
 }
 
-/** Rows that were there already, for DISTINCT and UNION. */
+/** Tracks the rows already seen, for DISTINCT and UNION. */
 export class Doubles {
   readonly #there = new Set<string>();
 
@@ -46,9 +46,9 @@ export class Doubles {
   }
 }
 
-/** Work that goes on for longer lets others of this process in between. */
+/** Work that runs longer than this yields to the event loop. */
 const TURN_MS = 5;
-/** Rows that may be looked at for one row of the first source: about a second. Wide ones count several times. */
+/** Maximum rows examined per row of the first source, about one second of work. Wide rows count several times. */
 const MOST_ROWS = 2_000_000;
 const COLUMNS_OF_ONE = 8;
 
@@ -56,10 +56,10 @@ export class Turns {
   #since = performance.now();
   #rows = 0;
 
-  /** `signal`: aborted when nobody waits for the result any more. */
+  /** `signal` is aborted when the result is no longer needed. */
   constructor(private readonly signal: AbortSignal | undefined) {}
 
-  /** Rows that are looked at before the next pause. */
+  /** Counts the rows examined before the next pause. */
   count(rows: number, columns = 0): void {
     this.#rows += rows * (1 + Math.floor(columns / COLUMNS_OF_ONE));
     if (this.#rows <= MOST_ROWS) return;
@@ -70,7 +70,7 @@ export class Turns {
     );
   }
 
-  /** Call it between two rows: it waits where others have waited long enough. */
+  /** Call between rows. Yields to the event loop if the time slice is used up. */
   pause(): Promise<void> | undefined {
     if (performance.now() - this.#since < TURN_MS) return undefined;
     this.signal?.throwIfAborted();

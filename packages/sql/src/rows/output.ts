@@ -38,11 +38,11 @@ export class Output {
   readonly items: readonly Item[];
   readonly grouping: Grouping | undefined;
   readonly functions: WindowFunctions;
-  /** What ORDER BY compares. `item`: the same is selected there, or -1. */
+  /** The ORDER BY keys. `item` is the index of an identical select item, or -1. */
   readonly keys: readonly (Compiled & { readonly item: number })[];
   readonly having: Compiled | undefined;
 
-  /** `scope`: of the rows that it is given. */
+  /** `scope` describes the input rows. */
   constructor(
     readonly select: Select,
     scope: Scope,
@@ -71,7 +71,7 @@ export class Output {
     const last = this.functions.scope;
     const item = (expression: Expression): Compiled => {
       const compiled = compile(expression, last);
-      // Inner queries still compare them.
+      // Subqueries keep OIDs numeric, because they may still be compared.
       return (parts.naming === 'any' ? undefined : shownNumber(compiled, parts.connection)) ?? compiled;
     };
     this.items = named(written, item, parts.naming);
@@ -96,12 +96,12 @@ function checkStar({ items }: Select, written: readonly Written[]): void {
     throw new SqlError('* is not allowed in a grouped query; list the columns', star.expression.at);
 }
 
-/** GROUP BY name is a column of the rows, if there is one, and else an item that is called so. */
+/** A name in GROUP BY refers to an input column if there is one, and otherwise to a select item. */
 function groupedBy(by: Expression, scope: Scope, written: readonly Written[]): Expression {
   return placeOf(by, scope) === undefined ? resolved(by, written) : by;
 }
 
-/** Columns that have one value in each group, since the key of their source is grouped by. */
+/** Columns that are constant within each group, because their source's key is in GROUP BY. */
 function dependentOn(by: readonly Expression[], computed: readonly Expression[], scope: Scope): readonly Expression[] {
   const grouped = new Set(by.map((one) => placeOf(one, scope)));
   const isWhole = (source: string): boolean => {
@@ -119,14 +119,14 @@ function dependentOn(by: readonly Expression[], computed: readonly Expression[],
 const columnsIn = (expression: Expression): readonly Expression[] =>
   expression.kind === 'column' ? [expression] : partsOf(expression).flatMap(columnsIn);
 
-/** One time that rows go through. */
+/** One execution of the output stages. */
 export class OutputRun {
   readonly #groups: MemoryGroups | SessionGroups | undefined;
-  /** Rows that functions with OVER have to see together. */
+  /** Rows buffered for window functions. */
   readonly #waiting: Row[] = [];
   readonly #doubles: Doubles | undefined;
   readonly #sorted: Sorted | undefined;
-  /** How many rows are still to be left out, and given. */
+  /** The remaining rows to skip and to emit. */
   #offset: number;
   #left: number;
   #bytes = 0;
@@ -147,12 +147,12 @@ export class OutputRun {
     this.#left = limit;
   }
 
-  /** No more rows are wanted. */
+  /** Whether no more rows are needed. */
   get isOver(): boolean {
     return this.#left <= 0;
   }
 
-  /** What the row gives at once. */
+  /** Adds a row and returns the rows that can be emitted immediately. */
   take(row: Row): readonly Row[] {
     const { parts, functions } = this.output;
     if (this.#groups !== undefined) {
@@ -171,7 +171,7 @@ export class OutputRun {
     return this.#give(row);
   }
 
-  /** All that had to wait for the last row. */
+  /** Yields the rows that depended on the end of the input. */
   *end(): Generator<Row, void> {
     const { functions } = this.output;
     let rows: Iterable<Row> = this.#groups === undefined ? this.#waiting : this.#groupRows();
@@ -204,7 +204,7 @@ export class OutputRun {
     if (isEmpty && ofNothing !== undefined && holds(ofNothing)) yield ofNothing;
   }
 
-  /** EMIT FINAL: only windows that are over, by the time of the newest row. */
+  /** EMIT FINAL shows only windows that have closed as of the latest row's timestamp. */
   #isShown({ window }: MemoryGroup): boolean {
     const { select } = this.output;
     if (select.emit !== 'FINAL' || window === undefined || select.window === undefined) return true;
@@ -239,7 +239,7 @@ export class OutputRun {
   }
 }
 
-/** A row for each element of what gives several values: UNNEST, or EXPLODE. */
+/** Expands set-returning items, such as UNNEST or EXPLODE, to one row per element. */
 function expanded(row: Row, items: readonly Item[]): readonly Row[] {
   if (!items.some(({ isSet }) => isSet === true)) return [row];
   const sets = row.map((value, at) => (items[at]?.isSet === true ? (Array.isArray(value) ? value : []) : undefined));

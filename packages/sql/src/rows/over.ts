@@ -12,7 +12,7 @@ import { readAggregate } from './aggregates.js';
 import type { Memory } from './memory.js';
 import { compareRows, orderRows } from './sorted.js';
 
-/** The rows of one partition in their order, and for each where those begin and end that are equal in it. */
+/** The sorted rows of one partition, with the first and last peer of each. Peers are equal in the sort order. */
 interface Partition {
   readonly rows: readonly Row[];
   readonly firstPeer: readonly number[];
@@ -72,7 +72,7 @@ function readFunction(call: Call, scope: Scope, memory: Memory): Pick<WindowFunc
     throw new SqlError(`${name} is not a window or aggregate function, so it does not accept OVER`, at);
   const { over: _over, ...plain } = call;
   const { value: input, aggregate } = readAggregate(memory)(plain, scope);
-  // An aggregate sees the rows up to the last one that is equal in the order.
+  // An aggregate's frame extends to the current row's last peer.
   const begin = (): ValueOf => {
     let [state, next, given]: [unknown, number, unknown] = [aggregate.empty, 0, null];
     return ({ rows, lastPeer }, place) => {
@@ -89,7 +89,7 @@ function readFunction(call: Call, scope: Scope, memory: Memory): Pick<WindowFunc
 }
 
 export class WindowFunctions {
-  /** Of the rows that `extended` gives. */
+  /** The scope of the rows that `extended` returns. */
   readonly scope: Scope;
   readonly #functions: readonly WindowFunction[];
 
@@ -116,7 +116,7 @@ export class WindowFunctions {
     const replace = (expression: Expression): Compiled | undefined => {
       const found = expression.kind === 'call' ? places.get(textOf(expression, scope)) : undefined;
       if (found === undefined) return scope.replace?.(expression);
-      // They stand behind all that a row had before.
+      // The function results follow the row's original columns.
       return { type: found.type, evaluate: (row) => row[row.length - count + found.at] };
     };
     this.scope = { ...scope, replace };
@@ -126,7 +126,7 @@ export class WindowFunctions {
     return this.#functions.length > 0;
   }
 
-  /** The rows, each with the values of the functions behind it. */
+  /** Returns the rows with the function results appended. */
   extended(rows: readonly Row[]): readonly Row[] {
     const values = this.#functions.map((one) => valuesOf(one, rows));
     return rows.map((row) => [...row, ...values.map((each) => each.get(row))]);
@@ -139,7 +139,7 @@ function valuesOf({ partitionBy, orderBy = [], keys, begin }: WindowFunction, ro
   for (const row of rows) {
     const by = partitionBy.map(({ evaluate }) => evaluate(row));
     const name = nameOf(by, by.length);
-    // What they are ordered by stands before the row itself.
+    // The sort keys come before the row itself.
     const entry = [...keys.map(({ evaluate }) => evaluate(row)), row];
     const there = partitions.get(name);
     if (there === undefined) partitions.set(name, [entry]);

@@ -13,13 +13,13 @@ import type { Memory, Turns } from './memory.js';
 
 export interface Rows {
   readonly columns: readonly Column[];
-  /** What its rows depend on beside the topics: rows of queries around it, and steps of a recursion. */
+  /** Dependencies other than topics: rows of outer queries, and iterations of a recursion. */
   readonly depends: ReadonlySet<object>;
-  /** Reads what `now` needs. */
+  /** Loads the data that `now` needs. */
   prepare(): Promise<void>;
-  /** Its rows for what it depends on as that is now. */
+  /** Returns the rows for the current values of the dependencies. */
   now(): Iterable<Row>;
-  /** Its rows as they are read. Called once. */
+  /** Streams the rows as they are read. May be called only once. */
   stream(): AsyncGenerator<Row, void>;
 }
 
@@ -30,33 +30,36 @@ export interface InputRecord {
   readonly timestamp: number;
 }
 
-/** The query around one, for its columns. */
+/** The enclosing query, for resolving correlated columns. */
 export interface Outer {
-  /** Whose row they are of. */
+  /** Identifies the outer row that the columns belong to. */
   readonly cell: object;
-  /** Undefined where it has no such column. */
+  /** Returns undefined if there is no such column. */
   column(expression: Extract<Expression, { kind: 'column' }>): Compiled | undefined;
 }
 
 export interface QueryContext {
   readonly catalog: Catalog;
   readonly schemas: SchemaDecoder | undefined;
-  /** What a topic has now, in the order of time; of a table the newest record of each key, or of one key. */
+  /**
+   * Reads a topic's current records in timestamp order. For a table, reads the latest record of each key, or of one
+   * key.
+   */
   readonly records: (relation: Relation, key?: Buffer) => AsyncIterable<InputRecord>;
   readonly memory: Memory;
   readonly turns: Turns;
-  /** Of the columns of the result. */
+  /** How the result columns are named. */
   readonly naming: Naming;
-  /** On which the query runs; without one there is no catalog. */
+  /** The connection that the query runs on. Without one, there is no catalog. */
   readonly connection: Connection | undefined;
-  /** A record that cannot be read is left out. */
+  /** Called for an unreadable record, which is skipped. */
   readonly onFailure: (error: Error) => void;
   readonly open: (query: Query, outer?: Outer) => Rows;
-  /** What the steps of a recursion read, by its id. */
+  /** The input of each recursion's next iteration, by recursion id. */
   readonly steps: Map<number, Rows>;
 }
 
-/** Rows that are always the same: they are read once, and kept. */
+/** Rows that never change, which are read once and cached. */
 class KeptRows implements Rows {
   readonly depends: ReadonlySet<object> = new Set();
   readonly columns: readonly Column[];
@@ -88,15 +91,15 @@ class KeptRows implements Rows {
   }
 }
 
-/** For rows that are needed again and again. */
+/** Caches rows that are needed repeatedly. */
 export const kept = (rows: Rows, memory: Memory): Rows =>
   rows.depends.size === 0 && !(rows instanceof KeptRows) ? new KeptRows(rows, memory) : rows;
 
-/** An array of rows; the same one where they are kept. */
+/** Returns the rows as an array. Cached rows always yield the same array. */
 export const listOf = (rows: Iterable<Row>): readonly Row[] =>
   Array.isArray(rows) ? (rows as readonly Row[]) : [...rows];
 
-/** Rows that are at hand. */
+/** Rows that are already in memory. */
 export class ListedRows implements Rows {
   readonly depends: ReadonlySet<object> = new Set();
 

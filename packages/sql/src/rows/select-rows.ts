@@ -19,7 +19,7 @@ import { TopicRows } from './topic-rows.js';
 const NO_ROW: Row = [];
 const NOTHING: readonly Row[] = [];
 
-/** The row on which an expression is computed, for queries inside of it. */
+/** Holds the current row of an expression, for its subqueries. */
 class Cell {
   row: Row = NO_ROW;
 
@@ -37,7 +37,7 @@ class Cell {
 interface Joined {
   readonly scope: Scope;
   readonly steps: readonly JoinStep[];
-  /** Where the rows have times of records. */
+  /** The indexes of the record timestamps in the rows. */
   readonly times: readonly number[];
 }
 
@@ -45,12 +45,12 @@ export class SelectRows implements Rows {
   readonly columns: readonly Column[];
   readonly depends: ReadonlySet<object>;
   readonly #depends = new Set<object>();
-  /** Queries inside of its expressions. */
+  /** The subqueries in its expressions. */
   readonly #needs: Rows[] = [];
-  /** The row of the sources so far, for what stands behind the next JOIN. */
+  /** The row joined so far, which the source after the next JOIN may reference. */
   readonly #from = new Cell();
   readonly #around: Surroundings;
-  /** As it is opened; the first step has it kept. */
+  /** The first source as opened. The first step holds a cached version. */
   #first: Rows | undefined;
   readonly #steps: readonly JoinStep[];
   readonly #where: readonly Compiled[];
@@ -123,7 +123,7 @@ export class SelectRows implements Rows {
     for (const one of this.#needs) await one.prepare();
   }
 
-  /** Takes a row of the first sources through all others. */
+  /** Joins a row of the first sources with all remaining sources. */
   *#through(row: Row, from: number, runs: readonly JoinRun[], output: OutputRun): Generator<Row, void> {
     const run = runs[from];
     if (run === undefined) {
@@ -170,7 +170,7 @@ export class SelectRows implements Rows {
       const leftWidth = left.columns.length;
       const on = conditionsOf(join, left.columns, right);
       scope = { columns: withoutDoubles(left.columns, right, join), around: this.#around, open };
-      // Which rows are wanted in the end may be known from WHERE alone. The first source is looked up where that is done often.
+      // WHERE may also supply lookup keys. The first source uses them only if it is evaluated repeatedly.
       const isLookedUp = leftWidth > 0 || this.outer !== undefined;
       const hints = kind === 'INNER' && isLookedUp ? where : [];
       const isLast = steps.length === joins.length;
@@ -213,7 +213,7 @@ export class SelectRows implements Rows {
     return found;
   }
 
-  /** A query inside of an expression that is computed on rows of `scope`. */
+  /** Opens a subquery in an expression that is evaluated on rows of `scope`. */
   #innerQuery(query: Query, scope: Scope): InnerQuery {
     const cell = new Cell();
     const opened = this.context.open(query, outerOf(scope, cell));
@@ -227,7 +227,7 @@ export class SelectRows implements Rows {
   }
 }
 
-/** For queries and functions that stand among rows of this scope. */
+/** Exposes this scope's rows to nested queries and functions. */
 function outerOf(scope: Scope, cell: Cell): Outer {
   return {
     cell,
@@ -243,11 +243,11 @@ function outerOf(scope: Scope, cell: Cell): Outer {
   };
 }
 
-/** With the alias of the source, and the names that it gives them. */
+/** Applies the source's alias and column aliases. */
 const columnsOf = ({ columns }: Rows, { alias, columnNames = [] }: Source): readonly Column[] =>
   columns.map((column, at) => ({ ...column, source: alias, name: columnNames[at] ?? column.name }));
 
-/** Of columns that USING makes one, one is shown. */
+/** Shows each pair of USING columns only once. */
 function withoutDoubles(
   left: readonly Column[],
   right: readonly Column[],
@@ -262,7 +262,10 @@ function withoutDoubles(
 
 const isRowtime = ({ name, type }: Column): boolean => name.toLowerCase() === ROWTIME && type.kind === 'TIMESTAMP';
 
-/** Where the rows of a stream have their time. A table's rows are as old as their last change, which tells nothing of others. */
+/**
+ * Returns the indexes of a stream's timestamps. Tables have none, because a row's last change says nothing about other
+ * rows.
+ */
 function timesIn(rows: Rows, columns: readonly Column[]): readonly number[] {
   if (rows instanceof TopicRows && rows.relation.kind === 'TABLE') return [];
   const at = columns.findIndex(isRowtime);

@@ -13,7 +13,7 @@ interface Session extends MemoryGroup {
 }
 
 export class SessionGroups {
-  /** Of each group in the order of time, further apart than the gap. */
+  /** Each group's sessions in time order, separated by more than the gap. */
   readonly #sessions = new Map<string, Session[]>();
   bytes = 0;
 
@@ -33,7 +33,7 @@ export class SessionGroups {
     const key = inputs.slice(0, keyLength);
     let sessions = this.#sessions.get(name);
     if (sessions === undefined) this.#sessions.set(name, (sessions = []));
-    // Those that the record belongs to stand side by side: two where it closes the gap between them.
+    // The record's sessions are adjacent. There are two if it bridges the gap between them.
     const first = firstNotBefore(sessions, (one) => one.window.end < timestamp - this.gapMs);
     const end = firstNotBefore(sessions, (one) => one.window.start <= timestamp + this.gapMs, first);
     let window: Window = { start: timestamp, end: timestamp };

@@ -10,7 +10,7 @@ import type { Outer, QueryContext, Rows } from './rows.js';
 
 const NO_ROW: Row = [];
 
-/** Computed from what it depends on alone. */
+/** Rows computed only from their dependencies. */
 abstract class ComputedRows implements Rows {
   constructor(
     readonly columns: readonly Column[],
@@ -45,7 +45,7 @@ export class ValuesRows extends ComputedRows {
   }
 }
 
-/** A row for each element of an array that a function gives. */
+/** One row for each element of the array that a function returns. */
 export class ElementRows extends ComputedRows {
   constructor(
     private readonly elements: Compiled,
@@ -65,12 +65,12 @@ export class ElementRows extends ComputedRows {
   }
 }
 
-/** What the last step of a recursion has found. */
+/** The rows of a recursion's previous iteration. */
 class StepRows extends ListedRows {
   override readonly depends: ReadonlySet<object> = new Set([this]);
 }
 
-/** WITH RECURSIVE: rows of the first query, then those of each step, until one finds nothing new. */
+/** WITH RECURSIVE: the base query's rows, then those of each iteration, until one produces no new rows. */
 export class RecursiveRows implements Rows {
   readonly columns: readonly Column[];
   readonly depends: ReadonlySet<object>;
@@ -142,7 +142,7 @@ export class RecursiveRows implements Rows {
       .map((row) => this.#convert[part]?.(row) ?? row)
       .filter(isNew);
     turns.count(rows.length + 1);
-    // A recursion without an end is stopped by its memory.
+    // The memory limit stops an infinite recursion.
     memory.take(rows.reduce((sum, row) => sum + sizeOf(row), 0));
     return rows;
   }

@@ -5,7 +5,7 @@ import type { Order } from '../language/ast.js';
 import { sizeOf } from './memory.js';
 import type { Memory } from './memory.js';
 
-/** As PostgreSQL has it: NULL is above everything. */
+/** As in PostgreSQL, NULL sorts after all other values. */
 function nullsLast(a: unknown, b: unknown): number {
   if (a === null || b === null) return Number(a === null) - Number(b === null);
   return orderOf(a, b) ?? 0;
@@ -23,21 +23,21 @@ export function compareRows(order: readonly Order[], keysAt: number): (a: Row, b
   };
 }
 
-/** `keysAt`: where in a row stands what they are ordered by. */
+/** `keysAt` is the index of the sort keys in each row. */
 export const orderRows = (rows: readonly Row[], order: readonly Order[], keysAt: number): Row[] =>
   [...rows].sort(compareRows(order, keysAt));
 
-/** Rows that are more than wanted wait for this many before the last ones go. */
+/** The number of surplus rows that may accumulate before they are discarded. */
 const SPARE_ROWS = 1_000;
 
-/** Keeps no more rows than are wanted of the first ones, however many come. */
+/** A top-N sort, whose memory use does not depend on the number of input rows. */
 export class Sorted {
   #rows: Row[] = [];
 
   constructor(
     private readonly order: readonly Order[],
     private readonly keysAt: number,
-    /** Infinity for all. */
+    /** Infinity keeps all rows. */
     private readonly wanted: number,
     private readonly memory: Memory,
   ) {}

@@ -11,7 +11,7 @@ import type { Outer, QueryContext, Rows } from './rows.js';
 import { ElementRows, RecursiveRows, ValuesRows } from './small-rows.js';
 import { TopicRows } from './topic-rows.js';
 
-/** `outer`: the sources before it, which a query and a function may use. */
+/** `outer` holds the preceding sources, which a subquery or function may reference. */
 export function openSource(source: Source, context: QueryContext, outer: Outer): Rows {
   const { name, select, rows, call, recursion, stepOf, columnNames = [], at } = source;
   if (select !== undefined) return context.open(select, outer);
@@ -38,7 +38,7 @@ export function openSource(source: Source, context: QueryContext, outer: Outer):
   );
 }
 
-/** For expressions that stand behind FROM: what they need, and on what they depend. */
+/** Compiles expressions in a FROM clause, and tracks their subqueries and dependencies. */
 class Constants {
   readonly depends = new Set<object>();
   readonly needs: Rows[] = [];
@@ -88,7 +88,7 @@ function elementsOf(call: Call, { alias, isNumbered = false }: Source, context: 
   const constants = new Constants(context, outer);
   const { type, evaluate, isSet } = constants.compile(call);
   const column: Column = { name: alias, type, source: '' };
-  // A function that gives one value gives one row.
+  // A scalar function yields one row.
   const elements: Compiled = { type, evaluate: isSet === true ? evaluate : (row) => [evaluate(row)] };
   return new ElementRows(elements, column, isNumbered, constants.depends, constants.needs);
 }

@@ -10,7 +10,7 @@ import type { QueryContext, Rows } from './rows.js';
 export class TopicRows implements Rows {
   readonly depends: ReadonlySet<object> = new Set();
   readonly columns: readonly Column[];
-  /** Of the only row that is wanted. */
+  /** The key, if only one row is needed. */
   key: Buffer | undefined;
 
   constructor(
@@ -22,7 +22,7 @@ export class TopicRows implements Rows {
     this.columns = [...own, { name: ROWTIME, type: TIMESTAMP, source: '', isHidden: true }];
   }
 
-  /** Who needs its rows more than once keeps them. */
+  /** A caller that needs the rows more than once must cache them. */
   prepare(): Promise<void> {
     return Promise.reject(new Error('a topic can be read only once'));
   }

@@ -79,11 +79,11 @@ export class UnionRows implements Rows {
   }
 }
 
-/** One time that all rows go through. */
+/** One execution of the union. */
 class UnionRun {
   readonly #doubles: Doubles;
   readonly #sorted: Sorted | undefined;
-  /** How often the second query has a row. */
+  /** The number of occurrences of each row in the second query. */
   readonly #others = new Map<string, number>();
   readonly #memory: Memory;
   #offset: number;
@@ -114,7 +114,7 @@ class UnionRun {
     else this.#sorted.add([...row, ...this.keys.map(({ evaluate }) => evaluate(row))]);
   }
 
-  /** Each row of the second query answers for one of the first, or with ALL missing for as many as there are. */
+  /** With ALL, each row of the second query matches one row of the first. Without it, it matches all equal rows. */
   #isWanted(row: Row, part: number): boolean {
     const { comparison, distinctParts } = this.union;
     const name = nameOf(row, row.length);

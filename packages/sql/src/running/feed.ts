@@ -6,7 +6,7 @@ import type { InputRecord } from '../rows/rows.js';
 import type { Change, MemoryQuery } from './memory-query.js';
 import type { Place } from './partition-records.js';
 
-/** Work that goes on for longer lets others of this process in between. */
+/** Work that runs longer than this yields to the event loop. */
 const TURN_MS = 5;
 
 export const partitionsOf = ({ topic, partitions }: Relation): readonly Place[] =>
@@ -30,7 +30,7 @@ export async function take(
   return query.take(input);
 }
 
-/** Call it between two records: it waits where others have waited long enough. */
+/** Returns a function to call between records, which yields to the event loop if the time slice is used up. */
 export function turns(): () => Promise<void> | void {
   let since = performance.now();
   return () => {

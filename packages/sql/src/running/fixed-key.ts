@@ -4,7 +4,7 @@ import type { Expression, Select } from '../language/ast.js';
 import { keySerde } from '../planning/formats.js';
 import type { Relation } from '../planning/relation.js';
 
-/** The bytes of the key that WHERE asks for; undefined where it asks for more than one. */
+/** Returns the serialized key that WHERE selects, or undefined if it may select more than one. */
 export function fixedKey({ from, joins, where }: Select, relation: Relation): Buffer | undefined {
   if (relation.kind !== 'TABLE' || joins.length > 0 || where === undefined) return undefined;
   const conditions = partsOf(where);
@@ -29,7 +29,7 @@ export function fixedKey({ from, joins, where }: Select, relation: Relation): Bu
   return values.length === 0 ? undefined : Buffer.from(keySerde(columns, relation.keyFormat).serialize(values));
 }
 
-/** What AND joins. */
+/** Splits an expression into the operands of AND. */
 function partsOf(expression: Expression): readonly Expression[] {
   const parts: Expression[] = [];
   let rest = expression;

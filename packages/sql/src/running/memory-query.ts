@@ -12,7 +12,7 @@ import { plan } from '../planning/union.js';
 import { tooLarge } from '../rows/memory.js';
 import type { InputRecord } from '../rows/rows.js';
 
-/** A row, or that the row of this key is gone. */
+/** An updated row, or the deletion of a key's row. */
 export interface Change {
   readonly key: KeyValues | null;
   readonly row: Row | null;
@@ -22,7 +22,7 @@ const NOTHING: readonly Change[] = [];
 
 export class MemoryQuery {
   readonly planned: Planned;
-  /** Records that could not be read, and why the first one. */
+  /** The number of unreadable records, and the first error. */
   skipped = 0;
   firstFailure: string | undefined;
   readonly #running: MemoryTopology;
@@ -46,7 +46,7 @@ export class MemoryQuery {
     });
   }
 
-  /** What the record changes. Its schema must be there, where it has one. */
+  /** Processes a record and returns the resulting changes. Its schema, if any, must already be loaded. */
   take({ topic, key, value, timestamp }: InputRecord): readonly Change[] {
     try {
       this.#running.take({ topic, key, value, timestamp: Math.max(0, timestamp), headers: [] });
@@ -61,7 +61,7 @@ export class MemoryQuery {
     return changes;
   }
 
-  /** Whether records of the topic are read by registered schemas. */
+  /** Whether the topic's records are decoded with registered schemas. */
   hasSchemas(topic: string): boolean {
     return this.planned.sources.some((source) => source.topic === topic && source.valueFormat === 'schema');
   }
@@ -71,18 +71,18 @@ export class MemoryQuery {
   }
 }
 
-/** Keys of any types, as texts. */
+/** Serializes keys of any type to strings. */
 const KEY_JSON = rowSerde([{ type: { kind: 'JSON' } }]);
 const nameOf = (key: KeyValues | null): string => Buffer.from(KEY_JSON.serialize([key])).toString();
 
-/** The keys that a table has, as far as its changes have told. */
+/** Tracks a table's keys from its changes. */
 export class Keys {
   readonly #there = new Set<string>();
   #bytes = 0;
 
   constructor(private readonly maxBytes: number) {}
 
-  /** False for the end of a row that was not there. */
+  /** Returns false for the deletion of a row that did not exist. */
   isNews({ key, row }: Change): boolean {
     const name = nameOf(key);
     if (row === null) return this.#there.delete(name);

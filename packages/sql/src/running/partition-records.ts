@@ -15,21 +15,21 @@ export interface Reading {
 
 export interface Place {
   readonly topic: string;
-  /** All of the topic if undefined. */
+  /** If undefined, all partitions are read. */
   readonly partition: number | undefined;
   readonly from: 'earliest' | 'latest' | number;
-  /** Ends where the partition ends now. */
+  /** Whether to stop at the partition's current end. */
   readonly stopsAtEnd: boolean;
 }
 
-/** Records that wait before the stream is paused, and their bytes. */
+/** The buffered records and bytes at which the stream is paused. */
 const ENOUGH = 2_000;
 const ENOUGH_BYTES = 1_048_576;
 
 export class PartitionRecords {
   #records: v1.ConsumedRecord[] = [];
   #next = 0;
-  /** Of what has come since nothing was waiting. */
+  /** Bytes received since the buffer was last empty. */
   #bytes = 0;
   #isOver = false;
   #failure: BarnabasError | undefined;
@@ -37,7 +37,7 @@ export class PartitionRecords {
   #isPaused = false;
   readonly #stream: ReturnType<Reading['log']['consume']>;
 
-  /** `onNews` is called with each record that comes, and with the end. */
+  /** `onNews` is called for each record received, and at the end. */
   constructor(
     { log, signal }: Reading,
     { topic, partition, from, stopsAtEnd }: Place,
@@ -76,7 +76,7 @@ export class PartitionRecords {
     });
   }
 
-  /** The next record, which stays until it is taken; undefined where none is there now. */
+  /** Peeks at the next record. Undefined if none is buffered. */
   get head(): v1.ConsumedRecord | undefined {
     return this.#records[this.#next];
   }
@@ -96,7 +96,7 @@ export class PartitionRecords {
     this.#stream.resume();
   }
 
-  /** Resolves when there is a record, or none will come. Rejects if the partition cannot be read. */
+  /** Resolves when a record is available or the stream has ended. Rejects if the partition cannot be read. */
   async ready(): Promise<void> {
     while (this.head === undefined && !this.#isOver) await (this.#waiting ??= deferred()).promise;
     if (this.head === undefined && this.#failure !== undefined) throw this.#failure;
@@ -113,12 +113,15 @@ export class PartitionRecords {
   }
 }
 
-/** All that is in these partitions now, merged by time. Of one time, a partition goes on until it has a later one. */
+/**
+ * Merges the partitions' current records by timestamp. On a tie, the current partition continues until its timestamp
+ * advances.
+ */
 export async function* inOrder(reading: Reading, places: readonly Place[]): AsyncGenerator<v1.ConsumedRecord, void> {
   const partitions = places.map((place) => new PartitionRecords(reading, place));
   try {
     await Promise.all(partitions.map((one) => one.ready()));
-    /** By the time of their heads, the latest first. */
+    /** Sorted by the timestamp of their next record, latest first. */
     const waiting = partitions.filter(({ isOver }) => !isOver);
     const timeOf = (one: PartitionRecords): number => one.head?.timestampMs ?? 0;
     waiting.sort((a, b) => timeOf(b) - timeOf(a));

@@ -18,9 +18,9 @@ import { rowsOf, writeTo } from '../planning/sink.js';
 import { plan } from '../planning/union.js';
 
 export interface QueryRunnerParts {
-  /** Of the node, for whom no access rules hold. */
+  /** The node's own client, which is not subject to ACLs. */
   readonly client: BarnabasClient;
-  /** Options by which each query makes a client like that. */
+  /** Options with which each query creates an equivalent client. */
   readonly clientOptions: StreamsOptions['client'];
   readonly schemas: SchemaDecoder;
   readonly stateDirectory: string;
@@ -28,20 +28,20 @@ export interface QueryRunnerParts {
   readonly logger: Logger;
 }
 
-/** How a query is doing at this node. */
+/** A query's status on this node. */
 export interface QueryState {
   readonly state: 'RUNNING' | 'STARTING' | 'PAUSED' | 'FAILED';
   readonly skipped: number;
-  /** Why it failed last, or why the first record was skipped. */
+  /** The last failure, or the reason why the first record was skipped. */
   readonly problem: string | undefined;
 }
 
 const FIRST_PAUSE_MS = 1_000;
 const LONGEST_PAUSE_MS = 60_000;
 const COMMIT_MS = 500;
-/** While a query catches up: each commit writes each row of a table once, however often it has changed. */
+/** The commit interval while a query catches up. Each commit writes a table row only once, however often it changed. */
 const BUSY_COMMIT_MS = 2_500;
-/** The last member of a group may take so long to leave: about a minute in all. */
+/** Retries for about a minute in total, which the group's last member may need to leave. */
 const CLEAN_UP_TRIES = 65;
 const CLEAN_UP_PAUSE_MS = { first: 50, longest: 1_000 };
 
@@ -55,7 +55,7 @@ export class QueryRunner {
 
   constructor(private readonly parts: QueryRunnerParts) {}
 
-  /** Starts what is new, and ends what is gone, paused or changed. */
+  /** Starts new queries, and stops those that were removed, paused or changed. */
   follow(definitions: Definitions): void {
     if (this.#isClosed) return;
     const wanted = new Map(
@@ -78,7 +78,7 @@ export class QueryRunner {
     return this.#running.get(applicationOf(definition))?.state ?? { state: 'STARTING', skipped: 0, problem: undefined };
   }
 
-  /** Removes what a query that is over has left: its group, its internal topics, its state here. */
+  /** Removes a stopped query's group, internal topics and local state. */
   async cleanUp(definition: Definition): Promise<void> {
     const { client, stateDirectory, timers, logger } = this.parts;
     const id = applicationOf(definition);
@@ -207,7 +207,7 @@ class RunningQuery {
       applicationId: applicationOf(this.definition),
       client: clientOptions,
       stateDir: stateDirectory,
-      // The last records of a query that is about to end would make a deleted topic again.
+      // Otherwise the last records of a stopping query would recreate a deleted topic.
       allowAutoCreateTopics: false,
       processingGuarantee: 'exactly_once_v2',
       commitIntervalMs: COMMIT_MS,
@@ -217,7 +217,7 @@ class RunningQuery {
     });
   }
 
-  /** One record that cannot be read does not end a query. */
+  /** An unreadable record does not stop a query. */
   #skip(
     error: Error,
     place: { readonly topic: string; readonly partition: number; readonly offset: number } | undefined,

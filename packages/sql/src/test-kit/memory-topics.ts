@@ -12,7 +12,7 @@ export interface MemoryTopics {
   readonly maxBytes?: number;
 }
 
-/** Of a table the newest record of each key, unless it is a deletion. */
+/** For a table, returns the latest record of each key, unless it is a tombstone. */
 function recordsOf({ kind, topic }: Relation, records: readonly InputRecord[]): readonly InputRecord[] {
   const own = records.filter((record) => record.topic === topic);
   if (kind === 'STREAM') return own;

@@ -1,6 +1,6 @@
 /** Parses arrays in PostgreSQL's text representation. */
 
-/** Of `{1,"a b",NULL}`; undefined for what is no such text. */
+/** Parses text such as `{1,"a b",NULL}`. Returns undefined if it is not an array. */
 export function arrayItems(text: string): readonly (string | null)[] | undefined {
   const inner = /^\s*\{([\s\S]*)\}\s*$/.exec(text)?.[1];
   if (inner === undefined) return undefined;

@@ -12,17 +12,17 @@ const MIN_BIGINT = -(2n ** 63n);
 const MAX_BIGINT = 2n ** 63n - 1n;
 const INTEGER_TEXT = /^\s*[+-]?\d+\s*$/;
 const NUMBER_TEXT = /^\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\s*$/;
-/** What a Date can hold. */
+/** The range of a Date. */
 const MAX_TIME = 8.64e15;
 
-/** A number where that holds it exactly; undefined beyond 64 bits. */
+/** Returns a number if that is exact, otherwise a bigint, or undefined beyond 64 bits. */
 export function wholeNumber(value: number | bigint): number | bigint | undefined {
   if (typeof value === 'number') return Number.isSafeInteger(value) ? value : undefined;
   if (value >= BigInt(Number.MIN_SAFE_INTEGER) && value <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(value);
   return value >= MIN_BIGINT && value <= MAX_BIGINT ? value : undefined;
 }
 
-/** `value` as the type has it; it may be of any other type, or come from JSON. */
+/** Converts `value`, which may be of any other type or come from JSON, to `type`. */
 export function convert(value: unknown, type: SqlType): unknown {
   if (value === null || value === undefined) return null;
   switch (type.kind) {
@@ -64,7 +64,7 @@ export function convert(value: unknown, type: SqlType): unknown {
 export const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 
-/** A member by its name; if none has just that one, by its name in other letters. */
+/** Looks up a member by exact name, falling back to a case-insensitive match. */
 export function memberOf(value: Readonly<Record<string, unknown>>, name: string): unknown {
   if (Object.hasOwn(value, name)) return value[name];
   const lower = name.toLowerCase();
@@ -84,14 +84,16 @@ function toWhole(value: unknown): number | bigint | undefined {
   return undefined;
 }
 
-/** A number of JSON with all its digits, to compare it with others: 8.5 is not 8. Undefined for what is none. */
+/**
+ * Returns a JSON number with full precision for comparisons, so that 8.5 is not 8. Returns undefined for non-numbers.
+ */
 export function exactNumber(value: unknown): number | bigint | undefined {
   if (typeof value === 'number' || typeof value === 'bigint') return value;
   if (typeof value !== 'string') return undefined;
   return INTEGER_TEXT.test(value) ? BigInt(value.trim().replace(/^\+/, '')) : toDouble(value);
 }
 
-/** A finite number, or a text that is one; undefined for anything else. */
+/** Accepts a finite number or a numeric string. Returns undefined for anything else. */
 export function finiteNumber(value: unknown): number | undefined {
   const number = Number(exactNumber(value));
   return Number.isFinite(number) ? number : undefined;
@@ -108,8 +110,8 @@ function toText(value: unknown): string {
 }
 
 /**
- * Numbers count from 1970, in the unit that their size tells. Texts are read as PostgreSQL reads them, in UTC without a
- * zone.
+ * Numbers are Unix timestamps, with the unit inferred from their magnitude. Strings are parsed as in PostgreSQL, in UTC
+ * if they have no zone.
  */
 function toTime(value: unknown): number | undefined {
   if (value instanceof Date) return timeWithin(value.getTime());
@@ -119,10 +121,10 @@ function toTime(value: unknown): number | undefined {
   return date === undefined && INTEGER_TEXT.test(value) ? toTime(Number(value)) : date;
 }
 
-/** Milliseconds that are a time; undefined beyond what a Date can hold. */
+/** Returns whole milliseconds, or undefined outside the range of a Date. */
 export const timeWithin = (ms: number): number | undefined => (Math.abs(ms) <= MAX_TIME ? Math.trunc(ms) : undefined);
 
-/** For stringifyJson: times in ISO 8601, bytes in base64, numbers that JSON lacks as texts. */
+/** Prepares a value for stringifyJson: timestamps in ISO 8601, bytes in base64, and non-finite numbers as strings. */
 export function toJson(value: unknown, type: SqlType): unknown {
   if (value === null || value === undefined) return null;
   switch (type.kind) {
@@ -160,23 +162,23 @@ const TRUTHS: Readonly<Record<string, boolean>> = {
   0: false,
 };
 
-/** To the nearest whole number; of two the one further from 0. */
+/** Rounds half away from zero. */
 export const roundAway = (value: number): number => Math.sign(value) * Math.round(Math.abs(value));
 
-/** To the nearest whole number; of two the even one, as doubles are rounded. */
+/** Rounds half to even, as is done for doubles. */
 export function roundEven(value: number): number {
   const below = Math.floor(value);
   if (value - below !== 0.5) return Math.round(value);
   return below % 2 === 0 ? below : below + 1;
 }
 
-/** To so many digits behind the point, by the digits that people read. */
+/** Rounds to `digits` decimal places, based on the decimal representation. */
 export function roundTo(value: number, digits: number): number {
   const shifted = Number(`${Math.abs(value)}e${digits}`);
   return Number.isNaN(shifted) ? value : Math.sign(value) * Number(`${Math.round(shifted)}e${-digits}`);
 }
 
-/** As PostgreSQL has it: a fraction is rounded, true is 1, and yes is true. */
+/** Follows PostgreSQL: fractions are rounded, true is 1, and yes is true. */
 function roundedFor(value: unknown, from: SqlType, { kind }: SqlType): unknown {
   if (kind === 'BOOLEAN' && typeof value === 'number') return value !== 0;
   if (kind === 'BOOLEAN' && typeof value === 'string') return TRUTHS[value.trim().toLowerCase()];
@@ -186,7 +188,7 @@ function roundedFor(value: unknown, from: SqlType, { kind }: SqlType): unknown {
   return from.kind === 'DOUBLE' && variantOf(from) !== 'numeric' ? roundEven(value) : roundAway(value);
 }
 
-/** CAST: as `convert`, with times and nested values as people read them. */
+/** Implements CAST. Like `convert`, but formats timestamps and nested values as readable text. */
 export function cast(value: unknown, from: SqlType, to: SqlType): unknown {
   if (value === null) return null;
   if (from.kind === to.kind && from.kind === 'TIMESTAMP') return value;
@@ -197,7 +199,7 @@ export function cast(value: unknown, from: SqlType, to: SqlType): unknown {
       if (items !== undefined && to.kind === 'ARRAY') return items.map((item) => cast(item, from, to.element));
       return convert(parsed(value as string), to) ?? null;
     }
-    // As JSON times are texts, so that their milliseconds are not taken for a number of some unit.
+    // Nested timestamps are converted to strings, so that their milliseconds are not mistaken for another unit.
     return convert(isNested(from) ? toJson(value, from) : roundedFor(value, from, to), to) ?? null;
   }
   const plain = toJson(value, from);
@@ -206,7 +208,7 @@ export function cast(value: unknown, from: SqlType, to: SqlType): unknown {
 
 const isNested = ({ kind }: SqlType): boolean => kind === 'ARRAY' || kind === 'MAP' || kind === 'STRUCT';
 
-/** undefined for what is no JSON. */
+/** Returns undefined if the text is not valid JSON. */
 export function parsed(text: string): unknown {
   try {
     return parseJson(text);

@@ -11,8 +11,8 @@
 export type ScalarKind = 'BOOLEAN' | 'INTEGER' | 'BIGINT' | 'DOUBLE' | 'VARCHAR' | 'BYTES' | 'TIMESTAMP' | 'JSON';
 
 /**
- * Types of PostgreSQL whose values are held as those of another one. They have some rules of their own: a DATE and 1 are the
- * next day. Clients of PostgreSQL are told of them, and definitions of streams and tables know nothing of them.
+ * PostgreSQL types that are represented as another type but have their own rules: a DATE plus 1 is the next day. They
+ * are reported to PostgreSQL clients, but never appear in stream or table definitions.
  */
 export type Variant =
   | 'date'
@@ -25,12 +25,12 @@ export type Variant =
   | 'char'
   | 'varchar'
   | 'float4'
-  /** Numbers of tables and types, which are shown by their names. */
+  /** Table and type OIDs, which are displayed as names. */
   | 'regclass'
   | 'regtype';
 
 export type SqlType =
-  /** NULL is the type of the literal alone: it fits each other one. */
+  /** NULL is the type of the bare literal, and is compatible with every other type. */
   | { readonly kind: ScalarKind | 'NULL'; readonly as?: Variant }
   | { readonly kind: 'ARRAY'; readonly element: SqlType }
   | { readonly kind: 'MAP'; readonly value: SqlType }
@@ -56,11 +56,11 @@ export const NULL = scalar('NULL');
 const variant = (kind: ScalarKind, as: Variant): SqlType => ({ kind, as });
 
 export const DATE = variant('TIMESTAMP', 'date');
-/** What has a point in a statement, and what is divided: it is rounded as people do. */
+/** The type of decimal literals and of division results. It rounds half away from zero. */
 export const NUMERIC = variant('DOUBLE', 'numeric');
 /** Milliseconds. */
 export const INTERVAL = variant('BIGINT', 'interval');
-/** Whole numbers in statements, as far as they have 32 bits. */
+/** Integer literals that fit in 32 bits. */
 export const SMALL = variant('BIGINT', 'int4');
 
 /** Types that a value can be cast to, and a column cannot have. */
@@ -89,10 +89,10 @@ export const CAST_TYPES: Readonly<Record<string, SqlType>> = {
   OIDVECTOR: { kind: 'ARRAY', element: BIGINT },
 };
 
-/** The variant of a type, if it is one. */
+/** Returns a type's variant, if any. */
 export const variantOf = (type: SqlType): Variant | undefined => ('as' in type ? type.as : undefined);
 
-/** Other names of types, as people know them from databases. */
+/** Type names, including the aliases used by other databases. */
 export const TYPE_NAMES: Readonly<Record<string, SqlType>> = {
   BOOLEAN,
   BOOL: BOOLEAN,
@@ -122,7 +122,7 @@ export const TYPE_NAMES: Readonly<Record<string, SqlType>> = {
 
 export const isNumeric = ({ kind }: SqlType): boolean => kind === 'INTEGER' || kind === 'BIGINT' || kind === 'DOUBLE';
 
-/** As it is written in a statement; reading it gives the type again. */
+/** Formats a type in SQL syntax that parses back to the same type. */
 export function typeText(type: SqlType): string {
   switch (type.kind) {
     case 'ARRAY':
@@ -144,14 +144,14 @@ export function isSameType(a: SqlType, b: SqlType): boolean {
 
 const plain = (type: SqlType): SqlType => (variantOf(type) === undefined ? type : scalar(type.kind as ScalarKind));
 
-/** Of a calculation with both: fractions stay exact unless one of them is a DOUBLE of a column. */
+/** The result type of arithmetic on both types. Fractions stay exact unless an operand is a DOUBLE. */
 export function numberType(a: SqlType, b: SqlType): SqlType {
   const isExact = (type: SqlType): boolean => type.kind !== 'DOUBLE' || variantOf(type) === 'numeric';
   if (a.kind === 'DOUBLE' || b.kind === 'DOUBLE') return isExact(a) && isExact(b) ? NUMERIC : DOUBLE;
   return variantOf(a) === variantOf(b) && a.kind === b.kind ? a : BIGINT;
 }
 
-/** The type that holds values of both; undefined where there is none. */
+/** Returns the type that can hold values of both, or undefined if there is none. */
 export function commonType(a: SqlType, b: SqlType): SqlType | undefined {
   if (a.kind === 'NULL') return b;
   if (b.kind === 'NULL') return a;

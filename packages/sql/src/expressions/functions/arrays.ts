@@ -32,7 +32,7 @@ const contains: Make = (given, at) => {
   const [list, wanted] = given as [Compiled, Compiled];
   const array = placed(list, { kind: 'ARRAY', element: wanted.type }, at);
   const type = arrayOf(array, at);
-  // Numbers of any type are compared.
+  // Numbers of different types are comparable.
   const element = as(wanted, commonType(type, wanted.type) ?? type, at);
   return strict([array, element], BOOLEAN, ([items, value]) =>
     Array.isArray(items) ? items.some((item) => item !== null && orderOf(item, value) === 0) : undefined,
@@ -50,7 +50,7 @@ const keys = (value: unknown): unknown => (isObject(value) ? Object.keys(value) 
 const TEXTS: SqlType = { kind: 'ARRAY', element: VARCHAR };
 type List = readonly unknown[];
 
-/** Of an array, by its one dimension. */
+/** Builds a function over an array's only dimension. */
 const counted =
   (compute: (items: List) => number | undefined, parameters = 1): Make =>
   (given, at) => {
@@ -73,7 +73,7 @@ const positionIn: Make = (given, at) => {
     evaluate: (row) => {
       const [items, one] = [array.evaluate(row), value.evaluate(row)];
       if (!Array.isArray(items)) return null;
-      // It finds NULL too.
+      // NULL can be searched for too.
       const place = items.findIndex((item) =>
         item === null || one === null ? item === one : orderOf(item, one) === 0,
       );
@@ -134,7 +134,7 @@ const jsonOf = ({ type, evaluate }: Compiled, row: Parameters<Compiled['evaluate
 
 const builtArray: Make = (given) => ({ type: JSON_TYPE, evaluate: (row) => given.map((one) => jsonOf(one, row)) });
 
-/** Through objects by names, and through arrays by places from 0. */
+/** Follows a path through objects by name and through arrays by zero-based index. */
 function atPath(value: unknown, path: List): unknown {
   let found = value;
   for (const step of path) {
@@ -159,7 +159,7 @@ const pathOf =
     });
   };
 
-/** Whether a value of JSON has all that another one has: members with these values, or elements. */
+/** JSON containment: whether `value` has all the members or elements of `wanted`. */
 function hasAll(value: unknown, wanted: unknown): boolean {
   if (Array.isArray(wanted))
     return Array.isArray(value) && wanted.every((one) => value.some((item) => hasAll(item, one)));
@@ -175,7 +175,7 @@ function hasAll(value: unknown, wanted: unknown): boolean {
 
 type Holds = (a: unknown, b: unknown) => boolean;
 
-/** `ofLists`: of arrays, whose elements equal none where they are NULL. */
+/** `ofLists` compares arrays, in which a NULL element equals nothing. */
 const compared =
   (ofLists: (a: List, b: List) => boolean, ofJson: Holds): Make =>
   (given, at) => {
@@ -229,7 +229,7 @@ export const ARRAYS: readonly FunctionDefinition[] = [
   define('TO_JSONB', 'value', 'The value as JSON.', (given, at) => as(given[0] as Compiled, JSON_TYPE, at)),
 ];
 
-/** What operators are read as. */
+/** The functions that implement array operators. */
 export const ARRAY_OPERATORS: readonly FunctionDefinition[] = [
   define(
     '@>',

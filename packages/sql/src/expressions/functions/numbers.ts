@@ -7,7 +7,7 @@ import type { Compiled } from '../scope.js';
 import { checkCount, define, double, fixed, numeric } from './make.js';
 import type { FunctionDefinition, Make } from './make.js';
 
-/** Doubles are rounded to the even one of two numbers, and what people have written away from 0. */
+/** Doubles round half to even. Exact numbers, such as literals, round half away from zero. */
 const rounded: Make = (given, at) => {
   const [value] = given;
   const isExact = value?.type.kind !== 'DOUBLE' || variantOf(value.type) === 'numeric';
@@ -140,7 +140,7 @@ export const NUMBERS: readonly FunctionDefinition[] = [
   define('NULLIF', 'value, other', 'NULL if the arguments are equal, otherwise the first one.', nullIf),
 ];
 
-/** What operators are read as. */
+/** The functions that implement numeric operators. */
 export const NUMBER_OPERATORS: readonly FunctionDefinition[] = [
   define('IS_DISTINCT', 'value, other', 'IS DISTINCT FROM.', isDistinct),
   define(

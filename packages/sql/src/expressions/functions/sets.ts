@@ -63,7 +63,7 @@ const places: Make = (given) => {
   });
 };
 
-/** Of information_schema: each element with its place, as x and n. */
+/** For information_schema: returns each element as x and its index as n. */
 const pairs: Make = (given, at) => {
   const { type, evaluate } = elements(given, at);
   const fields = [
@@ -97,7 +97,7 @@ export const SETS: readonly FunctionDefinition[] = [
   define('GENERATE_SUBSCRIPTS', 'array, 1', 'A row for each 1-based index.', places),
 ];
 
-/** What only programs call. */
+/** Functions that only client programs call. */
 export const CATALOG_SETS: readonly FunctionDefinition[] = [
   define('_PG_EXPANDARRAY', 'array', 'A row for each element, with its index.', pairs),
 ];

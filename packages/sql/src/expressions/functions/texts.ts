@@ -8,7 +8,7 @@ import type { FunctionDefinition, Make } from './make.js';
 import { length } from './arrays.js';
 import { isSimilar, matches, replacedByPattern } from './regular-expressions.js';
 
-/** As a part of a longer text true is t. */
+/** In a concatenation, true becomes t. */
 const shown = ({ type, evaluate }: Compiled, row: Row): unknown => {
   const value = evaluate(row);
   return typeof value === 'boolean' ? (value ? 't' : 'f') : cast(value, type, VARCHAR);
@@ -16,7 +16,7 @@ const shown = ({ type, evaluate }: Compiled, row: Row): unknown => {
 
 const concat: Make = (given, at) => {
   checkCount(given, 1, Infinity, at);
-  // As in databases, and other than with ||: what is NULL is left out.
+  // Unlike ||, and as in other databases, CONCAT skips NULLs.
   const evaluate: Compiled['evaluate'] = (row) => given.map((one) => shown(one, row) ?? '').join('');
   return { type: VARCHAR, evaluate };
 };
@@ -72,13 +72,13 @@ function replaced(text: string, what: string, by: string): string {
   return parts.join(by);
 }
 
-/** Counted from 1, in characters; 0 if it is not there. */
+/** Returns the one-based character position, or 0 if not found. */
 function placeOf(text: string, what: string): number {
   const at = text.indexOf(what);
   return at === -1 ? 0 : [...text.slice(0, at)].length + 1;
 }
 
-/** From `start`, counted from 1 as in databases; below it nothing is there, and the length is used up all the same. */
+/** `start` is one-based, as in other databases. Positions below 1 are empty but still count toward the length. */
 function substring(text: string, start: number, count = Infinity): string | undefined {
   if (count < 0) return undefined;
   return [...text].slice(Math.max(0, start - 1), Math.max(0, start - 1 + count)).join('');
@@ -243,7 +243,7 @@ export const TEXTS: readonly FunctionDefinition[] = [
   ),
 ];
 
-/** What operators are read as. */
+/** The functions that implement string operators. */
 export const TEXT_OPERATORS: readonly FunctionDefinition[] = [
   define('SIMILAR_TO', 'text, pattern', 'SIMILAR TO.', fixed([VARCHAR, VARCHAR], BOOLEAN, isSimilar)),
 ];

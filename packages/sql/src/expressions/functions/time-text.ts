@@ -7,7 +7,7 @@ const DAY_MS = 86_400_000;
 const two = (value: number): string => String(value).padStart(2, '0');
 const name = (names: readonly string[], at: number): string => names[at] ?? '';
 
-/** The Thursday of its week, whose year is that of the week. */
+/** The Thursday of a date's week, which determines the ISO year. */
 const thursdayOf = (date: Date): Date => new Date(date.getTime() + (4 - (date.getUTCDay() || 7)) * DAY_MS);
 const dayOfYear = (date: Date): number =>
   Math.floor((date.getTime() - Date.UTC(date.getUTCFullYear(), 0)) / DAY_MS) + 1;
@@ -35,7 +35,7 @@ const PARTS: Readonly<Record<string, (date: Date) => string>> = {
   PM: (date) => (date.getUTCHours() < 12 ? 'AM' : 'PM'),
   am: (date) => (date.getUTCHours() < 12 ? 'am' : 'pm'),
   pm: (date) => (date.getUTCHours() < 12 ? 'am' : 'pm'),
-  // Whole names are filled up to the longest one, unless FM stands before them.
+  // Full names are padded to the longest one, unless prefixed with FM.
   Month: (date) => name(MONTHS, date.getUTCMonth()).padEnd(9),
   MONTH: (date) => name(MONTHS, date.getUTCMonth()).toUpperCase().padEnd(9),
   month: (date) => name(MONTHS, date.getUTCMonth()).toLowerCase().padEnd(9),
@@ -71,7 +71,7 @@ export function shownTime(date: Date, pattern: string): string {
     }
     const part = NAMES.find((one) => rest.startsWith(one)) ?? NAMES.find((one) => rest.toUpperCase().startsWith(one));
     const value = part === undefined ? rest.charAt(0) : (PARTS[part]?.(date) ?? '');
-    // FM leaves out blanks, and zeros before a number.
+    // FM suppresses padding and leading zeros.
     shown += isPlain && part !== undefined ? value.trimEnd().replace(/^0+(?=\d)/, '') : value;
     isPlain = isPlain && part === undefined;
     at += part?.length ?? 1;

@@ -18,10 +18,10 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 };
 const MONDAY_MS = 4 * 86_400_000;
 
-/** As PostgreSQL has them: days are the same unit as day. */
+/** As in PostgreSQL, plural units such as days are accepted. */
 const unitOf = (text: string): string => text.toLowerCase().replace(/s$/, '');
 
-/** A unit that is written in the statement is refused if there is none of this name, where one from a column gives NULL. */
+/** An unknown unit is an error if it is a literal, and yields NULL if it comes from a column. */
 const withUnit =
   (units: readonly string[], make: Make): Make =>
   (given, at) => {
@@ -49,7 +49,7 @@ function truncated(unit: string, time: number): number | undefined {
 
 const DAY_MS = 86_400_000;
 
-/** Of ISO 8601: the first week of a year is that of its first Thursday. */
+/** The ISO 8601 week number. Week 1 contains the year's first Thursday. */
 function weekOf(date: Date): number {
   const monday = truncated('week', date.getTime()) ?? 0;
   const thursday = new Date(monday + 3 * DAY_MS);
@@ -60,7 +60,7 @@ function addMonths(time: number, months: number): number | undefined {
   const date = new Date(time);
   const day = date.getUTCDate();
   date.setUTCMonth(date.getUTCMonth() + months);
-  // 31 January and a month is 3 March for JavaScript.
+  // In JavaScript, 31 January plus one month is 3 March.
   if (date.getUTCDate() !== day) date.setUTCDate(0);
   return Number.isNaN(date.getTime()) ? undefined : date.getTime();
 }
@@ -81,7 +81,7 @@ const PARTS: Readonly<Record<string, (date: Date) => number>> = {
   century: (date) => Math.ceil(date.getUTCFullYear() / 100),
 };
 
-/** With their fraction. */
+/** Fields that include a fractional part. */
 const FRACTIONS: Readonly<Record<string, (time: number) => number>> = {
   second: (time) => (((time % 60_000) + 60_000) % 60_000) / 1_000,
   millisecond: (time) => ((time % 60_000) + 60_000) % 60_000,
@@ -98,7 +98,7 @@ const part: Make = (given, at) => {
   })(given, at);
 };
 
-/** Seconds since 1970, or in an interval, with their fraction. */
+/** Seconds since the Unix epoch or in an interval, including the fraction. */
 const epoch: Make = (given, at) => {
   checkCount(given, 1, 1, at);
   const [value] = given as [Compiled];
@@ -147,7 +147,7 @@ export const TIMES: readonly FunctionDefinition[] = [
   ),
 ];
 
-/** What EXTRACT(epoch …) and NOW() are read as. */
+/** The functions that implement EXTRACT(epoch …) and NOW(). */
 export const TIME_FORMS: readonly FunctionDefinition[] = [
   define('EPOCH', 'time', 'EXTRACT(epoch FROM …).', epoch),
   define('NOW', '', 'The time of the statement.', ([time]) => time as Compiled),
