@@ -18,11 +18,11 @@ export interface Summary {
   readonly seconds: number;
   /** The first run that failed. */
   readonly failed: RunReport | undefined;
-  /** What the scenario expects to happen in so many runs, and has happened too seldom. */
+  /** Events that occurred less often than the scenario expects for this many runs. */
   readonly missing: readonly string[];
 }
 
-/** The runs that Scenario.expects speaks of. */
+/** The number of runs that Scenario.expects refers to. */
 const EXPECTING_SEEDS = 40;
 
 export type OnProgress = (soFar: Omit<Summary, 'failed' | 'missing'>) => void;
@@ -53,7 +53,7 @@ function missingIn({ expects }: Scenario, counts: Readonly<Record<string, number
     .map(([what, atLeast]) => `${what}: ${counts[what] ?? 0} times, expected ${atLeast}`);
 }
 
-/** Without a planted bug, any failure is. */
+/** Whether a failure is the one sought. Without an injected bug, any failure is. */
 function isWanted({ plants }: Scenario, plant: string | undefined, check: string): boolean {
   return plants.find(({ name }) => name === plant)?.caughtBy.includes(check) ?? true;
 }

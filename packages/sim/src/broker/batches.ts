@@ -6,7 +6,7 @@ import { BatchBuilder, NO_PRODUCER, decodeRecords, splitBatches } from '@barnaba
 import type { BatchHeader, CompressionType, ProducerState } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';
 
-/** Who made a record. */
+/** Identifies a record and its producer. */
 export interface Mark {
   /** Unique in a run. */
   readonly session: number;
@@ -27,7 +27,7 @@ export interface BatchPlan {
   readonly paddingBytes: number;
   readonly timestamp: number;
   readonly compression: CompressionType;
-  /** Undefined: not idempotent. */
+  /** Undefined for a non-idempotent producer. */
   readonly producer: ProducerState | undefined;
 }
 
@@ -51,7 +51,7 @@ export interface ReadBatch {
   readonly records: readonly MarkedRecord[];
 }
 
-/** Batches as a broker hands them out. */
+/** Decodes batches as a broker returns them. */
 export function readBatches(bytes: Buffer): ReadBatch[] {
   return [...splitBatches(bytes)].map(({ header, bytes: batch }) => ({
     header,

@@ -44,7 +44,7 @@ const CALLER: Caller = {
   gateway: undefined,
 };
 
-/** Segments far below what a topic may be given, so that a short run has many. */
+/** Uses segments far below the configurable minimum, so that a short run has many. */
 class SmallSegments extends TopicConfigs {
   constructor(
     broker: ConstructorParameters<typeof TopicConfigs>[0],
@@ -95,7 +95,7 @@ export class BrokerProcess {
     return this.#serves;
   }
 
-  /** The broker serves, and has not been asked to stop. */
+  /** Whether the broker is serving and has not been asked to stop. */
   get isSettled(): boolean {
     return this.#serves && !this.#stopping;
   }
@@ -109,7 +109,7 @@ export class BrokerProcess {
     return condition(this.#image);
   }
 
-  /** Rejects when the disk does not let it start: a real broker exits then. */
+  /** Rejects if a disk error prevents startup, in which case a real broker exits. */
   async start(): Promise<void> {
     const { plan, scheduler, dice } = this.world;
     const clock = scheduler.clock(() => this.world.skewMs);
@@ -132,7 +132,7 @@ export class BrokerProcess {
         brokerEpoch: () => 0,
       },
       controller: { createInternalTopic: () => Promise.reject(notServing()) },
-      // Nor are there groups.
+      // There are no groups either.
       assignors: [],
       confirmLeadership: () => undefined,
       onFault: (fault) => this.world.fail(fault),
@@ -141,7 +141,7 @@ export class BrokerProcess {
     this.#serves = true;
   }
 
-  /** In good order, as far as the disk allows. */
+  /** Shuts down gracefully, as far as the disk allows. */
   async stop(): Promise<void> {
     this.#stopping = true;
     await this.#node?.drain();
@@ -149,7 +149,7 @@ export class BrokerProcess {
     await this.#node?.close();
   }
 
-  /** Nothing of it runs any more. The disk is the caller's to deal with. */
+  /** Stops the process immediately. The caller is responsible for the disk. */
   die(): void {
     this.#serves = false;
     this.#scope.end();
@@ -157,7 +157,7 @@ export class BrokerProcess {
     this.#links.clear();
   }
 
-  /** A change of metadata is on its way to this broker. */
+  /** Queues a metadata change for delivery to this broker. */
   tell(changes: ImageChanges, image: MetadataImage): void {
     this.#news.push({ changes, image });
     if (this.#news.length === 1) this.#hearSoon();
@@ -166,7 +166,7 @@ export class BrokerProcess {
   produceStream(link: ProduceLink, observe: (message: v1.ProduceStreamResponse) => void): void {
     this.#accept(
       link,
-      // A message of the simulator's network is its sender's too: the broker must not keep its buffer.
+      // A simulated message is shared with its sender, so the broker must not keep its buffer.
       (end, { produce }) => produce.produceStream(end, { caller: CALLER, peer: LOCAL_PEER }),
       observe,
     );
@@ -184,7 +184,7 @@ export class BrokerProcess {
     return deleteRecords(request, this.#serving().deletion);
   }
 
-  /** One of the streams, if there is one. */
+  /** Returns a random open stream, if there is one. */
   someLink(): { breakOff(): void } | undefined {
     for (const link of this.#links) if (link.isOver) this.#links.delete(link);
     return this.#links.size === 0 ? undefined : this.world.dice.pick([...this.#links]);
@@ -215,9 +215,9 @@ export class BrokerProcess {
     const mounted = new MountedFactory(disk, this.#scope);
     const factory = this.plant.files?.(mounted, this.world) ?? mounted;
     const idleCloseMs = dice.between(50, 5000);
-    // Some logs then turn between the journal and syncs of their own.
+    // This makes some logs alternate between the journal and their own syncs.
     const minJournaledWrites = 1 + (idleCloseMs % 3);
-    // One life of the broker writes files, and the next may only read them.
+    // One broker process may write value files that the next one only reads.
     const minValueFileBytes = hasValueFiles(idleCloseMs) ? 300 : Infinity;
     const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minValueFileBytes };
     const opening = openLogManager({ ...options, factory, limits, mayUseValueFiles: () => true });

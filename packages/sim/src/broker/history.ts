@@ -13,14 +13,14 @@ import type { TopicPlan } from './topics.js';
 export interface Session {
   readonly id: number;
   readonly isIdempotent: boolean;
-  /** By partition: how many records it has made for it. */
+  /** The number of records created for each partition. */
   readonly made: Map<string, number>;
 }
 
 export class History {
   readonly #sessions = new Map<number, Session>();
   readonly #partitions = new Map<string, PartitionHistory>();
-  /** Topics that are gone: nothing is expected of them, and nothing may be heard of them. */
+  /** Deleted topics. Nothing is expected of them, and they must not be reported. */
   readonly #removed = new Set<string>();
 
   newSession(isIdempotent: boolean): Session {
@@ -53,13 +53,16 @@ export class History {
     for (const [key, history] of this.#partitions) if (history.topicId === topicId) this.#partitions.delete(key);
   }
 
-  /** The partition that the broker speaks of. Undefined: it has not heard yet that the topic is gone. */
+  /**
+   * Returns the partition that the broker refers to, or undefined if the broker has not learned of the topic's deletion
+   * yet.
+   */
   spokenOf(topicId: string, partition: number): PartitionHistory | undefined {
     if (this.#removed.has(topicId)) return undefined;
     return present(this.partition(topicId, partition), 'the partition that the broker speaks of', { topicId });
   }
 
-  /** The broker has told a client that the record stands at this offset. */
+  /** Records that the broker reported this record to a client at this offset. */
   told(partition: PartitionHistory, offset: number, mark: Mark): void {
     const session = this.#sessions.get(mark.session);
     const made = session?.made.get(mark.topicPartition) ?? 0;
@@ -73,7 +76,7 @@ export class History {
     partition.told(offset, mark, session.isIdempotent);
   }
 
-  /** The machine has lost its power. */
+  /** Records a power loss. */
   powerLost(): void {
     for (const partition of this.#partitions.values()) partition.powerLost();
   }

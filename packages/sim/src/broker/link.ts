@@ -9,7 +9,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { Dice } from '../kernel/dice.js';
 import type { Scheduler } from '../kernel/scheduler.js';
 
-/** What an end is told; the shape that real handlers give. */
+/** The callbacks of one end, in the same shape as real handlers. */
 export interface Listener<In> {
   onMessage(message: In): void;
   onEnd?(): void;
@@ -28,7 +28,7 @@ export interface NetworkConditions {
   readonly maxLatencyMs: number;
 }
 
-/** Messages on their way in one direction before the writer is asked to wait. */
+/** In-flight messages per direction at which backpressure begins. */
 const FULL_AT = 8;
 
 /** One direction. */
@@ -59,7 +59,7 @@ class Pipe<T> {
     this.#move();
   }
 
-  /** False: full; onDrained follows. */
+  /** Returns false if the pipe is full, in which case onDrained follows. */
   push(parcel: Parcel<T>): boolean {
     if (this.#over) return true;
     this.#parcels.push(parcel);
@@ -77,7 +77,7 @@ class Pipe<T> {
     this.#move();
   }
 
-  /** Loses all but some of what is on its way; then the reader is told that the stream is broken. */
+  /** Drops the in-flight messages from a random point on, and then notifies the reader that the stream is broken. */
   breakOff(): void {
     if (this.#over) return;
     this.#parcels.length = this.network.dice.below(this.#parcels.length + 1);
@@ -134,7 +134,7 @@ export class Link<Request, Response> {
     this.#toClient = new Pipe(network, `broker -> ${name}`, () => this.#serverListener?.onDrain?.());
   }
 
-  /** Neither end will hear anything more. */
+  /** Whether neither end will receive anything more. */
   get isOver(): boolean {
     return this.#toServer.isOver && this.#toClient.isOver;
   }
@@ -145,14 +145,14 @@ export class Link<Request, Response> {
     write: (message: Request): boolean => this.#toServer.push({ kind: 'message', message }),
     pause: (): void => this.#toClient.pause(),
     resume: (): void => this.#toClient.resume(),
-    /** Gone at once; the broker hears of it after a prefix of what was sent. */
+    /** Closes immediately. The broker sees the close after a prefix of the sent messages. */
     abandon: (): void => {
       this.#toClient.drop();
       this.#toServer.breakOff();
     },
   };
 
-  /** The end for the broker's handlers; `observe` sees every answer in the moment in which it is written. */
+  /** The end for the broker's handlers. `observe` sees each response as it is written. */
   server(observe: (message: Response) => void) {
     return {
       handle: (listener: Listener<Request>): void => {
@@ -177,7 +177,7 @@ export class Link<Request, Response> {
     };
   }
 
-  /** The connection breaks between them. */
+  /** Breaks the connection. */
   breakOff(): void {
     this.#toServer.breakOff();
     this.#toClient.breakOff();

@@ -17,7 +17,7 @@ export class Nemesis {
     this.#operate();
   }
 
-  /** No more of it, and what it has left behind is put right. */
+  /** Stops injecting faults and repairs their effects. */
   heal(): void {
     this.world.disk.heal();
     if (this.#fenced) this.world.authority.elect();
@@ -108,8 +108,8 @@ export class Nemesis {
   }
 
   /**
-   * A stored byte changes by itself. Not in the last entry: a log takes damage at its very end for a
-   * torn write, and cuts it off.
+   * Corrupts a stored byte. The last entry is excluded, because a log treats damage at its end as a torn write and
+   * truncates it.
    */
   #rot(): void {
     const { dice, history, disk } = this.world;
@@ -126,7 +126,7 @@ export class Nemesis {
     });
   }
 
-  /** Looks after the broker: one that is down, or has a partition offline that a restart may cure, is started again. */
+  /** Restarts a broker that is down, or that has an offline partition that a restart may fix. */
   #operate(): void {
     const { scheduler, dice } = this.world;
     scheduler.after(dice.between(20, 400), 'operator', () => {

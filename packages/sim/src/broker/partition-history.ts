@@ -13,21 +13,24 @@ export class PartitionHistory {
   /** `<topic>-<partition>`, as producers call it. */
   readonly topicPartition: string;
   readonly #marks = new Map<number, Mark>();
-  /** Where the records of idempotent producers stand. */
+  /** The offsets of idempotent producers' records. */
   readonly #offsets = new Map<string, number>();
-  /** Exclusive end of the records that clients were told of. */
+  /** The exclusive end offset of the records reported to clients. */
   #toldEndOffset = 0;
-  /** Records below it were deleted on request, and the client was told so. */
+  /** Records below this offset were deleted on request, and the deletion was acknowledged. */
   deletedBefore = 0;
-  /** The highest offset up to which a client has asked to delete records, answered or not. */
+  /** The highest offset up to which a client has requested deletion, with or without a response. */
   deletionAsked = 0;
-  /** Records below it are surely on disk, as the log said last. */
+  /** The log's last reported recovery point. Records below it are durable. */
   recoveryPoint = 0;
-  /** The machine has lost its power, and perhaps the end of the log with it. */
+  /** A power loss has occurred, which may have removed the tail of the log. */
   mayHaveLost = false;
-  /** The end of the log was lost: later records may follow a gap in a producer's numbers. */
+  /** The tail of the log was lost, so a producer's record numbers may have a gap. */
   hasLost = false;
-  /** Stored bytes were damaged: the log may go offline for good, but must serve no record that no producer has sent. */
+  /**
+   * Stored bytes were corrupted. The log may go offline permanently, but must never serve a record that was not
+   * produced.
+   */
   isRotten = false;
 
   constructor(
@@ -47,7 +50,7 @@ export class PartitionHistory {
   }
 
   told(offset: number, mark: Mark, isIdempotent: boolean): void {
-    // Damage at the very end is cut off as a torn write is, and other records come in its place.
+    // Damage at the end is truncated like a torn write, and other records reuse those offsets.
     if (this.isRotten) return;
     const name = nameOf(mark);
     const known = this.#marks.get(offset);
@@ -65,7 +68,7 @@ export class PartitionHistory {
     this.#toldEndOffset = Math.max(this.#toldEndOffset, offset + 1);
   }
 
-  /** Nothing can be expected of what it holds any more. */
+  /** Whether the log's contents are no longer guaranteed. */
   get isUnreliable(): boolean {
     return this.isRotten || this.hasLost || this.mayHaveLost;
   }
@@ -74,10 +77,10 @@ export class PartitionHistory {
     if (this.plan.isRelaxed) this.mayHaveLost = true;
   }
 
-  /** What is from the offset on was lost, as it may be. */
+  /** Forgets the records from this offset on, after a permitted loss. */
   forgetFrom(offset: number): void {
     this.mayHaveLost = false;
-    // What comes in the place of lost records was never deleted.
+    // Records that reuse the lost offsets were never deleted.
     this.deletedBefore = Math.min(this.deletedBefore, offset);
     if (offset >= this.#toldEndOffset) return;
     this.hasLost = true;

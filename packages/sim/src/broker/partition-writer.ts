@@ -9,7 +9,7 @@ export interface PendingBatch {
   readonly writer: PartitionWriter;
   readonly firstNumber: number;
   readonly records: number;
-  /** Counts the batches of its writer. */
+  /** The batch's index within its writer. */
   readonly index: number;
   readonly bytes: Buffer;
   inFlight: boolean;
@@ -20,12 +20,12 @@ export function describeBatch({ writer, firstNumber, records }: PendingBatch): s
   return `${writer.session.id}/${writer.name}/${firstNumber}+${records}`;
 }
 
-/** What a producer makes its batches like. */
+/** The parameters of a producer's batches. */
 export type BatchStyle = Pick<BatchPlan, 'records' | 'paddingBytes' | 'timestamp' | 'compression'>;
 
 export class PartitionWriter {
   readonly name: string;
-  /** In the order of their sequences; none of them acknowledged. */
+  /** The unacknowledged batches, in sequence order. */
   readonly pending: PendingBatch[] = [];
   #sequence = 0;
   #made = 0;
@@ -33,7 +33,7 @@ export class PartitionWriter {
   constructor(
     readonly topic: TopicPlan,
     readonly partition: number,
-    /** The incarnation for which the writer was made. */
+    /** The id of the topic incarnation that the writer was created for. */
     readonly topicId: string,
     readonly session: Session,
     readonly producerId: number | undefined,
@@ -55,9 +55,9 @@ export class PartitionWriter {
   }
 
   /**
-   * The batches that may be sent now. The window is counted from the oldest that is not acknowledged,
-   * whatever was acknowledged behind it: the log remembers five batches, and a sixth would make it
-   * forget the first, which could then not be retried.
+   * Returns the batches that may be sent now. The window starts at the oldest unacknowledged batch, even if later ones
+   * were acknowledged. The log remembers five batches, so a sixth would evict the first and make it impossible to
+   * retry.
    */
   sendable(window: number): PendingBatch[] {
     const [oldest] = this.pending;

@@ -26,14 +26,14 @@ export const FAULTS = [
 ] as const;
 export type Fault = (typeof FAULTS)[number];
 
-/** What must be in a run for a planted bug to show. */
+/** A condition that a run needs in order to trigger an injected bug. */
 export type Need = Fault | 'relaxedTopic' | 'mortalTopic';
 
 export interface BrokerPlan {
   readonly topics: readonly TopicPlan[];
   readonly producers: number;
   readonly consumers: number;
-  /** Those that this seed knows; in a run of few each of them goes deeper. */
+  /** The faults enabled for this seed. With fewer kinds, each is exercised more deeply. */
   readonly faults: readonly Fault[];
   readonly faultEveryMs: number;
   readonly latency: DiskLatency;

@@ -27,16 +27,16 @@ interface ProducerStyle {
   readonly maxPending: number;
 }
 
-/** A connection and what was asked on it. */
+/** A connection and its requests. */
 interface Connection {
   readonly link: ProduceLink;
   /** Everything ever sent on it, by correlation id. */
   readonly requests: Map<number, readonly PendingBatch[]>;
-  /** Those not answered yet. */
+  /** The requests awaiting a response. */
   readonly awaited: Set<number>;
 }
 
-/** The log does not have what comes before a batch. */
+/** Errors that mean that the log is missing a batch's predecessors. */
 const GAPS: ReadonlySet<string> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']);
 
 export class SimulatedProducer {
@@ -90,14 +90,14 @@ export class SimulatedProducer {
     return this.world.history.newSession(isIdempotent);
   }
 
-  /** Gives up what is pending and goes on with a new producer id. */
+  /** Abandons the pending batches and continues with a new producer id. */
   #beginAgain(why: string): void {
     this.world.trace.note(`  ${this.name} begins again: ${why}`);
     this.world.tally.count('sessions given up');
     this.#session = this.#begin();
   }
 
-  // --- making ---
+  // --- creating batches ---
 
   #think(): void {
     const { scheduler, dice } = this.world;
@@ -149,7 +149,7 @@ export class SimulatedProducer {
         if (dice.chance(0.02)) this.#send(connection, batch);
       }
     }
-    // No answer will say that the next ones may go.
+    // With acks=0, no response triggers the next send.
     if (this.#style.acks === v1.Acks.NONE && !this.isDone) this.#pumpSoon();
   }
 
@@ -180,7 +180,7 @@ export class SimulatedProducer {
     this.#watch(connection, correlationId);
   }
 
-  /** A connection on which an answer does not come is left behind, with whatever is on its way. */
+  /** Abandons the connection, including its in-flight requests, if a response times out. */
   #watch(connection: Connection, correlationId: number): void {
     this.world.scheduler.after(this.#style.timeoutMs + 200, `${this.name} waits for ${correlationId}`, () => {
       if (this.#connection !== connection || !connection.awaited.has(correlationId)) return;
@@ -200,7 +200,7 @@ export class SimulatedProducer {
       onMessage: (message) => this.#receive(connection, message),
       onClose: () => this.#disconnected(connection),
     });
-    // Judged when the broker answers: whether that arrives is another matter.
+    // Check each response when the broker writes it, whether or not it arrives.
     broker.produceStream(link, (message) => observeAnswer(this.world, broker, connection.requests, message));
     return connection;
   }
@@ -212,7 +212,7 @@ export class SimulatedProducer {
     this.#pumpSoon();
   }
 
-  // --- answers ---
+  // --- responses ---
 
   #receive(connection: Connection, { correlationId, response, error }: v1.ProduceStreamResponse): void {
     if (this.#connection !== connection || !connection.awaited.delete(correlationId)) return;
@@ -232,7 +232,7 @@ export class SimulatedProducer {
     const isRecreated = this.world.authority.topicId(writer.topic.name) !== writer.topicId;
     if (isRecreated) this.#beginAgain('the topic is another');
     else if (error.retriable || error.errorName === 'KAFKA_STORAGE_ERROR') this.#pumpSoon();
-    // A batch whose predecessor was refused waits for it.
+    // A batch whose predecessor was rejected waits for that one to be retried.
     else if (GAPS.has(error.errorName) && writer.pending[0] !== batch) this.#pumpSoon();
     else if (GAPS.has(error.errorName)) this.#gapMustBeExcusable(writer, error);
     else if (error.errorName === 'INVALID_TIMESTAMP') this.#beginAgain('a clock is far off');

@@ -15,7 +15,7 @@ export interface Surroundings {
   readonly plan: BrokerPlan;
   readonly disk: SimulatedDisk;
   readonly authority: Authority;
-  /** What the broker's clock is ahead of true time. */
+  /** How far the broker's clock is ahead of true time. */
   readonly skewMs: number;
   /** Ends the run. */
   fail(error: unknown): void;

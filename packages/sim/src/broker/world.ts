@@ -18,7 +18,7 @@ export class World extends Stage implements Surroundings {
   readonly disk: SimulatedDisk;
   readonly authority: Authority;
   readonly history = new History();
-  /** What the broker's clock is ahead of true time. */
+  /** How far the broker's clock is ahead of true time. */
   skewMs = 0;
   #broker: BrokerProcess | undefined;
   #lives = 0;
@@ -35,7 +35,7 @@ export class World extends Stage implements Surroundings {
     this.startBroker();
   }
 
-  /** The present life; undefined between two. */
+  /** The current broker process, or undefined while the broker is down. */
   get broker(): BrokerProcess | undefined {
     return this.#broker;
   }
@@ -60,7 +60,7 @@ export class World extends Stage implements Surroundings {
     });
   }
 
-  /** The process is killed; the machine lives on. */
+  /** Kills the process. The machine keeps running. */
   killBroker(): void {
     if (this.#broker !== undefined) this.#end(this.#broker, () => this.disk.loseProcess());
   }
@@ -74,7 +74,7 @@ export class World extends Stage implements Surroundings {
     this.disk.losePower(holes);
   }
 
-  /** In good order; what cannot be closed is left as a crash leaves it. */
+  /** Shuts down gracefully. Anything that cannot be closed is left as after a crash. */
   stopBroker(): void {
     const broker = this.#broker;
     if (broker === undefined) return;

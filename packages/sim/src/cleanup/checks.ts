@@ -19,7 +19,7 @@ import type { CleanupWorld, Replica } from './world.js';
 /** For segment ends and batch headers. A tiered log keeps the end of every segment. */
 const SLACK_BYTES = { [TABLE]: 15_000, [EVENTS]: 15_000, [ARCHIVE]: 250_000 } as Readonly<Record<string, number>>;
 
-/** The first thing that is not true yet. */
+/** Returns the first condition that does not hold yet. */
 export async function findUnfinished(world: CleanupWorld): Promise<Violation | undefined> {
   for (const replica of world.replicas()) {
     const found = await checkReplica(replica, world.committed(replica.topic));

@@ -11,7 +11,7 @@ export interface At {
   readonly partition: number;
 }
 
-/** When the ISR of the partition has grown so many times: the second time that may be by a request that was late. */
+/** Acts once the partition's ISR has expanded `times` times. The second expansion may come from a delayed request. */
 export function onceAdmitted(cluster: Cluster, at: At, times: number, act: (leader: BrokerNode) => void): void {
   let left = times;
   let known = isrOf(cluster, at);

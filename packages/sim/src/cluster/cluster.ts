@@ -20,9 +20,9 @@ import { RelaxedTopics } from './truth/relaxed.js';
 import type { ShadowBatch } from './truth/replica-log.js';
 import { Truth } from './truth/truth.js';
 
-/** Who else looks on. */
+/** An additional observer of the cluster. */
 export interface Onlooker {
-  /** A message arrives, before a planted bug may change it. */
+  /** Called when a message arrives, before an injected bug can alter it. */
   heard?(envelope: Envelope): void;
   committed?(partition: PartitionTruth, batch: ShadowBatch): void;
 }
@@ -96,14 +96,14 @@ export class Cluster extends Stage implements Surroundings {
     return this.controllers.find((one) => one.name === name)?.image;
   }
 
-  /** Something goes wrong in a while, unless everything has been healed by then. */
+  /** Schedules a fault, which is skipped if all faults have been healed by then. */
   troubleAfter(ms: number, what: string, strike: () => void): void {
     this.scheduler.after(ms, what, () => {
       if (!this.isEnding) strike();
     });
   }
 
-  /** Sees each image as soon as a node has it, until it says that it has seen enough. */
+  /** Calls `isDone` with each image as soon as any node has it, until it returns true. */
   watch(isDone: (image: MetadataImage) => boolean): void {
     this.#watchers.add(isDone);
   }
@@ -136,7 +136,10 @@ export class Cluster extends Stage implements Surroundings {
     if (this.image !== undefined) this.#electable.look(this.image);
   }
 
-  /** Everything runs, every partition is led, every replica in sync and equal to its leader. */
+  /**
+   * Lists what is not healthy yet. All nodes must be running, every partition must have a leader, and every replica
+   * must be in sync and identical to it.
+   */
   whatIsMissing(): string[] {
     const { image } = this;
     const down = this.nodes.filter(({ isServing }) => !isServing).map(({ name }) => `${name} does not serve`);
@@ -159,13 +162,13 @@ export class Cluster extends Stage implements Surroundings {
     const lead = here.find((replica) => replica?.isLeader);
     if (lead === undefined) return [`${name}: its leader does not know it`];
     const starts = here.map((replica) => replica?.logStartOffset ?? -1);
-    // A deletion that its leader did not live to see done may have moved the start of one replica alone.
+    // If the leader died during a deletion, only one replica's log start may have advanced.
     if (starts.some((start) => start < lead.logStartOffset)) return [`${name} begins at ${starts.join(', ')}`];
     const isLevel = ends.every((end) => end === lead.highWatermark) || lead.logEndOffset === 0;
     return isLevel ? [] : [`${name} is not level: ${ends.join(', ')}, high watermark ${lead.highWatermark}`];
   }
 
-  /** The topic allows it, or a person has asked for it. */
+  /** Whether the topic allows unclean elections, or an operator has requested one. */
   #mayElectUncleanly({ name, id }: TopicImage, partition: number): boolean {
     const isAllowed = this.plan.topics.some((topic) => topic.name === name && topic.isUnclean);
     return isAllowed || this.truth.find(id, partition)?.mayHaveLost === true;

@@ -14,7 +14,7 @@ import type { Outages } from './outages.js';
 const MAX_STRIKES = 12;
 const LONGEST_PAUSE_MS = 1500;
 
-/** Calls of a leader to its controllers of which one may be late. */
+/** The calls from a leader to the controllers that may be delayed. */
 const CALLS = ['AlterPartition', 'AlterPartition', 'BrokerHeartbeat', 'ReportOfflineReplicas'];
 
 interface Target {
@@ -94,7 +94,7 @@ class FaultBurst {
     ];
   }
 
-  /** What the leader has just appended reaches some of its followers soon, and others late. */
+  /** Delays the leader's latest appends to some of its followers. */
   #holdUpSome(leader: BrokerNode): void {
     const { dice, brokers } = this.cluster;
     this.#holdUp(
@@ -105,7 +105,7 @@ class FaultBurst {
     );
   }
 
-  /** What the leader asks for may be done when it is not true any more. */
+  /** Delays the leader's request, so that it may be applied after it has become stale. */
   #partWhileLate({ leader, follower }: Target): void {
     const { cluster, outages } = this;
     this.#holdUp(leader, cluster.controllers, 'AlterPartition', this.#ms(300, 6000));
@@ -114,7 +114,7 @@ class FaultBurst {
     });
   }
 
-  /** The next leader may lack batches that the old leader and another follower have, or that are still on their way. */
+  /** The next leader may lack batches that the old leader and another follower have, or that are still in flight. */
   #leadInTheMidst({ leader, follower }: Target): void {
     const { cluster, admin, at } = this;
     for (const broker of cluster.brokers) {
@@ -123,7 +123,7 @@ class FaultBurst {
     cluster.troubleAfter(this.#ms(1, 200), 'another leads', () => admin.lead(at, follower.id));
   }
 
-  /** The first leader leads again, and may remember what followers had before; part of that is gone. */
+  /** Re-elects the first leader, which may remember follower progress that has since been truncated. */
   #leadForAMoment({ leader, follower }: Target): void {
     const { cluster, admin, at } = this;
     this.#leadInTheMidst({ leader, follower });
@@ -142,11 +142,11 @@ class FaultBurst {
     else if (how === 1) broker.freeze(this.#ms(50, 4000));
     else if (how === 2) this.outages.separate([broker], nodes, this.#ms(50, 4000));
     else broker.kill();
-    // A broker can be lost a second time only if it is back before long.
+    // A broker can fail a second time only if it restarts soon.
     if (dice.chance(0.5)) scheduler.after(this.#ms(20, 2000), `${broker.name} is wanted`, () => broker.start());
   }
 
-  /** As likely between 1 and 10 as between 100 and 1,000. */
+  /** Log-uniform: as likely between 1 and 10 as between 100 and 1,000. */
   #ms(least: number, most: number): number {
     return Math.round(least * (most / least) ** this.cluster.dice.float());
   }

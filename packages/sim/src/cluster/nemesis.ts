@@ -15,7 +15,7 @@ import { unsteadyFollower } from './unsteady-follower.js';
 const MAX_CLOCK_ERROR_MS = 1_800_000;
 
 export class ClusterNemesis {
-  /** Most clusters are left in peace until their topics are there. */
+  /** In most runs, faults start only after the topics have been created. */
   readonly #isImpatient: boolean;
   readonly #outages: Outages;
   readonly #restores: Restores;
@@ -30,7 +30,7 @@ export class ClusterNemesis {
     this.#act();
   }
 
-  /** Heals everything after so many events: what was begun is to end then. */
+  /** Heals all faults after `count` events. All work in progress must then complete. */
   async healAfter(events: Events, count: number): Promise<void> {
     const { network, nodes, trace } = this.cluster;
     await events.upTo(count);
@@ -76,7 +76,7 @@ export class ClusterNemesis {
       case 'rot':
         return rot(this.cluster);
       case 'clockStep':
-        // Less than message.timestamp.after.max.ms, which leaders hold their clocks against.
+        // Stay below message.timestamp.after.max.ms, which leaders check against their own clocks.
         return node.clock.set(dice.between(-MAX_CLOCK_ERROR_MS, MAX_CLOCK_ERROR_MS));
       case 'deletedRecords':
         return this.admin.deleteRecordsSomewhere();
@@ -139,7 +139,7 @@ export class ClusterNemesis {
     return dice.chance(0.5) ? (activeController ?? dice.pick(controllers)) : dice.pick(controllers);
   }
 
-  /** A broker that leads something. */
+  /** Picks a broker that leads at least one partition. */
   #leader(): RoleNode {
     const { dice, brokers, image } = this.cluster;
     const leaders = [...(image?.topics.values() ?? [])].flatMap(({ partitions }) =>

@@ -21,12 +21,12 @@ export class Outages {
     );
   }
 
-  /** What the one says does not reach the others. */
+  /** Blocks messages from `speaker` to `listeners`. */
   mute(speaker: RoleNode, listeners: readonly RoleNode[], ms: number): void {
     this.#cut(waysFrom(speaker, listeners), ms);
   }
 
-  /** What the others say does not reach the one. */
+  /** Blocks messages from `speakers` to `listener`. */
   deafen(listener: RoleNode, speakers: readonly RoleNode[], ms: number): void {
     this.#cut(
       waysFrom(listener, speakers).map(([from, to]): Way => [to, from]),
@@ -34,7 +34,7 @@ export class Outages {
     );
   }
 
-  /** Messages between the one and the others take up to so much longer, in both directions. */
+  /** Delays messages between `node` and `others` by up to `extraMs`, in both directions. */
   slow(node: RoleNode, others: readonly RoleNode[], extraMs: number, ms: number): void {
     const { links } = this.around.network;
     const ways = waysFrom(node, others).flatMap(([from, to]): Way[] => [

@@ -10,7 +10,7 @@ export interface Surroundings extends PlantSite {
   readonly plant: ClusterPlant;
   /** The newest metadata that any node has. */
   readonly image: MetadataImage | undefined;
-  /** Of the topics of the run, as many as there are now. */
+  /** The current partitions of the run's topics. */
   partitions(): readonly { readonly topic: string; readonly partition: number }[];
   /** A process has ended. */
   wentDown(name: string, hasLostPower: boolean): void;

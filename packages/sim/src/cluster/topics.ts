@@ -5,16 +5,16 @@ export interface TopicPlan {
   readonly name: string;
   readonly partitions: number;
   readonly replicationFactor: number;
-  /** Synced by number and time: what was acknowledged may be lost with the power of several machines. */
+  /** Synced by count and time, so acknowledged records may be lost if several machines lose power. */
   readonly isRelaxed: boolean;
-  /** Unclean elections are allowed: a replica that is left may lead, even if it lacks committed records. */
+  /** Unclean elections are allowed: a surviving replica may become leader even if it lacks committed records. */
   readonly isUnclean: boolean;
-  /** May be deleted and made again. */
+  /** May be deleted and recreated. */
   readonly isMortal: boolean;
   readonly config: Readonly<Record<string, string>>;
 }
 
-/** What a topic of the run must be for a planted bug to show. */
+/** A topic property that a run needs in order to trigger an injected bug. */
 export type TopicNeed = 'relaxed' | 'mortal' | 'minIsr2' | 'minIsr1' | 'manyPartitions';
 
 type Freedoms = Pick<TopicPlan, 'isRelaxed' | 'isUnclean' | 'isMortal'>;

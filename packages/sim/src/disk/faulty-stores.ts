@@ -3,7 +3,7 @@ import type { KeyValueStore, StoreFactory, ValueFile } from '@barnabas/store';
 import type { Dice } from '../kernel/dice.js';
 import { withOverrides } from '../kernel/overrides.js';
 
-/** Says that it has synced, and from some time on has not. */
+/** Reports successful syncs, but stops syncing once `hasBegun` is true. */
 export function unsynced(store: KeyValueStore, hasBegun: () => boolean): KeyValueStore {
   return withOverrides(store, {
     write: (operations, { sync }) => store.write(operations, { sync: sync && !hasBegun() }),
@@ -13,7 +13,7 @@ export function unsynced(store: KeyValueStore, hasBegun: () => boolean): KeyValu
   });
 }
 
-/** One write in so many is done, but its promise never settles. */
+/** One write in `oneIn` is applied, but its promise never settles. */
 export function completionsLost(store: KeyValueStore, dice: Dice, oneIn: number): KeyValueStore {
   return withOverrides(store, {
     write: async (operations, options) => {
@@ -23,7 +23,7 @@ export function completionsLost(store: KeyValueStore, dice: Dice, oneIn: number)
   });
 }
 
-/** Value files say that they have synced, and have not. */
+/** Value files report successful syncs without syncing. */
 export function unsyncedFiles(files: StoreFactory): StoreFactory {
   const loose = (file: ValueFile): ValueFile => ({
     ...file,
@@ -39,7 +39,7 @@ export function unsyncedFiles(files: StoreFactory): StoreFactory {
   });
 }
 
-/** Does not sync what was written without a sync. */
+/** Never syncs data that was written without a sync. */
 export function entriesFirst(store: KeyValueStore): KeyValueStore {
   return withOverrides(store, { sync: async () => {} });
 }

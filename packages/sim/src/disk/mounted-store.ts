@@ -129,7 +129,7 @@ export class MountedStore implements KeyValueStore {
     return this.scope.delay(ms, `disk ${this.#name} ${what}`);
   }
 
-  /** Refuses calls after close, and lets close wait for those on their way (KV5 of the port). */
+  /** Rejects calls after close, and makes close wait for calls in flight (KV5 of the port). */
   async #call<T>(work: () => Promise<T>): Promise<T> {
     if (this.#closed) throw new StoreError('closed', 'the store is closed', this.store.location);
     this.#inFlight += 1;

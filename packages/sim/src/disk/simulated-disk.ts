@@ -9,11 +9,11 @@ import { diskError } from './disk-errors.js';
 import type { Dice } from '../kernel/dice.js';
 import type { Scheduler } from '../kernel/scheduler.js';
 
-/** How a write that was told to fail does so. */
+/** The ways in which an injected write failure can occur. */
 export type WriteFailure =
   /** Nothing of it reaches the disk. */
   | 'refused'
-  /** The write is applied, but fails all the same: the caller cannot know whether it is on disk. */
+  /** The write is applied but reports failure, so the caller cannot know whether it is on disk. */
   | 'unsynced';
 
 export interface DiskLatency {
@@ -34,7 +34,7 @@ export class SimulatedDisk {
   #failingReads = 0;
   /** Whether pages whose sync has failed may leave the page cache before their database is reopened. */
   evictsPages = false;
-  /** It has been replaced by an older copy at some time. */
+  /** Whether the disk has ever been replaced by an older copy. */
   wasRestored = false;
 
   constructor(
@@ -43,18 +43,18 @@ export class SimulatedDisk {
     private readonly latency: DiskLatency,
   ) {}
 
-  /** Until then, no write and no sync that is begun now completes. */
+  /** Blocks new writes and syncs for `ms`. */
   stall(ms: number): void {
     this.#stalledUntilMs = this.scheduler.elapsedMs + ms;
   }
 
-  /** Until then, everything takes so many times as long. */
+  /** Multiplies all latencies by `slowness` for `ms`. */
   slow(slowness: number, ms: number): void {
     this.#slowness = slowness;
     this.#slowUntilMs = this.scheduler.elapsedMs + ms;
   }
 
-  /** Until then, nothing can be written. */
+  /** Makes the disk full for `ms`. */
   fill(ms: number): void {
     this.#fullUntilMs = this.scheduler.elapsedMs + ms;
   }
@@ -76,7 +76,7 @@ export class SimulatedDisk {
     this.#failingReads += count;
   }
 
-  /** Until then, no file or directory can be opened. */
+  /** Makes opening any file or directory fail for `ms`. */
   exhaustFiles(ms: number): void {
     this.#outOfFilesUntilMs = this.scheduler.elapsedMs + ms;
   }
@@ -104,7 +104,7 @@ export class SimulatedDisk {
     return this.evictsPages && this.dice.chance(0.5);
   }
 
-  /** No more faults. */
+  /** Ends all faults. */
   heal(): void {
     this.#stalledUntilMs = 0;
     this.#slowUntilMs = 0;
@@ -131,17 +131,17 @@ export class SimulatedDisk {
     return this.#stallMs() + this.#took(this.latency.maxSyncMs);
   }
 
-  /** How much of a write has reached the disk at some moment. */
+  /** Picks how much of a write has reached the disk. */
   partOf(bytes: number): number {
     return this.dice.between(0, bytes);
   }
 
-  /** The machine dies. A prefix of the unsynced writes of each store survives, or with `holes` any of them. */
+  /** Simulates a power loss. A prefix of each store's unsynced writes survives or, with `holes`, any subset. */
   losePower(holes: boolean): void {
     this.files.crash(this.dice, { holes });
   }
 
-  /** A process dies: what it has written stays with the operating system, synced or not. */
+  /** Simulates a process crash. The operating system keeps all written data, synced or not. */
   async loseProcess(): Promise<void> {
     for (const location of this.files.locations()) await this.files.store(location)?.close();
   }

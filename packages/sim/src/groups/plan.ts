@@ -4,7 +4,7 @@ import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, Need } from '../cluster/plan.js';
 import type { TopicPlan } from '../cluster/topics.js';
 
-/** What members do, or what is done to them. */
+/** Actions that members take, or faults that are applied to them. */
 export const TRICKS = [
   'leave',
   'crash',
@@ -26,7 +26,7 @@ export type MemberKind = 'membership' | 'consumer' | 'subscriber';
 export interface MemberPlan {
   readonly name: string;
   readonly kind: MemberKind;
-  /** Empty: not a static member. */
+  /** Empty unless the member is static. */
   readonly instanceId: string;
   readonly assignor: string;
   /** max.poll.interval.ms. */
@@ -43,19 +43,19 @@ export interface GroupPlan {
 export interface GroupsPlan {
   readonly groups: readonly GroupPlan[];
   readonly tricks: readonly Trick[];
-  /** Between two tricks of a member. */
+  /** The interval between a member's tricks. */
   readonly trickEveryMs: number;
-  /** Between two faults of a coordinator. */
+  /** The interval between coordinator faults. */
   readonly coordinatorEveryMs: number;
 }
 
 const MAX_TOPIC_PARTITIONS = 4;
 
-/** A small cluster whose faults leave groups time to do something between them. */
+/** A small cluster, with enough time between faults for groups to make progress. */
 export function planClusterOfGroups(dice: Dice, needs: readonly Need[]): ClusterPlan {
   const base = planCluster(dice, needs);
   const sessionMs = dice.pick([1500, 3000, 6000]);
-  // A quorum takes most of a run's events, and the cluster scenario has looked at it.
+  // A quorum uses most of a run's events, and the cluster scenario already covers it.
   const controllers = dice.chance(0.8) ? 1 : base.controllers;
   const voters = {
     'controller.quorum.voters': base.controllerConfig['controller.quorum.voters']?.slice(0, controllers) ?? [],

@@ -12,7 +12,7 @@ import { Ledger } from './truth/ledger.js';
 import { RecordChecks } from './truth/record-checks.js';
 import { Rewinds } from './truth/rewinds.js';
 
-/** Something of a member that lives in the simulator. */
+/** The identity of a simulated member. */
 export interface LifeOfAMember {
   readonly groupId: string;
   readonly memberId: string;
@@ -23,9 +23,9 @@ export class GroupsWorld extends Cluster {
   readonly groups: GroupsPlan;
   readonly history: GroupHistory;
   readonly ledger: Ledger;
-  /** Lives that go on, liars aside. */
+  /** The running incarnations, excluding deliberately misbehaving members. */
   readonly lives = new Set<LifeOfAMember>();
-  /** Of every topic that has had records, by its id. */
+  /** The names of all topics that have had records, by id. */
   readonly #topicNames = new Map<string, string>();
 
   readonly #planted = new WeakSet<GroupShard>();
@@ -60,7 +60,7 @@ export class GroupsWorld extends Cluster {
     };
   }
 
-  /** Also of a topic that is no more. */
+  /** Also works for deleted topics. */
   topicName(id: string): string | undefined {
     return this.#topicNames.get(id) ?? this.image?.topics.withId(id)?.name;
   }

@@ -4,16 +4,16 @@ import type { Stage } from './stage.js';
 import { StrayRejections } from './stray-rejections.js';
 import { Violation } from './violation.js';
 
-/** Everything that was begun ends within this much virtual time, once all is healed. */
+/** Once all faults are healed, all work in progress must finish within this much virtual time. */
 const HEALING_MS = 60_000;
 const HEALING_EVENTS = 50_000;
 
 /** One run of a scenario. */
 export interface Play {
   readonly stage: Stage;
-  /** The run from its beginning to its end; events happen only while it waits for them. */
+  /** Drives the whole run. Events occur only while it waits for them. */
   act(events: Events): Promise<void>;
-  /** Looks at everything, after every event. */
+  /** Runs all checks. Called after every event. */
   check(): void;
 }
 
@@ -23,7 +23,7 @@ export class Events {
     private readonly strays: StrayRejections,
   ) {}
 
-  /** Until so many have happened since the beginning. */
+  /** Runs events until `count` have occurred in total. */
   async upTo(count: number): Promise<void> {
     while (this.play.stage.scheduler.events < count) await this.#one();
   }

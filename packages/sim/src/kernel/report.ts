@@ -2,18 +2,18 @@
 export interface RunReport {
   readonly scenario: string;
   readonly seed: number;
-  /** The name of what was planted; undefined for the real thing. */
+  /** The name of the injected bug, if any. */
   readonly plant: string | undefined;
   readonly events: number;
   readonly virtualMs: number;
-  /** Of everything that happened: the same seed gives the same. */
+  /** A hash of the whole trace, which is always the same for a given seed. */
   readonly hash: string;
   readonly counts: Readonly<Record<string, number>>;
   readonly failure: RunFailure | undefined;
 }
 
 export interface RunFailure {
-  /** The checker that found it; 'fault' for what the system under test itself threw. */
+  /** The check that failed, or 'fault' for an error thrown by the system under test. */
   readonly check: string;
   readonly message: string;
   readonly stack: string;
@@ -23,17 +23,17 @@ export interface RunFailure {
 
 export interface RunOptions {
   readonly seed: number;
-  /** Events before everything is healed. */
+  /** The number of events before all faults are healed. */
   readonly events: number;
   readonly plant?: string;
 }
 
 export interface Scenario {
   readonly name: string;
-  /** Events before everything is healed, unless the run is given another number. */
+  /** The default number of events before all faults are healed. */
   readonly events: number;
   readonly plants: readonly { readonly name: string; readonly says: string; readonly caughtBy: readonly string[] }[];
-  /** What must have happened in forty runs, and how often at least: runs in which nothing happens prove nothing. */
+  /** The minimum counts of events across forty runs. Runs in which nothing happens prove nothing. */
   readonly expects: Readonly<Record<string, number>>;
   run(options: RunOptions): Promise<RunReport>;
 }

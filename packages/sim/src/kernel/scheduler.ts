@@ -37,7 +37,10 @@ export class Scheduler {
     return this.#time.monotonic();
   }
 
-  /** A clock that is `skewMs()` ahead of true time and never goes back where time-outs are concerned. */
+  /**
+   * A clock whose wall time is `skewMs()` ahead of true time. Its monotonic time, used for timeouts, never goes
+   * backward.
+   */
   clock(skewMs: () => number = () => 0): Clock {
     return { now: () => Math.floor(this.#time.now() + skewMs()), monotonic: () => this.#time.monotonic() };
   }
@@ -79,12 +82,12 @@ export class Scheduler {
   }
 }
 
-/** setImmediate comes when no microtask is left; nothing else waits in the event loop of a simulation. */
+/** setImmediate runs once no microtasks are left. Nothing else is queued in a simulation's event loop. */
 function microtasksDone(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** The timers of one process: when it dies, they die. */
+/** The timers of one process, which are cancelled when it dies. */
 export class Scope implements Timers {
   readonly #pending = new Set<Timer>();
   #over = false;
@@ -118,7 +121,7 @@ export class Scope implements Timers {
     };
   }
 
-  /** Now, or when the process no longer stands still; never if it dies before. */
+  /** Runs now, or when the suspended process resumes. Never runs if the process dies first. */
   whenMoving(run: () => void): void {
     if (this.#over) return;
     const ms = this.#standsStillUntilMs - this.scheduler.elapsedMs;
@@ -126,7 +129,7 @@ export class Scope implements Timers {
     else this.after(ms, run, 'moves again');
   }
 
-  /** The process is stopped for a while, as by SIGSTOP: nothing of it runs, and then everything that fell due, together. */
+  /** Suspends the process, as SIGSTOP does. Everything that becomes due meanwhile runs together when it resumes. */
   standStill(ms: number): void {
     this.#standsStillUntilMs = Math.max(this.#standsStillUntilMs, this.scheduler.elapsedMs + ms);
   }

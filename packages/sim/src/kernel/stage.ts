@@ -10,9 +10,11 @@ export class Stage {
   readonly trace = new Trace();
   readonly tally = new Tally();
   readonly scheduler: Scheduler;
-  /** Everything is healed: clients begin nothing new, and what was begun must end. */
+  /** Set once all faults are healed. Clients start no new work, and work in progress must finish. */
   isEnding = false;
-  /** Whether brokers have a journal for their logs. Without one each log syncs for itself, as it may be told to. */
+  /**
+   * Whether brokers use a journal for their logs. Without one, each log syncs separately, as it can be configured to.
+   */
   readonly hasJournals: boolean;
   #failure: Error | undefined;
 
@@ -26,12 +28,12 @@ export class Stage {
     return this.#failure;
   }
 
-  /** Ends the run: a fault of what is under test, or a checker's finding. The first one counts. */
+  /** Ends the run with an error from the code under test or from a check. Only the first is kept. */
   fail(error: unknown): void {
     this.#failure ??= error instanceof Error ? error : new Error(String(error));
   }
 
-  /** What a check throws must not reach those under test, who would take it for an error of their own. */
+  /** Runs a check without letting its error reach the code under test, which would handle it as its own. */
   judge(check: () => void): void {
     try {
       check();

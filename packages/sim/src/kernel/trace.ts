@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 
-/** More than most runs have. */
+/** More lines than most runs produce. */
 const LINES_KEPT = 100_000;
 
 export class Trace {
@@ -18,7 +18,7 @@ export class Trace {
     this.#next = (this.#next + 1) % LINES_KEPT;
   }
 
-  /** Of everything noted; the trace takes no more afterwards. */
+  /** Returns the hash of all lines. No lines can be added afterwards. */
   digest(): string {
     return this.#hash.digest('hex').slice(0, 16);
   }

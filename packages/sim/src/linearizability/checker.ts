@@ -11,37 +11,37 @@
  */
 
 export interface Operation<Action> {
-  /** Moments of one clock; no two moments of a history are equal. */
+  /** Timestamps come from one clock and are unique within a history. */
   readonly invokedAt: number;
-  /** Undefined: the outcome of the operation is unknown. */
+  /** Undefined if the outcome of the operation is unknown. */
   readonly endedAt: number | undefined;
   readonly action: Action;
 }
 
-/** What is correct when operations come one after another. */
+/** The sequential specification. */
 export interface Model<State, Action> {
   readonly initial: State;
-  /** The state after the action, or undefined where the action could not have gone like this. */
+  /** Returns the state after the action, or undefined if the action's result is impossible in this state. */
   apply(state: State, action: Action): { readonly state: State } | undefined;
-  /** Equal for equal states, different for different ones. */
+  /** Must be equal exactly for equal states. */
   key(state: State): string;
 }
 
 export type Verdict<Action> =
   | { readonly linearizable: true }
-  /** `stuckAt`: the operation that could not be placed where the search got furthest. */
+  /** `stuckAt` is the operation that could not be linearized at the search's deepest point. */
   | { readonly linearizable: false; readonly placed: number; readonly stuckAt: Operation<Action> }
-  /** The search was given up. */
+  /** The search was abandoned. */
   | { readonly linearizable: 'undecided' };
 
-/** States of the search, beyond which it is given up: a history that needs them is beyond judging. */
+/** The maximum number of search states. A history that needs more is undecided. */
 const MAX_STATES = 300_000;
 
 interface Node<Action> {
   readonly operation: Operation<Action>;
-  /** Among completed operations the order of invocation; those of unknown outcome behind them. */
+  /** Completed operations are numbered in invocation order, followed by those with an unknown outcome. */
   readonly number: number;
-  /** The end of the operation; the other node of the pair knows. */
+  /** Whether this node is the operation's completion. The invocation node links to it. */
   readonly isEnd: boolean;
   end: Node<Action> | undefined;
   before: Node<Action> | undefined;
@@ -77,7 +77,7 @@ export function checkLinearizable<State, Action>(
       }
       continue;
     }
-    // An end has come of something that is not placed, so nothing behind it may come next: one step back.
+    // Reached the completion of an operation that is not linearized. Nothing after it can come next, so backtrack.
     if (node !== undefined && placed.count > furthestCount) {
       furthestCount = placed.count;
       furthest = { linearizable: false, placed: placed.count, stuckAt: node.operation };
@@ -103,12 +103,12 @@ export function checkLinearizable<State, Action>(
   }
 }
 
-/** The operations that have been placed, as a set with a short name. */
+/** The set of linearized operations, with a compact key. */
 class Placed {
   readonly #is: Uint8Array;
-  /** All before it are placed. */
+  /** All operations before this index are linearized. */
   #prefix = 0;
-  /** Nothing behind it is. */
+  /** No operations from this index on are linearized. */
   #end = 0;
   count = 0;
 
@@ -137,7 +137,7 @@ class Placed {
   }
 }
 
-/** Invocations and ends in the order of their moments, behind a head that is neither. */
+/** Links invocations and completions in time order, after a sentinel head. */
 function linked<Action>(history: readonly Operation<Action>[]): { after: Node<Action> | undefined } {
   const byInvocation = [...history].sort((one, other) => one.invokedAt - other.invokedAt);
   const numbered = [
@@ -166,13 +166,13 @@ function linked<Action>(history: readonly Operation<Action>[]): { after: Node<Ac
   return head;
 }
 
-/** Takes an operation, invocation and end, out of the list; each remembers where it stood. */
+/** Unlinks an operation's invocation and completion. Both nodes keep their own links. */
 function takeOut<Action>(node: Node<Action>): void {
   unlink(node);
   if (node.end !== undefined) unlink(node.end);
 }
 
-/** In the opposite order, so that each finds its neighbours as it left them. */
+/** Relinks in reverse order, so that each node's neighbours are as it left them. */
 function putBack<Action>(node: Node<Action>): void {
   if (node.end !== undefined) link(node.end);
   link(node);

@@ -12,7 +12,7 @@ import type { Model, Operation } from './checker.js';
 
 export type RegisterAction =
   | { readonly type: 'write'; readonly register: string; readonly value: string }
-  /** Undefined: nothing had been written. */
+  /** The value is undefined if nothing had been written. */
   | { readonly type: 'read'; readonly register: string; readonly value: string | undefined };
 
 export type RegisterOperation = Operation<RegisterAction>;
@@ -26,7 +26,10 @@ const registerModel: Model<string | undefined, RegisterAction> = {
   key: (state) => (state === undefined ? 'nothing' : `=${state}`),
 };
 
-/** What is wrong with the history; undefined if it is linearizable. Values are written once; a read that failed is no operation. */
+/**
+ * Describes the violation, or returns undefined if the history is linearizable. Each value must be written only once,
+ * and failed reads must be omitted.
+ */
 export function registersProblem(history: readonly RegisterOperation[]): string | undefined {
   const byRegister = new Map<string, RegisterOperation[]>();
   for (const operation of history) {
@@ -54,7 +57,7 @@ function told({ action, invokedAt, endedAt }: RegisterOperation): string {
   return `${action.type} of ${action.value ?? 'nothing'} from ${invokedAt} to ${endedAt ?? 'an unknown end'}`;
 }
 
-/** What happened at the same time, and what was written or read shortly before. */
+/** Describes the concurrent operations, and the writes and reads shortly before. */
 function around(operations: readonly RegisterOperation[], at: RegisterOperation): string {
   const end = at.endedAt ?? Number.POSITIVE_INFINITY;
   const earlier = operations.filter((one) => one !== at && one.invokedAt < end);

@@ -12,7 +12,7 @@ import type { ShadowBatch } from '../cluster/truth/replica-log.js';
 import { Violation } from '../kernel/violation.js';
 import { DEAD_LETTERS, QUEUE } from './plan.js';
 
-/** Since an event, so many deliveries of a record had failed, and it was not due before that time. */
+/** A record's state from event `since`: its number of failed deliveries, and the time before which it is not due. */
 export interface Tried {
   readonly since: number;
   readonly deliveries: number;
@@ -23,7 +23,7 @@ export interface Tried {
 const PAGE_RECORDS = 256;
 const NEVER: Tried = { since: 0, deliveries: 0, dueMs: 0, isDead: false };
 
-/** One partition as one group has left it. */
+/** One group's progress in one partition. */
 class Progress {
   startOffset = 0;
   readonly finished = new Set<number>();
@@ -44,7 +44,7 @@ export class Committed {
 
   take({ topic, partition }: PartitionTruth, { bytes, baseOffset }: ShadowBatch): void {
     const all = [...consumedRecords({ topic, partition, from: 0, until: Infinity }, bytes, { checkCrcs: false })];
-    // Its bytes are those that the leader was given, before they had offsets.
+    // The bytes are as the leader received them, before offsets were assigned.
     const records = all.flatMap((chunk) => chunk.records).map((one, at) => ({ ...one, offset: baseOffset + at }));
     if (topic === DEAD_LETTERS) this.letters.push(...records);
     else if (topic === QUEUE) this.records.set(partition, [...(this.records.get(partition) ?? []), ...records]);

@@ -11,7 +11,7 @@ import { v1 } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';
 import type { QueueGroupPlan } from './plan.js';
 
-/** A record on its way to a consumer. */
+/** A record dispatched to a consumer. */
 export interface Dispatch {
   readonly groupId: string;
   readonly partition: number;
@@ -90,7 +90,7 @@ export class Holds {
         hold.end = isBroken ? 'broken off' : 'given back';
       }
       const decision = leave.call(shard, groupId, memberId, isBroken, now);
-      // A group without consumers is not read, and begins again with what is written down.
+      // A group without consumers is not read, and restarts from its persisted state.
       if (shard.group(groupId)?.members.size === 0) {
         for (const [key, hold] of this.#holds) if (hold.groupId === groupId) this.#holds.delete(key);
       }

@@ -18,14 +18,14 @@ import { QUEUE } from './plan.js';
 import type { QueueGroupPlan } from './plan.js';
 
 interface Given extends Dispatch {
-  /** The event. */
+  /** The event number. */
   readonly at: number;
 }
 
 class Story {
   readonly given: Given[] = [];
   readonly asked = new Set<AcknowledgeType>();
-  /** The event in which a worker was told that its ACCEPT holds. */
+  /** The event in which a worker's ACCEPT was confirmed. */
   acceptedAt = Infinity;
 }
 
@@ -43,7 +43,7 @@ export class QueueLedger {
     this.#story(dispatch.groupId, dispatch).given.push({ ...dispatch, at: this.now() });
   }
 
-  /** A worker has got it. */
+  /** Records a delivery to a worker. */
   received({ groupId, options }: QueueGroupPlan, record: RecordPlace): void {
     const { partition, offset, deliveryCount } = record;
     const facts = { groupId, partition, offset, deliveryCount };
@@ -75,7 +75,7 @@ export class QueueLedger {
     this.#story(groupId, record).asked.add(type);
   }
 
-  /** A worker was told that it holds. */
+  /** Records that a worker's acknowledgement was confirmed. */
   answered({ groupId }: QueueGroupPlan, record: RecordPlace, type: AcknowledgeType): void {
     const { partition, offset, deliveryCount } = record;
     const facts = { groupId, partition, offset, deliveryCount, type };
@@ -93,7 +93,7 @@ export class QueueLedger {
     if (!isWritten) throw new Violation('accepted', 'what a worker was told is not written down', { ...facts, failed });
   }
 
-  /** When everything is done with. */
+  /** Runs the final checks, once all work has finished. */
   judge(groups: readonly QueueGroupPlan[]): void {
     for (const [partition, records] of this.committed.records) {
       for (const record of records) for (const group of groups) this.#judgeOne(group, partition, record);
@@ -124,7 +124,7 @@ export class QueueLedger {
     if (options.deadLetterTopic !== '') throw new Violation('dead-letters', 'a dead letter is missing', facts);
   }
 
-  /** Records that wait for a time of their own come behind the others of their key. */
+  /** Delayed records are delivered after the other records with the same key. */
   #checkOrder(groupId: string, { partition, offset }: RecordPlace): void {
     const records = this.committed.records.get(partition) ?? [];
     const record = this.#recordAt({ partition, offset });

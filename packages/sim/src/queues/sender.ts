@@ -12,7 +12,7 @@ export class QueueSender {
     const queue = new ClientProcess(world, 'sender').client.queue(QUEUE, { allowAutoCreateTopics: false });
     const { scheduler, dice, tally } = world;
     const send = async (): Promise<void> => {
-      // Cluster-wide marks end at the first space: these records have none.
+      // Cluster-wide marks end at the first space, so these records have no mark.
       const value = ` ${this.#made++}`;
       const key = dice.chance(0.8) ? `key ${dice.below(world.queues.keys)}` : null;
       const delay = dice.chance(0.15) ? { delayMs: dice.between(50, 4000) } : {};
@@ -38,7 +38,7 @@ export class QueueSender {
     think();
   }
 
-  /** Nothing is on its way. */
+  /** Whether no sends are in flight. */
   get isDone(): boolean {
     return this.#pending === 0;
   }

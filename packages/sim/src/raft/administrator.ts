@@ -14,9 +14,9 @@ const MAX_VOTERS = 5;
 const PATIENCE_MS = 2500;
 
 export class Administrator {
-  /** Directories that are no more. */
+  /** The ids of lost directories. */
   readonly #lost = new Set<string>();
-  /** What came of the last change is known. */
+  /** Whether the outcome of the last change is known. */
   #isSettled = true;
 
   constructor(private readonly quorum: Quorum) {
@@ -31,7 +31,7 @@ export class Administrator {
         if (!isOver) this.#pause(everyMs);
         isOver = true;
       };
-      // The node that was asked may die with the call.
+      // The node may die while handling the call.
       const patience = scheduler.after(PATIENCE_MS, 'administrator waits no longer', goOn);
       this.#act()
         .catch((error: unknown) => this.#refused(error))

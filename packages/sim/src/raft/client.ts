@@ -5,11 +5,11 @@ import type { Ledger } from './ledger.js';
 import type { Quorum } from './quorum.js';
 import type { QuorumNode } from './quorum-node.js';
 
-/** After this long a client no longer waits for an answer: the node may have died with it. */
+/** The client's response timeout. The node may have died while handling the request. */
 const MAX_PATIENCE_MS = 2000;
 const REGISTERS = ['r0', 'r1', 'r2'];
 
-/** A client that has given up takes no notice of a late answer: to him the outcome is unknown. */
+/** A client that has timed out ignores a late response, so the outcome remains unknown to it. */
 interface Call {
   isWaitedFor: boolean;
 }
@@ -17,7 +17,7 @@ interface Call {
 export class QuorumClient {
   #made = 0;
   #isWaiting = false;
-  /** Since everything was healed. */
+  /** Whether it has written since all faults were healed. */
   #hasWritten = false;
   #hasRead = false;
 
@@ -28,7 +28,7 @@ export class QuorumClient {
     this.#pause();
   }
 
-  /** Since everything was healed, something new was acknowledged and then read, and nothing is waited for. */
+  /** Whether a new write was acknowledged and then read after all faults were healed, and no call is pending. */
   get isDone(): boolean {
     return this.#hasWritten && this.#hasRead && !this.#isWaiting;
   }
@@ -67,7 +67,7 @@ export class QuorumClient {
       .catch((error: unknown) => quorum.fail(error));
   }
 
-  /** Mostly a node that leads, or believes so. */
+  /** Usually picks a node that believes that it is the leader. */
   #node(): QuorumNode {
     const { nodes, dice } = this.quorum;
     const leaders = nodes.filter(({ life }) => life?.raft?.status.role === 'leader');

@@ -1,7 +1,7 @@
 /** The clients' requests and responses, in the order in which they occurred. */
 import type { RegisterAction, RegisterOperation } from '../linearizability/registers.js';
 
-/** An operation that has begun. Until it is said how it ended, its outcome is unknown. */
+/** A started operation. Its outcome is unknown until its result is recorded. */
 export interface Begun {
   action: RegisterAction;
   readonly invokedAt: number;
@@ -27,12 +27,12 @@ export class History {
     read.endedAt = this.#moment++;
   }
 
-  /** It has surely not taken effect. */
+  /** Removes an operation that definitely had no effect. */
   failed(operation: Begun): void {
     this.#operations.delete(operation);
   }
 
-  /** Reads without an answer say nothing. */
+  /** Omits reads without a response, which constrain nothing. */
   get operations(): readonly RegisterOperation[] {
     return [...this.#operations].filter(({ action, endedAt }) => action.type === 'write' || endedAt !== undefined);
   }

@@ -60,7 +60,7 @@ export class QuorumNemesis {
     }
   }
 
-  /** Of the nodes that believe that they lead, the one with the latest term. */
+  /** Picks the node with the highest term among those that believe that they are the leader. */
   #leader(): QuorumNode {
     const { dice, nodes } = this.quorum;
     const termOf = ({ life }: QuorumNode): number => life?.raft?.status.term ?? 0;
@@ -68,7 +68,9 @@ export class QuorumNemesis {
     return leaders.sort((one, other) => termOf(other) - termOf(one))[0] ?? dice.pick(nodes);
   }
 
-  /** The leader is cut off, and all who were before are back: leaders follow one another, and none of them gets far. */
+  /**
+   * Heals earlier partitions and isolates the leader, so that leaders change in quick succession with little progress.
+   */
   #depose(): void {
     this.quorum.network.join();
     this.#cutOff([this.#leader()]);

@@ -25,11 +25,11 @@ export class Network {
     private readonly plan: QuorumPlan,
     private readonly observe: (message: PeerMessage) => void,
     private readonly plant: Pick<QuorumPlant, 'said' | 'heard' | 'forged'>,
-    /** What a node shows; undefined while it is down. */
+    /** Returns a node's status, or undefined while it is down. */
     private readonly statusOf: (nodeId: number) => RaftStatus | undefined,
   ) {}
 
-  /** The way out of and into one life of a node. */
+  /** The transport for one process of a node. */
   transport(nodeId: number, scope: Scope): RaftTransport {
     return {
       start: (_self, receive) => this.#receivers.set(nodeId, { scope, receive }),
@@ -77,7 +77,7 @@ export class Network {
     scheduler.after(delayMs, what, () => {
       const receiver = this.#receivers.get(to);
       const arrived = this.plant.heard?.(message, this.stage, this.statusOf(to)) ?? message;
-      // A node that stands still reads it when it moves again.
+      // A suspended node receives the message when it resumes.
       receiver?.scope.whenMoving(() => receiver.receive(arrived));
     });
   }

@@ -20,11 +20,11 @@ export const FAULTS = [
 export type Fault = (typeof FAULTS)[number];
 
 export interface QuorumPlan {
-  /** Nodes in all. */
+  /** The total number of nodes. */
   readonly nodes: number;
-  /** How many of them vote from the beginning; the others are observers until the administrator makes them voters. */
+  /** The number of initial voters. The others are observers until the administrator promotes them. */
   readonly voters: number;
-  /** How often an administrator changes who votes or leads; undefined for never. */
+  /** The interval at which an administrator changes the voters or the leader. Undefined means never. */
   readonly changeEveryMs: number | undefined;
   readonly clients: number;
   readonly faults: readonly Fault[];
@@ -34,14 +34,14 @@ export interface QuorumPlan {
   /** Probabilities for each message. */
   readonly loss: number;
   readonly duplication: number;
-  /** A message that arrives long after the nodes have given it up. */
+  /** The probability that a message arrives long after the nodes have stopped waiting for it. */
   readonly lateness: number;
-  /** Of each node's clock; above 1 for one that runs fast. */
+  /** The rate of each node's clock. Above 1, the clock runs fast. */
   readonly clockRates: readonly number[];
   readonly config: Partial<RaftConfig>;
 }
 
-/** How far clocks run apart: not at all, as crystals do, and worse than any machine's. */
+/** Clock drift: none, typical of a crystal, and worse than any real machine. */
 const SKEWS = [0, 0.001, 0.2];
 
 export function planQuorum(dice: Dice, needs: readonly Fault[]): QuorumPlan {

@@ -15,8 +15,9 @@ import type { QuorumPlant } from './plants/plant.js';
 import { QuorumNode } from './quorum-node.js';
 
 /**
- * Whether the node was removed while it was away, and does not know it. Such a node stands for election for ever, in
- * vain. No other node tells it, as in every Raft: none sends to a node that has no vote and does not announce itself.
+ * Whether the node was removed while it was away and does not know it. Such a node keeps starting elections without
+ * success. As in any Raft implementation, it is never notified, because nodes do not send to a non-voter that does not
+ * announce itself.
  */
 function isForgotten({ directoryId, voters }: RaftStatus, leader: RaftStatus): boolean {
   const votes = (all: RaftStatus['voters']): boolean => all.some((one) => one.directoryId === directoryId);
@@ -47,7 +48,7 @@ export class Quorum extends Stage {
     for (const node of this.nodes) node.start();
   }
 
-  /** Every node is up and has applied everything that any of them has. */
+  /** Whether every node is up and has applied every entry that any node has. */
   get isLevel(): boolean {
     const leader = this.nodes.find(({ life }) => life?.raft?.status.role === 'leader')?.life?.raft?.status;
     return this.nodes.every(({ life, applied }) => {
@@ -72,7 +73,7 @@ export class Quorum extends Stage {
     }
   }
 
-  /** At the end, when every client has been answered. */
+  /** Checks linearizability at the end of the run, once all clients have their responses. */
   judgeHistory(): void {
     const { operations } = this.history;
     this.tally.count('operations judged', operations.length);

@@ -17,15 +17,15 @@ import path from 'node:path';
 import type { RunOptions, RunReport, Scenario } from '../kernel/report.js';
 
 export interface ScenarioTestOptions {
-  /** By plant: a seed at which it is caught. Absent: 1. */
+  /** For each injected bug, a seed that catches it. Default 1. */
   readonly caughtAt: Readonly<Record<string, number>>;
-  /** Plants that take hundreds of seeds. */
+  /** Injected bugs that need hundreds of seeds. */
   readonly rare?: readonly string[];
-  /** Without a plant. Default 4: `.ci/run` has dozens. */
+  /** The number of seeds without an injected bug. Default 4, because `.ci/run` runs dozens. */
   readonly seeds?: number;
 }
 
-/** Within so many seeds a planted bug must be caught. */
+/** An injected bug must be caught within this many seeds. */
 const PLANT_SEEDS = 400;
 
 const RUNNER = path.join(__dirname, '../../dist/runner.js');

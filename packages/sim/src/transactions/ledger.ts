@@ -19,10 +19,10 @@ export interface Place {
 
 export type Fate = 'open' | 'asked' | 'committed' | 'aborted' | 'unknown';
 
-/** One life of a writer. */
+/** One incarnation of a writer. */
 export interface Producer {
   readonly writer: number;
-  /** Where partitions ended when another had taken its id; undefined: none has. */
+  /** The partitions' end offsets when another producer took over its id. Undefined if none has. */
   endsThen?: ReadonlyMap<string, number>;
 }
 
@@ -32,7 +32,7 @@ export class Transaction {
   constructor(
     readonly name: string,
     readonly writer: number,
-    /** Among those of its writer. */
+    /** The transaction's number among those of its writer. */
     readonly number: number,
     /** Transactions that readers had seen when it began. */
     readonly seenBefore: readonly Transaction[],
@@ -55,7 +55,10 @@ export class Ledger {
     return this.#producers.filter((one) => one.writer === writer);
   }
 
-  /** A producer has the writer's id: `before`, those that had it when this one asked, write no more. */
+  /**
+   * Records that a new producer has taken the writer's id. `before` lists those that held it at the time of the
+   * request, which must write nothing more.
+   */
   began(writer: number, before: readonly Producer[], ends: ReadonlyMap<string, number>): Producer {
     for (const one of before) one.endsThen ??= ends;
     const producer: Producer = { writer };
@@ -82,7 +85,7 @@ export class Ledger {
     }
   }
 
-  /** A reader of committed records has got it. */
+  /** Records that a read-committed consumer received this record. */
   read(mark: string, where: Place): void {
     const transaction = this.#byMark.get(mark);
     if (transaction === undefined) return;
@@ -92,7 +95,7 @@ export class Ledger {
     this.#seen.add(transaction);
   }
 
-  /** `found`: all that a reader of committed records finds from the beginning to the end, when all is over. */
+  /** `found` holds everything that a read-committed consumer reads from start to end, after the run. */
   judge(found: ReadonlyMap<string, readonly Place[]>): void {
     for (const [mark, places] of found) {
       if (places.length > 1)

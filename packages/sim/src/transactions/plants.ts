@@ -73,7 +73,7 @@ const forgetSequences: ClusterPlant = {
     ),
 };
 
-/** Acknowledges a batch now and then, and appends it only behind so many others, chosen by whose they are. */
+/** Occasionally acknowledges a batch but appends it only after `others` further batches, selected by their producer. */
 function withholding(
   isReleasedBehind: (own: number, other: number) => boolean,
   others: number,

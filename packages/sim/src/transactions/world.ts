@@ -5,7 +5,7 @@ import type { ClusterPlan, Need } from '../cluster/plan.js';
 import type { ClusterPlant } from '../cluster/plants/plant.js';
 import type { Dice } from '../kernel/dice.js';
 
-/** Where appends on conditions race. No transaction writes there. */
+/** The topic in which conditional appends race. No transaction writes to it. */
 export const DECIDED_TOPIC = 'decided';
 
 export class TransactionsWorld extends Cluster {
@@ -17,12 +17,12 @@ export class TransactionsWorld extends Cluster {
     return this.plan.topics.find(({ name }) => name === DECIDED_TOPIC)?.partitions ?? 0;
   }
 
-  /** Those that transactions write to. */
+  /** The partitions that transactions write to. */
   transactional() {
     return this.partitions().filter(({ topic }) => topic !== DECIDED_TOPIC);
   }
 
-  /** The highest end that any replica has, by partition: nothing that is written stands behind it. */
+  /** The highest end offset of any replica, by partition. No record has been written beyond it. */
   ends(): ReadonlyMap<string, number> {
     return new Map(
       this.transactional().map(({ topic, partition }) => {
@@ -33,13 +33,13 @@ export class TransactionsWorld extends Cluster {
     );
   }
 
-  /** The topics are there. */
+  /** Whether the topics exist. */
   get isReady(): boolean {
     return this.plan.topics.every(({ name }) => this.image?.topics.named(name) !== undefined);
   }
 }
 
-/** Left out: these delete records, or delete a topic and make it again, and with them a part of a transaction. */
+/** Excluded faults. They delete records or recreate a topic, which would remove part of a transaction. */
 const DESTRUCTIVE = ['deletedRecords', 'rot', 'olderDisk', 'deletedTopic'];
 
 function plan(dice: Dice, needs: readonly Need[]): ClusterPlan {

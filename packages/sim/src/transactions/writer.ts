@@ -25,7 +25,7 @@ export class TransactionalWriter {
     this.#dieNowAndThen();
   }
 
-  /** Since everything was healed it has committed a transaction. */
+  /** Whether it has committed a transaction since all faults were healed. */
   get isDone(): boolean {
     return this.#isDone;
   }
@@ -61,7 +61,7 @@ export class TransactionalWriter {
   async #work(process: ClientProcess, producer: Producer): Promise<void> {
     const { dice, tally, trace } = this.world;
     let begun: LedgerProducer | undefined;
-    // Transactions that write there alone are committed by its leader.
+    // Transactions that write only to this partition are committed by its leader.
     const home = dice.pick(this.world.transactional());
     while (!this.#isDone) {
       await process.scope.delay(dice.between(1, 200), 'thinks');
@@ -95,11 +95,11 @@ export class TransactionalWriter {
         const name = error instanceof BarnabasError ? error.errorName : 'its work';
         trace.note(`  writer-${this.number}: ${transaction.name} failed: ${name} ${error.message}`);
         tally.count(`transactions that failed by ${name}`);
-        // A transaction that was not asked to commit is aborted, by this producer, the next one or a time-out.
+        // A transaction whose commit was not requested is aborted by this producer, the next one, or a timeout.
         // Otherwise its outcome is unknown.
         this.#ended(transaction, transaction.fate === 'asked' ? 'unknown' : 'aborted');
         if (name === 'PRODUCER_FENCED') {
-          // A call of its former life, held up on its way, may have fenced it: the error asks for a new producer.
+          // A delayed call from its previous incarnation may have fenced it. The error requires a new producer.
           if (process === this.#process) this.#live();
           break;
         }
@@ -119,7 +119,7 @@ export class TransactionalWriter {
     return this.ledger.began(this.number, before, this.world.ends());
   }
 
-  /** Each transaction is a session: the order of several is the ledger's business. */
+  /** Each transaction is its own session. The ledger checks the order between transactions. */
   #mark({ number: transaction, marks }: Transaction, topicPartition: string): string {
     return markOf(100 * (transaction + 1) + this.number, true, topicPartition, marks.length);
   }

@@ -29,7 +29,7 @@ async function auditPartition(world: World, broker: BrokerProcess, partition: Pa
   if (corruption !== undefined)
     throw new Violation('audit', corruption.message, { partition: partition.topicPartition });
   const order = new NumbersInOrder(world.history);
-  // Batches above the high watermark are left out: no client was told of them. A connection that broke may leave some.
+  // Skip batches above the high watermark, which no client has seen. A broken connection may leave some.
   const maxOffset = replica.highWatermark;
   const { toldEndOffset } = partition;
   let position = log.logStartOffset;
@@ -52,7 +52,7 @@ async function auditPartition(world: World, broker: BrokerProcess, partition: Pa
   }
 }
 
-/** Returns where the next one must begin. */
+/** Returns the offset at which the next batch must start. */
 function auditBatch(
   world: World,
   partition: PartitionHistory,

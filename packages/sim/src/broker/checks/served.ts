@@ -27,12 +27,12 @@ export class ServedSubscription {
     this.#order = new NumbersInOrder(world.history);
   }
 
-  /** What the broker takes the topic's name for; undefined before its first message. */
+  /** The topic id that the broker resolved the name to. Undefined before its first message. */
   get topicId(): string | undefined {
     return this.#topicId;
   }
 
-  /** A message that the broker writes now. */
+  /** Checks a message at the moment when the broker writes it. */
   observe(broker: BrokerProcess, message: v1.FetchResponse): void {
     if (message.ended) return;
     const replica = present(broker.node?.driver.find(this.topic, this.partition), 'the replica that is served');

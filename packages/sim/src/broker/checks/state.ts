@@ -14,7 +14,7 @@ import type { BrokerProcess } from '../broker-process.js';
 import type { PartitionHistory } from '../partition-history.js';
 import type { World } from '../world.js';
 
-/** What was seen of a partition last. */
+/** A partition's last observed state. */
 interface Seen {
   readonly broker: BrokerProcess;
   readonly leaderEpoch: number;
@@ -38,7 +38,7 @@ export class StateCheck {
       const log = driver.openedLog(replica);
       if (partition === undefined || log === undefined) continue;
       if (this.#openedBy.get(partition) !== broker) this.#opened(broker, replica, log, partition);
-      // A driver that has stopped does not follow its logs any more, and without a leader no client is told anything.
+      // A stopped driver no longer tracks its logs, and without a leader clients receive nothing.
       if (broker.serves && replica.log.kind === 'online' && replica.isLeader) {
         this.#look(broker, replica, log, partition);
       }
@@ -54,11 +54,11 @@ export class StateCheck {
     this.#seen.set(partition, { broker, leaderEpoch, highWatermark, logStartOffset });
   }
 
-  /** The first look at a log in this life of the broker, whether it serves already or not. */
+  /** Checks a log when this broker process first opens it, even if the broker is not serving yet. */
   #opened(broker: BrokerProcess, replica: ReplicaPartition, log: PartitionLog, partition: PartitionHistory): void {
     const isNew = !this.#openedBy.has(partition);
     this.#openedBy.set(partition, broker);
-    // What was appended since, in the same event, is not on disk yet: this is where the log was found to end.
+    // Records appended since, in the same event, are not on disk yet, so the recovery point is the recovered log end.
     const endedAt = log.recoveryPoint;
     if (isNew && endedAt > 0) throw violation('fresh', 'the log of a new topic is not empty', partition, replica);
     if (!partition.mayHaveLost) return;

@@ -11,21 +11,21 @@ import type { Surroundings } from '../surroundings.js';
 
 export interface Plant {
   readonly name: string;
-  /** The bug, in a sentence. */
+  /** A one-sentence description of the bug. */
   readonly says: string;
-  /** Checks of which one must find it. */
+  /** At least one of these checks must detect the bug. */
   readonly caughtBy: readonly string[];
-  /** What a run must have for it to show. */
+  /** The conditions that a run needs in order to trigger the bug. */
   readonly needs?: readonly Need[];
   /** The broker's disk. */
   files?(files: StoreFactory, around: Surroundings): StoreFactory;
   /** The broker's logs. */
   logs?(logs: LogManager, around: Surroundings): LogManager;
-  /** A partition of the replica manager, looked at after every event. */
+  /** Called for each partition of the replica manager after every event. */
   partition?(partition: ReplicaPartition, around: Surroundings): void;
 }
 
-/** Logs of which each is wrapped once it is open. */
+/** Wraps each log when it is opened. */
 export function wrapEachLog(
   logs: LogManager,
   wrap: (log: PartitionLog, at: TopicPartition) => PartitionLog,

@@ -16,7 +16,7 @@ export async function audit(cluster: Cluster): Promise<void> {
       const name = `${topic.name}-${number}`;
       const contents: Buffer[] = [];
       const known = truth.find(topic.id, number);
-      // What a client has long given up may still arrive, and be appended while this goes on.
+      // A request that its client abandoned long ago may still arrive and be appended during the audit.
       const endOffset = known?.endOffset ?? 0;
       const logs = replicas.map((id) => ({ id, log: brokers[id - 1]?.logs?.log(topic.id, number) }));
       const startOffset = Math.max(0, ...logs.map(({ log }) => log?.logStartOffset ?? 0));
@@ -25,7 +25,7 @@ export async function audit(cluster: Cluster): Promise<void> {
         const content = await readAll(log, startOffset, endOffset);
         cluster.tally.count('logs read');
         const [first] = contents;
-        // Internal topics are compacted, by each replica for itself.
+        // Each replica compacts internal topics independently.
         if (first !== undefined && !isInternalTopic(topic.name) && !first.equals(content)) {
           throw new Violation('audit', 'two replicas differ', { partition: name, broker: id });
         }

@@ -14,7 +14,7 @@ export class ClientProcess {
 
   constructor(
     private readonly around: Surroundings,
-    /** Of the machine. */
+    /** The machine's name. */
     readonly name: string,
   ) {
     const { scheduler, dice, network, plan } = around;

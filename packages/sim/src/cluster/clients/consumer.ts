@@ -17,7 +17,7 @@ export class ClusterConsumer {
   constructor(
     private readonly around: Surroundings,
     private readonly number: number,
-    /** Every topic of the run is there. */
+    /** Whether all of the run's topics exist. */
     private readonly exists: () => boolean,
   ) {
     this.#process = new ClientProcess(around, this.name);
@@ -34,7 +34,7 @@ export class ClusterConsumer {
     return this.#positions.get(partition) ?? 0;
   }
 
-  /** Reads whatever partitions there are now. */
+  /** Restarts with the partitions that currently exist. */
   renew(): void {
     void this.#consumer?.close();
   }
@@ -93,7 +93,7 @@ export class ClusterConsumer {
       const plan = this.around.plan.topics.find((one) => one.name === topic);
       const isFree = plan?.isMortal === true || plan?.isRelaxed === true || plan?.isUnclean === true;
       const mayJump = isFree || truth.hasLost(name);
-      // What a client has deleted is not missing.
+      // Records that a client deleted do not count as skipped.
       const isBehindDeleted = expected !== undefined && offset > expected && offset <= truth.deletable(name);
       if (expected !== undefined && offset !== expected && !mayJump && !isBehindDeleted) {
         throw new Violation('read', 'a reader has skipped or repeated records', { partition: name, expected, offset });

@@ -17,10 +17,9 @@ interface Style {
 }
 
 /**
- * Errors that may end a batch only in one of these cases: the topic is deleted and made again; it may lose
- * records, or has lost some; records were deleted (a replica that was emptied and starts at a later offset knows
- * no earlier producers); or the producer has given up an earlier batch of the partition, which may be in the log
- * or not.
+ * Errors that may fail a batch only in these cases: the topic is deleted and recreated; it may lose or has lost
+ * records; records were deleted (a replica that was emptied and starts at a later offset has no earlier producer
+ * state); or the producer abandoned an earlier batch for the partition, which may or may not be in the log.
  */
 const UNLUCKY = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
@@ -33,7 +32,7 @@ export class ClusterProducer {
   readonly #style: Style;
   readonly #process: ClientProcess;
   readonly #producer: Producer;
-  /** Where it sends every other record to: a partition that is busy has something on its way at any time. */
+  /** The partition that receives every second record, so that it always has a request in flight. */
   readonly #favourite: number;
   /** By partition. */
   readonly #made = new Map<string, number>();
@@ -75,12 +74,12 @@ export class ClusterProducer {
     return `producer-${this.session}`;
   }
 
-  /** Nothing is on its way, and since everything was healed a record of each partition was acknowledged. */
+  /** Whether nothing is in flight, and a record was acknowledged in each partition after all faults were healed. */
   get isDone(): boolean {
     return this.#isDone && this.#pending === 0;
   }
 
-  /** Sends to each partition until that is acknowledged. */
+  /** Sends to each partition until a record is acknowledged. */
   finish(partitions: readonly { readonly topic: string; readonly partition: number }[]): void {
     Promise.all(partitions.map(({ topic, partition }) => this.#insist(topic, partition))).then(
       () => (this.#isDone = true),
@@ -93,7 +92,7 @@ export class ClusterProducer {
   }
 
   async #insist(topic: string, partition: number): Promise<void> {
-    // A late deletion may take effect now, and the topic be made again with fewer partitions.
+    // A delayed deletion may take effect now, and the topic may be recreated with fewer partitions.
     const isThere = () => this.around.partitions().some((one) => one.topic === topic && one.partition === partition);
     while (isThere() && !(await this.#send(topic, partition))) await this.#process.scope.delay(100, 'insists');
   }
@@ -117,7 +116,7 @@ export class ClusterProducer {
     return favourite !== undefined && this.around.dice.chance(0.5) ? favourite : this.around.dice.pick(partitions);
   }
 
-  /** True if it was acknowledged. Never rejects. */
+  /** Returns whether the record was acknowledged. Never rejects. */
   async #send(topic: string, partition: number): Promise<boolean> {
     const { dice, tally } = this.around;
     const topicPartition = `${topic}-${partition}`;
@@ -142,7 +141,7 @@ export class ClusterProducer {
     const { trace, tally, truth } = this.around;
     trace.note(`  ${this.name}: ${mark} at ${offset}`);
     tally.count(`records acknowledged`);
-    // A leader alone promises nothing, and a duplicate's place may be forgotten.
+    // Only acks=all guarantees durability, and the offset of a duplicate may be unknown.
     if (this.#style.acks !== 'all' || offset < 0) return;
     this.around.judge(() => truth.told('acknowledged', `${topic}-${partition}`, offset, mark));
   }
@@ -163,7 +162,7 @@ export class ClusterProducer {
       plan?.isRelaxed === true ||
       plan?.isUnclean === true;
     this.#uncertain.add(topicPartition);
-    // What may pass was tried until its time was up.
+    // A retriable error was retried until the timeout expired.
     const mayPass = error.retriable && error.action !== 'retry-briefly';
     if (mayPass || (mayLose && UNLUCKY.has(error.errorName))) return;
     this.around.fail(error);

@@ -6,13 +6,13 @@ import { ClientEnd, ServerEnd } from './ends.js';
 import { Pipe } from './pipe.js';
 import type { PipeParts, Parcel } from './pipe.js';
 
-/** A process that takes calls. */
+/** A process that accepts calls. */
 export interface Listener {
   readonly scope: Scope;
   readonly routes: ReadonlyMap<string, Route>;
 }
 
-/** A message on its way, for checks that read it and planted bugs that change it. */
+/** A message in flight, which checks can read and injected bugs can alter. */
 export interface Envelope {
   readonly method: string;
   readonly from: string;
@@ -28,10 +28,10 @@ export interface CallParts {
   readonly serverName: string;
   readonly pipe: Omit<PipeParts, 'from' | 'to' | 'what' | 'handOver' | 'onDrained'>;
   readonly heard: (envelope: Envelope) => unknown;
-  /** A parcel has come to the server's machine: returns the connection's process there, if it still listens. */
+  /** Called when a packet reaches the server's machine. Returns the connection's process if it is still listening. */
   readonly atServer: () => Listener | 'refusal' | 'silence';
   readonly atClient: () => boolean;
-  /** This side has heard that the connection is dead. */
+  /** Called when this side learns that the connection is dead. */
   readonly onReset: (side: 'client' | 'server') => void;
   readonly onOver: () => void;
 }
@@ -72,7 +72,7 @@ export class Call {
     this.toServer.push({ kind: 'open', bytes: requestStream ? undefined : requestType.encode(request).finish() });
   }
 
-  /** The server's process is dead, or was never there. */
+  /** Rejects the call because the server's process is dead or never existed. */
   refuse(): void {
     this.toClient.breakOff('reset');
   }

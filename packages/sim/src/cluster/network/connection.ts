@@ -12,9 +12,9 @@ import type { Host } from './host.js';
 
 /** How a process ends, as its peers see it. */
 export type Death =
-  /** The machine lives on, and its operating system tells the peers. */
+  /** The machine keeps running, and its operating system notifies the peers. */
   | 'kill'
-  /** The machine has lost its power: the peers are told nothing. */
+  /** The machine loses power, and the peers are not notified. */
   | 'power';
 
 export type Side = 'client' | 'server';
@@ -22,18 +22,18 @@ export type Side = 'client' | 'server';
 export class Connection {
   readonly #calls = new Set<Call>();
   readonly #broken = new Set<Side>();
-  /** Known from the first parcel that arrived. */
+  /** Set when the first packet arrives. */
   #server: Listener | undefined;
 
   constructor(
     readonly client: { readonly host: Host; readonly scope: Scope },
     readonly serverHost: Host,
     private readonly parts: Pick<CallParts, 'pipe' | 'heard'>,
-    /** Something was sent to a machine without power: no answer will ever come on this connection. */
+    /** Called when data is sent to a machine without power, so that the connection will never get a response. */
     private readonly onLost: () => void,
   ) {}
 
-  /** New calls may use it. */
+  /** Whether new calls may use the connection. */
   get isUsable(): boolean {
     return !this.#broken.has('client') && !this.client.scope.isOver;
   }
@@ -66,7 +66,7 @@ export class Connection {
     return call.client;
   }
 
-  /** This side takes the connection for dead. */
+  /** Makes this side consider the connection dead. */
   breakSide(side: Side): void {
     if (this.#broken.has(side)) return;
     this.#broken.add(side);

@@ -18,13 +18,13 @@ import type { Pipe, Parcel } from './pipe.js';
 export interface EndParts {
   readonly classify: Classify;
   readonly scope: Scope;
-  /** What it writes to. */
+  /** The pipe that this end writes to. */
   readonly out: Pipe;
-  /** What it reads from. */
+  /** The pipe that this end reads from. */
   readonly incoming: Pipe;
   readonly outType: MessageType<unknown>;
   readonly inType: MessageType<unknown>;
-  /** What arrives may be changed on the way, by a planted bug. */
+  /** Lets an injected bug alter an arriving message. */
   readonly heard: (message: unknown) => unknown;
   readonly onOver: () => void;
 }
@@ -56,7 +56,7 @@ abstract class SimulatedEnd extends StreamEnd<unknown, unknown> {
     this.parts.incoming.resume();
   }
 
-  /** The connection is dead; this end has found out by itself. */
+  /** Called when this end detects that the connection is dead. */
   lost(): void {
     this.parts.scope.whenMoving(() => this.conclude(unreachablePeer()));
   }
@@ -80,7 +80,7 @@ abstract class SimulatedEnd extends StreamEnd<unknown, unknown> {
     this.receive(heard(inType.decode(bytes)));
   }
 
-  /** Nothing more is read here; the listener hears of the end in a later turn. */
+  /** Stops reading. The listener is notified asynchronously. */
   protected leave(error: BarnabasError | undefined): void {
     this.mute();
     this.parts.incoming.close();

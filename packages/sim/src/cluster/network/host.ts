@@ -3,7 +3,7 @@ import type { Listener } from './call.js';
 
 export class Host {
   listener: Listener | undefined;
-  /** The machine has no power: not even its operating system answers. */
+  /** Whether the machine has no power, so that not even its operating system responds. */
   isOff = false;
 
   constructor(readonly name: string) {}

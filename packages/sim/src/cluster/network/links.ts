@@ -5,18 +5,18 @@
 import type { Dice } from '../../kernel/dice.js';
 
 export interface LinkPlan {
-  /** What a message takes at most in good times. */
+  /** The maximum latency when there are no faults. */
   readonly maxLatencyMs: number;
-  /** Probability that a message is sent again, and so late. */
+  /** The probability that a message is retransmitted, and therefore late. */
   readonly lateness: number;
   readonly maxLateMs: number;
 }
 
 export class Links {
-  /** `from>to`: by how many outages it is cut, and what waits for it to be whole again. */
+  /** By `from>to`: the number of active outages, and the callbacks waiting for the link to recover. */
   readonly #cut = new Map<string, { outages: number; readonly waiting: (() => void)[] }>();
   readonly #slow = new Map<string, number>();
-  /** By how much the next message of a kind is to be late, and who wants to know: `from>to kind`. */
+  /** By `from>to kind`: the extra delay for the next message of that kind, and a callback for when it applies. */
   readonly #heldUp = new Map<string, { readonly extraMs: number; readonly onHeldUp: () => void }>();
   #isCalm = false;
 
@@ -32,7 +32,7 @@ export class Links {
     else known.outages += 1;
   }
 
-  /** One of the outages is over. */
+  /** Ends one outage. */
   mend(from: string, to: string): void {
     const way = `${from}>${to}`;
     const known = this.#cut.get(way);
@@ -43,17 +43,17 @@ export class Links {
     for (const goOn of known.waiting) goOn();
   }
 
-  /** Every message takes up to so much longer; 0 for no longer than usual. */
+  /** Delays every message by up to `extraMs`. 0 restores normal latency. */
   slow(from: string, to: string, extraMs: number): void {
     this.#slow.set(`${from}>${to}`, extraMs);
   }
 
-  /** The next message of a kind takes so much longer; in a stream those behind it wait, too. */
+  /** Delays the next message of a kind by `extraMs`. In a stream, later messages wait for it. */
   holdUp(from: string, to: string, kind: string, extraMs: number, onHeldUp = () => {}): void {
     this.#heldUp.set(`${from}>${to} ${kind}`, { extraMs, onHeldUp });
   }
 
-  /** All ways are whole and quick again. */
+  /** Restores all links to normal. */
   join(): void {
     this.#heldUp.clear();
     const waiting = [...this.#cut.values()].flatMap((way) => way.waiting);
@@ -62,7 +62,7 @@ export class Links {
     for (const goOn of waiting) goOn();
   }
 
-  /** From now on nothing is late. */
+  /** Disables late delivery from now on. */
   calm(): void {
     this.#isCalm = true;
   }
@@ -71,7 +71,7 @@ export class Links {
     return this.#cut.has(`${from}>${to}`);
   }
 
-  /** Only for a way that is cut. */
+  /** Call only for a link that is cut. */
   whenJoined(from: string, to: string, goOn: () => void): void {
     this.#cut.get(`${from}>${to}`)?.waiting.push(goOn);
   }

@@ -10,14 +10,14 @@ import type { Scheduler } from '../../kernel/scheduler.js';
 import type { Links } from './links.js';
 
 export type Parcel =
-  /** A call begins; with the request, unless requests are streamed. */
+  /** Starts a call. Includes the request unless requests are streamed. */
   | { readonly kind: 'open'; readonly bytes: Uint8Array | undefined }
   | { readonly kind: 'message'; readonly bytes: Uint8Array }
-  /** The client has said all it will say. */
+  /** The client has half-closed the call. */
   | { readonly kind: 'half' }
-  /** The server's last word. */
+  /** The server's final status. */
   | { readonly kind: 'status'; readonly error: BarnabasError | undefined }
-  /** The other end has broken the call off. */
+  /** The other end has cancelled the call. */
   | { readonly kind: 'gone' }
   /** The connection is dead, with all its calls. */
   | { readonly kind: 'reset' };
@@ -30,11 +30,11 @@ export interface PipeParts {
   readonly to: string;
   /** For the trace. */
   readonly what: string;
-  /** Bytes on their way from which on the writer is asked to wait. */
+  /** In-flight bytes at which backpressure begins. */
   readonly fullAtBytes: number;
-  /** Takes a parcel, now or later, and says when it has. */
+  /** Delivers a packet, and calls `taken` once it has been consumed. */
   readonly handOver: (parcel: Parcel, taken: () => void) => void;
-  /** The writer was asked to wait, and may go on. */
+  /** Called when a writer under backpressure may resume. */
   readonly onDrained: () => void;
 }
 
@@ -64,7 +64,7 @@ export class Pipe {
     return this.#bytes;
   }
 
-  /** False: full; onDrained follows. */
+  /** Returns false if the pipe is full, in which case onDrained follows. */
   push(parcel: Parcel): boolean {
     if (this.#isClosed || this.#hasLost) return true;
     const { scheduler, links, from, to, what, fullAtBytes } = this.parts;
@@ -76,7 +76,7 @@ export class Pipe {
     return !this.#owesDrain;
   }
 
-  /** Of the parcels on their way, all behind some point are lost; then the reader is told why. */
+  /** Drops the in-flight packets from a random point on, and then notifies the reader of the cause. */
   breakOff(kind: 'gone' | 'reset'): void {
     if (this.#hasLost || this.#isClosed) return;
     this.lose();
@@ -86,7 +86,7 @@ export class Pipe {
     this.#hasLost = true;
   }
 
-  /** Loses parcels as breakOff() does, but the reader is not told. */
+  /** Drops packets like breakOff(), without notifying the reader. */
   lose(): void {
     if (this.#hasLost || this.#isClosed) return;
     const kept = this.parts.dice.below(this.#travelling.length + 1);
@@ -103,7 +103,7 @@ export class Pipe {
     this.#move();
   }
 
-  /** The reader wants nothing more. */
+  /** Called when the reader stops reading. */
   close(): void {
     this.#isClosed = true;
     this.#travelling.length = 0;

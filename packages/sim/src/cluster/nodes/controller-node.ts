@@ -15,7 +15,7 @@ export class ControllerNode extends RoleNode {
     super('controller', id, around);
   }
 
-  /** What it has of the committed metadata log. */
+  /** Its image of the committed metadata log. */
   get image(): MetadataImage | undefined {
     return this.#runtime?.timeline.committed;
   }

@@ -15,7 +15,7 @@ import type { Host } from '../network/host.js';
 import { MachineClock } from './machine-clock.js';
 import { simulatedLogger } from './simulated-logger.js';
 
-/** What one life of a role is made with. */
+/** The dependencies of one process of a role. */
 export interface LifeParts {
   readonly environment: Environment;
   readonly connector: Connector;
@@ -29,10 +29,10 @@ export interface Life {
   isStopping: boolean;
 }
 
-/** Said by a role that ends because of its surroundings and not by a fault of its own. */
+/** Error texts of a role that exits because of its environment, not because of a bug. */
 const EXCUSES = ['simulated disk', 'simulated connection', 'the store at', 'was stopped', 'registration.timeout'];
 
-/** A full disk or a lack of file descriptors takes partitions of a broker offline; everything else there goes on. */
+/** A full disk or a lack of file descriptors takes a broker's partitions offline, but the broker must keep running. */
 function mustGoOn(kind: string, { isServing }: Life, text: string): boolean {
   return kind === 'broker' && isServing && isTransient(text);
 }
@@ -93,12 +93,12 @@ export abstract class RoleNode {
     );
   }
 
-  /** Stands still and hears nothing, as under SIGSTOP. */
+  /** Suspends the process, as SIGSTOP does. */
   freeze(ms: number): void {
     this.#life?.scope.standStill(ms);
   }
 
-  /** In good order, and by force if that takes too long. */
+  /** Shuts down gracefully, and kills the process if that takes too long. */
   stop(graceMs: number): void {
     const life = this.#life;
     if (life === undefined || life.isStopping) return;
@@ -126,7 +126,7 @@ export abstract class RoleNode {
   }
 
   protected abstract make(parts: LifeParts): Role;
-  /** The life is over. */
+  /** Called when the process has ended. */
   protected abstract forget(): void;
 
   #parts(scope: Scope): LifeParts {

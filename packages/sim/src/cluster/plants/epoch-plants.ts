@@ -7,7 +7,7 @@ import { eachEpoch } from './each-epoch.js';
 import { LOSS } from './log-plants.js';
 import type { ClusterPlant, PlantSite } from './plant.js';
 
-/** An ISR change as it arrives, with what the controller has committed. */
+/** Alters an arriving ISR change, given the controller's committed metadata. */
 function alterPartition(
   change: (entry: internal.AlterPartitionEntry, image: MetadataImage) => internal.AlterPartitionEntry,
 ): NonNullable<ClusterPlant['heard']> {
@@ -89,7 +89,7 @@ export const appendOfAnyEpoch: ClusterPlant = {
 
 type At = Pick<internal.Follow, 'topicId' | 'partition'>;
 
-/** By run: what each handle of a follower is about, `<follower>/<handle>`. */
+/** For each run, the partition of each follower handle, keyed by `<follower>/<handle>`. */
 const questions = new WeakMap<PlantSite, Map<string, At>>();
 
 function noteQuestion({ from }: Envelope, { part }: internal.FollowerPart, site: PlantSite): void {
@@ -99,7 +99,7 @@ function noteQuestion({ from }: Envelope, { part }: internal.FollowerPart, site:
   known.set(`${from}/${part.follow.handle}`, part.follow);
 }
 
-/** Batches for a handle that is over are dropped by the link, and by the core behind it; here neither does. */
+/** Accepts batches for a closed handle, which both the link and the core normally drop. */
 function takeWhatever({ to }: Envelope, { part }: internal.LeaderPart, site: PlantSite): void {
   if (part?.$case !== 'batches') return;
   const { handle, batches, mark } = part.batches;

@@ -5,10 +5,10 @@ import { unsynced } from '../../disk/faulty-stores.js';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { ClusterPlant, PlantSite } from './plant.js';
 
-/** What a partition's loss looks like. */
+/** The checks that detect data loss in a partition. */
 export const LOSS = ['electable', 'leader-completeness', 'committed-prefix', 'watermark', 'audit'];
 
-/** Wraps each log once it is open, so that a planted bug can change it before the broker sees it. */
+/** Wraps each log when it is opened, so that an injected bug can alter it before the broker sees it. */
 export function wrapEachLog(
   logs: LogManager,
   wrap: (log: PartitionLog, at: TopicPartition) => PartitionLog | Promise<PartitionLog>,

@@ -12,26 +12,26 @@ import type { Stage } from '../../kernel/stage.js';
 import type { Envelope } from '../network/call.js';
 import type { ClusterPlan, Need } from '../plan.js';
 
-/** What a planted bug finds around it. */
+/** The environment available to an injected bug. */
 export interface PlantSite extends Stage {
   readonly plan: ClusterPlan;
   /** The metadata that a controller has committed, by the name of its machine. */
   imageAt(name: string): MetadataImage | undefined;
-  /** What runs on a broker, by the name of its machine. */
+  /** A broker's replica node, by the name of its machine. */
   nodeOf(name: string): ReplicaNode | undefined;
 }
 
 export interface ClusterPlant {
   readonly name: string;
-  /** The bug, in a sentence. */
+  /** A one-sentence description of the bug. */
   readonly says: string;
-  /** Checks of which one must find it. */
+  /** At least one of these checks must detect the bug. */
   readonly caughtBy: readonly string[];
-  /** What a run must have for it to show. */
+  /** The conditions that a run needs in order to trigger the bug. */
   readonly needs?: readonly Need[];
-  /** How controllers are configured otherwise. */
+  /** Overrides for the controller configuration. */
   readonly controllerConfig?: Partial<ControllerConfig>;
-  /** The remote store of all brokers; without it they have none. */
+  /** The remote storage shared by all brokers. By default there is none. */
   readonly objects?: ObjectStore;
   /** A broker's disk. */
   files?(files: StoreFactory, site: PlantSite): StoreFactory;
@@ -41,7 +41,7 @@ export interface ClusterPlant {
   replica?(replica: ReplicaPartition, site: PlantSite): void;
   /** The timers of a node. */
   timers?(timers: Timers, clock: Clock): Timers;
-  /** What a broker's group coordinator is made with. */
+  /** The options of a broker's group coordinator. */
   coordinator?(options: GroupCoordinatorOptions, site: PlantSite): GroupCoordinatorOptions;
   /** A message as it arrives. */
   heard?(envelope: Envelope, site: PlantSite): unknown;

@@ -14,7 +14,7 @@ export function markOf(session: number, isIdempotent: boolean, topicPartition: s
 }
 
 export class Marks {
-  /** By `<session>/<topic-partition>`: the numbers that stand, in order of their first place. */
+  /** By `<session>/<topic-partition>`: the committed record numbers, in order of first appearance. */
   readonly #topicPartitions = new Map<string, number[]>();
 
   add(where: { readonly name: string }, batch: ShadowBatch): void {
@@ -39,7 +39,7 @@ export class Marks {
     });
   }
 
-  /** The batch is gone, by a loss that was allowed. */
+  /** Removes a batch after a permitted loss. */
   remove(batch: ShadowBatch): void {
     for (const mark of batch.values) {
       const at = mark.lastIndexOf('/');

@@ -10,11 +10,11 @@ import { Marks } from './marks.js';
 import type { ReplicaLog, ShadowBatch } from './replica-log.js';
 
 export interface TruthParts {
-  /** Below it, a log need not have what was committed. */
+  /** The offset below which committed records may have been deleted. */
   readonly deletable: () => number;
   readonly onLoss: () => void;
   readonly onCommitted: (partition: PartitionTruth, batch: ShadowBatch) => void;
-  /** The broker may lead without what its machine's power has taken. */
+  /** Whether the broker may lead without the records that it lost in a power failure. */
   readonly isExcused: (brokerId: number) => boolean;
 }
 
@@ -25,7 +25,7 @@ interface Leader {
 }
 
 interface Parting {
-  /** Of the batch among the committed ones. */
+  /** The batch's index among the committed batches. */
   readonly index: number;
   readonly expected: ShadowBatch | undefined;
   readonly found: ShadowBatch | undefined;
@@ -36,11 +36,11 @@ export class PartitionTruth {
   readonly #marks = new Marks();
   #endOffset = 0;
   #highestEndOffset = 0;
-  /** Whatever is elected here is believed: the topic allows unclean elections. */
+  /** Whether any elected leader's log is accepted as the truth, because unclean elections are allowed. */
   mayHaveLost = false;
   /** The leader of the highest epoch that had one. */
   #leader: Leader | undefined;
-  /** What was committed and is lost, as it was allowed, by print. */
+  /** Committed batches that were lost in a permitted way, by fingerprint. */
   readonly #lost = new Map<string, ShadowBatch>();
 
   constructor(
@@ -58,7 +58,7 @@ export class PartitionTruth {
     return this.#endOffset;
   }
 
-  /** The highest end that it ever had: above it only after a loss that was allowed. */
+  /** The highest end offset ever reached. It exceeds the current one only after a permitted loss. */
   get highestEndOffset(): number {
     return this.#highestEndOffset;
   }
@@ -73,14 +73,14 @@ export class PartitionTruth {
     return batch?.values[offset - batch.baseOffset];
   }
 
-  /** The record is committed there, or was and is lost as it was allowed. */
+  /** Whether the record is committed at this offset, or was until a permitted loss. */
   hasHeld(offset: number, mark: string): boolean {
     if (this.markAt(offset) === mark) return true;
     for (const { baseOffset, values } of this.#lost.values()) if (values[offset - baseOffset] === mark) return true;
     return false;
   }
 
-  /** A broker leads in this epoch, with this log. Everything committed must be in it. */
+  /** Records a leader for this epoch. Its log must contain all committed records. */
   led(brokerId: number, epoch: number, log: ReplicaLog): void {
     if (this.#leader !== undefined && this.#leader.epoch >= epoch) return;
     this.#leader = { id: brokerId, epoch, log };
@@ -93,7 +93,7 @@ export class PartitionTruth {
     const added = log.between(this.#endOffset, highWatermark);
     const later = this.#leader;
     const isPast = later !== undefined && later.epoch > epoch;
-    // Behind what is lost already, as it was allowed, a leader of the past adds to what is lost.
+    // Batches that a former leader commits after a permitted loss are lost too.
     if (isPast && this.mayHaveLost && this.#partingOf(log, 0, this.#endOffset) !== undefined) {
       for (const batch of added) this.#lost.set(batch.print, batch);
       return;
@@ -113,21 +113,21 @@ export class PartitionTruth {
     const from = this.#endOffset;
     this.#endOffset = highWatermark;
     this.#highestEndOffset = Math.max(this.#highestEndOffset, highWatermark);
-    // What a leader of the past commits, its successor must have.
+    // Anything that a former leader commits must be in its successor's log.
     if (isPast) this.#compareLeader(later, from, highWatermark);
   }
 
-  /** The first batch committed from that offset on that is not in the log. */
+  /** Returns the first committed batch from that offset on that is missing from the log. */
   firstLacking(log: ReplicaLog, from: number): ShadowBatch | undefined {
     return this.#partingOf(log, from, this.#endOffset)?.expected;
   }
 
-  /** Below its high watermark the log must have what is committed between the two offsets. */
+  /** Checks that the log has the committed batches between the two offsets, which are below its high watermark. */
   compareFollower(brokerId: number, log: ReplicaLog, from: number, to: number): void {
     const parting = this.#partingOf(log, from, to);
     if (parting === undefined) return;
     const { index, found } = parting;
-    // It knows of what is lost, and not yet of the loss.
+    // The follower still has a lost batch, because it has not learned of the loss yet.
     if (found !== undefined && this.#lost.has(found.print)) return;
     if (this.mayHaveLost) this.#forgetFrom(index);
     else throw this.#lacking('committed-prefix', brokerId, log, parting);
@@ -143,9 +143,11 @@ export class PartitionTruth {
     for (const batch of lacking) this.#lost.set(batch.print, batch);
   }
 
-  /** The first committed batch between the two offsets that is not in the log, and what is there. */
+  /**
+   * Finds the first committed batch between the two offsets that is missing from the log, and what the log has instead.
+   */
   #partingOf(log: ReplicaLog, from: number, to: number): Parting | undefined {
-    // A replica that was emptied and copied again begins where its leader's log began then.
+    // A replica that was emptied and refetched starts at its leader's log start offset at that time.
     const first = this.#indexAt(Math.max(from, Math.min(log.startOffset, this.parts.deletable())));
     const expected = this.#batches.slice(first).filter(({ endOffset }) => endOffset <= to);
     const [head] = expected;

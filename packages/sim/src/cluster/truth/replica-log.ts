@@ -11,7 +11,7 @@ export interface ShadowBatch {
   /** Exclusive. */
   readonly endOffset: number;
   readonly leaderEpoch: number;
-  /** Equal for batches that are equal byte for byte; in a log that is compacted, for those of one place. */
+  /** A fingerprint, equal for byte-identical batches or, in a compacted log, for batches at the same position. */
   readonly print: string;
   /** The value of each record, in order. */
   readonly values: readonly string[];
@@ -25,15 +25,15 @@ export class ReplicaLog {
   #hasLostPower = false;
   #cuts = 0;
   #isRotten = false;
-  /** Records may be taken out of its batches, whose places stay. Set before it holds any. */
+  /** Whether records may be removed from batches, which keep their offsets. Set before any are added. */
   isCompacted = false;
   /** It was restored from an older copy, and the controller does not know that yet. */
   isRestored = false;
   /** While the log is being emptied: the offset at which it starts again. */
   beginning: number | undefined;
-  /** By print. */
+  /** Fingerprints of all batches ever held. */
   readonly #everHeld = new Set<string>();
-  /** Prints of what has gone with the power and has not come back. */
+  /** Fingerprints of the batches lost in a power failure and not rewritten since. */
   readonly #taken = new Set<string>();
 
   get endOffset(): number {
@@ -44,7 +44,7 @@ export class ReplicaLog {
     return this.#startOffset;
   }
 
-  /** Stored bytes have changed by themselves, and the log has not been emptied and copied again since. */
+  /** Whether stored bytes were corrupted, and the log has not been emptied and refetched since. */
   get isRotten(): boolean {
     return this.#isRotten;
   }
@@ -63,12 +63,12 @@ export class ReplicaLog {
     return this;
   }
 
-  /** How often something of it has gone. */
+  /** The number of truncations. */
   get cuts(): number {
     return this.#cuts;
   }
 
-  /** A leader has given these batches their places. */
+  /** Records batches whose offsets this replica assigned as leader. */
   ledBatches(batches: Buffer, baseOffset: number, leaderEpoch: number): void {
     let next = baseOffset;
     for (const { header, bytes } of splitBatches(batches)) {
@@ -77,11 +77,11 @@ export class ReplicaLog {
     }
   }
 
-  /** `source`: the log of whom they came from, where that is known. */
+  /** `source` is the log that the batches came from, if known. */
   followedBatches(batches: Buffer, source: ReplicaLog | undefined, judge: (batch: ShadowBatch) => void): void {
     for (const { header, bytes } of splitBatches(batches)) {
       const batch = this.#shadowOf(header, bytes, header.baseOffset, header.partitionLeaderEpoch);
-      // Compaction makes one batch without records of several: it stands for all of them.
+      // Compaction can replace several batches with one empty batch, which represents them all.
       const isFiller = this.isCompacted && header.recordCount === 0;
       for (const each of (isFiller ? source?.piecesOf(batch) : undefined) ?? [batch]) {
         this.#add(each);
@@ -90,24 +90,24 @@ export class ReplicaLog {
     }
   }
 
-  /** The batches over the same offsets, of the same epoch; undefined where there are none that fill them. */
+  /** Returns the batches of the same epoch that exactly cover these offsets, or undefined if there are none. */
   piecesOf({ baseOffset, endOffset, leaderEpoch }: ShadowBatch): readonly ShadowBatch[] | undefined {
     const pieces = this.between(baseOffset, endOffset);
     const fills = pieces[0]?.baseOffset === baseOffset && pieces.at(-1)?.endOffset === endOffset;
     return fills && pieces.every((piece) => piece.leaderEpoch === leaderEpoch) ? pieces : undefined;
   }
 
-  /** It is here or was, whatever has become of it. */
+  /** Whether the log has ever held the batch. */
   hasEverHeld({ print }: ShadowBatch): boolean {
     return this.#everHeld.has(print);
   }
 
-  /** The machine has lost its power: what is missing when the log is opened next has gone with it. */
+  /** Records a power loss, which accounts for anything missing when the log is next opened. */
   lostPower(): void {
     this.#hasLostPower = true;
   }
 
-  /** A process has opened the log, and it ends here. */
+  /** Records the end offset at which a process opened the log. */
   openedAt(endOffset: number): void {
     if (this.#hasLostPower) {
       const from = this.#batches.findIndex((batch) => batch.endOffset > endOffset);
@@ -120,12 +120,12 @@ export class ReplicaLog {
     this.cutTo(endOffset);
   }
 
-  /** It was here, the power took it, and it has not been written again. */
+  /** Whether the batch was lost in a power failure and has not been rewritten. */
   wasTaken({ print }: ShadowBatch): boolean {
     return this.#taken.has(print);
   }
 
-  /** Whatever reaches the offset is gone. */
+  /** Removes all batches that extend past the offset. */
   cutTo(offset: number): void {
     if (this.endOffset > offset) this.#cuts += 1;
     while ((this.#batches.at(-1)?.endOffset ?? 0) > offset) this.#batches.pop();
@@ -157,7 +157,7 @@ export class ReplicaLog {
     const place = `${baseOffset}-${endOffset}@${leaderEpoch}`;
     // The CRC covers everything but base offset and leader epoch.
     const print = this.isCompacted ? place : `${place}:${header.crc}:${header.sizeInBytes}`;
-    // A marker of a transaction has no mark.
+    // A transaction marker has no record mark.
     const values = decodeRecords(bytes).map(({ value }) => (value === null || header.isControl ? '' : markIn(value)));
     return { baseOffset, endOffset, leaderEpoch, print, values, bytes };
   }

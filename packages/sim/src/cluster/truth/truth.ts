@@ -10,18 +10,18 @@ import type { ShadowBatch } from './replica-log.js';
 export interface TruthParts {
   readonly onLoss: () => void;
   readonly onCommitted: (partition: PartitionTruth, batch: ShadowBatch) => void;
-  /** The broker may lead without what its machine's power has taken. */
+  /** Whether the broker may lead without the records that it lost in a power failure. */
   readonly isExcused: (brokerId: number, topicId: string, partition: number) => boolean;
-  /** Whom the broker follows there. */
+  /** The leader that the broker follows for this partition. */
   readonly leaderOf: (brokerId: number, topicId: string, partition: number) => number | undefined;
-  /** A finding in the midst of a call of those under test, who must not get to see it. */
+  /** Reports a violation found during a call by the code under test, which must not see the error. */
   readonly fail: (violation: Violation) => void;
 }
 
 export class Truth {
   readonly #partitions = new Map<string, PartitionTruth>();
   readonly #byName = new Map<string, PartitionTruth[]>();
-  /** `<topic>-<partition>`: what lies below may have been deleted by a client. */
+  /** By `<topic>-<partition>`: the offset below which a client may have deleted records. */
   readonly #deletable = new Map<string, number>();
   /** By broker, and by `<topic id>-<partition>`. */
   readonly #replicas = new Map<number, Map<string, ReplicaLog>>();
@@ -60,13 +60,13 @@ export class Truth {
     return replica;
   }
 
-  /** Whether a replica of the partition, or of any partition, has rotted and has not been copied again since. */
+  /** Whether a replica of the partition, or of any partition, is corrupted and has not been refetched since. */
   isAnyRotten(topicId?: string, partition?: number): boolean {
     const isMeant = (key: string) => topicId === undefined || key === `${topicId}-${partition}`;
     return [...this.#replicas.values()].some((logs) => [...logs].some(([key, log]) => log.isRotten && isMeant(key)));
   }
 
-  /** Something of it was lost, as it was allowed, or may be: an operator has had a leader elected uncleanly, for example. */
+  /** Whether the partition has had, or may have had, a permitted loss, such as from an operator's unclean election. */
   hasLost(name: string): boolean {
     return (this.#byName.get(name) ?? []).some((truth) => truth.hasLost);
   }
@@ -75,17 +75,17 @@ export class Truth {
     for (const replica of this.#replicas.get(brokerId)?.values() ?? []) replica.lostPower();
   }
 
-  /** A client is about to ask for that. */
+  /** Records that a client is about to request this deletion. */
   mayDelete(name: string, beforeOffset: number): void {
     this.#deletable.set(name, Math.max(this.deletable(name), beforeOffset));
   }
 
-  /** Up to where a client has asked for records to be deleted. */
+  /** The highest offset up to which a client has requested deletion. */
   deletable(name: string): number {
     return this.#deletable.get(name) ?? 0;
   }
 
-  /** A client was told that what it asked for is done. */
+  /** Checks a deletion that was acknowledged to a client. */
   deleted(name: string, beforeOffset: number, logStartOffset: number): void {
     if (logStartOffset >= beforeOffset && logStartOffset <= this.deletable(name)) return;
     throw new Violation('log-start', 'an answer to a deletion of records does not fit what was asked for', {
@@ -96,7 +96,7 @@ export class Truth {
     });
   }
 
-  /** A client was told that the record stands at this offset and is committed. */
+  /** Checks a record that was reported to a client as committed at this offset. */
   told(check: string, name: string, offset: number, mark: string): void {
     const truths = this.#byName.get(name) ?? [];
     if (truths.some((truth) => truth.hasHeld(offset, mark) || truth.mayHaveLost)) return;
@@ -109,7 +109,7 @@ export class Truth {
     });
   }
 
-  /** Logs that tell what is done with them. */
+  /** Wraps logs so that they report their operations. */
   watching(brokerId: number, logs: LogManager): LogManager {
     const wrapped = new WeakMap<PartitionLog, PartitionLog>();
     const known = (log: PartitionLog): PartitionLog => wrapped.get(log) ?? log;
@@ -130,8 +130,8 @@ export class Truth {
   #watch(brokerId: number, log: PartitionLog, { topic, topicId, partition }: TopicPartition): PartitionLog {
     const replica = this.replica(brokerId, topicId, partition);
     replica.isCompacted = isInternalTopic(topic) || log.config.cleanupPolicy.includes('compact');
-    // A process may end between what the disk does and what it hears of it.
-    // An emptied log may also have stored only a part of its leader's tiered segments.
+    // A process may exit after a disk operation completes but before it sees the result. An emptied log may also have
+    // stored only some of its leader's tiered segments.
     const isEmpty = (log.tier?.localStartOffset ?? log.logStartOffset) === log.logEndOffset;
     if (isEmpty && replica.beginning !== undefined && log.logEndOffset <= replica.beginning) {
       replica.beginAt(log.logEndOffset);

@@ -47,7 +47,7 @@ export class ConsumingLife implements MemberLife, Worker {
     return this.#isOver ? '' : this.#consumer.groupMetadata().memberId;
   }
 
-  /** Found by the member id: a consumer has a new incarnation of a member only after it has lost all partitions. */
+  /** Looked up by member id, because a consumer gets a new incarnation only after it has lost all partitions. */
   get incarnation(): number {
     return this.parts.world.history.image(this.groupId).members.get(this.memberId)?.incarnation ?? 0;
   }
@@ -114,7 +114,7 @@ export class ConsumingLife implements MemberLife, Worker {
       } catch (error) {
         this.#refused('reading', error);
       }
-      // Whatever was refused for good has ended the subscription.
+      // A fatal error has ended the subscription.
       if (this.#consumer.subscription().topics.length + this.#consumer.subscription().pattern.length === 0) {
         if (!this.#isOver) this.parts.onOver('the subscription is over');
         return;

@@ -14,9 +14,9 @@ import type { LifeOfAMember } from '../world.js';
 import { patternOf, topicsOf } from './life.js';
 import type { LifeParts, MemberLife, Wish } from './life.js';
 
-/** What a client takes with it to another node. */
+/** The state that a client carries to another node. */
 export interface Resumption extends ResumedMember {
-  /** Where it goes on, by `<topic id>-<partition>`. */
+  /** The positions to resume from, by `<topic id>-<partition>`. */
   readonly positions: ReadonlyMap<string, number>;
 }
 
@@ -27,7 +27,7 @@ interface Reading extends GroupTopicPartition {
   /** Fetched while the application was busy. */
   readonly waiting: FetchedData[];
   isRevoked: boolean;
-  /** How often the group has gone back in it. */
+  /** The number of times that the group has rewound this partition. */
   rewinds: number;
 }
 
@@ -41,7 +41,7 @@ export class FetchingLife implements MemberLife, LifeOfAMember, Worker {
   readonly #resumed: ReadonlyMap<string, number>;
   #busyUntilMs = 0;
   #isOver = false;
-  /** The client has resumed its membership in another life. This one still sends its heartbeats, and reads nothing. */
+  /** The client has resumed its membership elsewhere. This instance still sends heartbeats, but reads nothing. */
   #isForsaken = false;
 
   constructor(
@@ -138,7 +138,10 @@ export class FetchingLife implements MemberLife, LifeOfAMember, Worker {
     this.#membership.enforceRebalance();
   }
 
-  /** What the client needs to go on elsewhere; this life speaks on for it until it is fenced. Undefined: there is nothing to resume. */
+  /**
+   * Returns the state needed to resume elsewhere, or undefined if there is none. This instance keeps sending heartbeats
+   * until it is fenced.
+   */
   forsake(attempt: number): Resumption | undefined {
     if (!this.#membership.isMember || this.#isForsaken) return undefined;
     const { memberId, memberEpoch, incarnation } = this.#membership.identity;
@@ -175,7 +178,7 @@ export class FetchingLife implements MemberLife, LifeOfAMember, Worker {
     this.parts.world.ledger.lost(this);
   }
 
-  // --- what the membership tells ---
+  // --- membership events ---
 
   #assigned(partitions: readonly GroupTopicPartition[], committed: readonly FetchedOffset[]): void {
     const { world } = this.parts;
@@ -214,7 +217,7 @@ export class FetchingLife implements MemberLife, LifeOfAMember, Worker {
       isGone = true;
       for (const reading of revoked) if (this.#readings.get(nameOf(reading)) === reading) this.#forget(reading);
     };
-    // The membership gives them up by itself when the grace is over.
+    // The membership releases them itself when the grace period ends.
     process.scope.after(Math.max(0, graceMs - 1), letGo, 'grace');
     const release = async (): Promise<void> => {
       await process.scope.delay(Math.max(0, this.#busyUntilMs - world.scheduler.elapsedMs), 'gives up');
@@ -272,7 +275,7 @@ export class FetchingLife implements MemberLife, LifeOfAMember, Worker {
 
   #received(reading: Reading, subscription: FetchSubscription, data: FetchedData): void {
     if (!this.#isCurrent(reading) || reading.subscription !== subscription) return data.release();
-    // What waits goes first, also where the process stood still when it was to be worked off.
+    // Buffered data comes first, even if the process was suspended when it was due to be processed.
     const isBusy = this.#busyUntilMs > this.parts.world.scheduler.elapsedMs;
     if (isBusy || reading.waiting.length > 0) reading.waiting.push(data);
     else this.#process(reading, data);
@@ -297,7 +300,7 @@ export class FetchingLife implements MemberLife, LifeOfAMember, Worker {
     data.release();
   }
 
-  /** A topic that was deleted, most likely: the assignment will say so. */
+  /** Most likely the topic was deleted, which the next assignment will reflect. */
   #failed(reading: Reading, error: unknown): void {
     const { world, process } = this.parts;
     if (!(error instanceof BarnabasError)) return world.fail(error);
@@ -319,7 +322,7 @@ export class FetchingLife implements MemberLife, LifeOfAMember, Worker {
     });
   }
 
-  /** An earlier attempt at a commit, given up because it was held up on its way, comes after all. */
+  /** Delivers an earlier commit attempt that was abandoned because it was delayed in flight. */
   #echo(offsets: readonly OffsetOfMember[]): void {
     const { world, process, groupId } = this.parts;
     const { memberId, memberEpoch, incarnation, instanceId } = this.#membership.identity;
@@ -371,7 +374,7 @@ export class FetchingLife implements MemberLife, LifeOfAMember, Worker {
   }
 }
 
-/** The key has the topic's id: a topic that was made again under the same name is read from its beginning. */
+/** The key includes the topic id, so that a recreated topic is read from the beginning. */
 function placeOf({ topicId, partition }: { readonly topicId: string; readonly partition: number }): string {
   return `${topicId}-${partition}`;
 }

@@ -78,7 +78,7 @@ export class Liar {
     const { dice, tally } = this.world;
     const again = this.#late;
     if (again !== undefined && dice.chance(0.5)) return this.#say(again);
-    // What it owns it may commit: then it is late, and speaks of what it has read long ago.
+    // For a partition that it owns, the commit is allowed but stale.
     const isOwn = this.#owned.length > 0 && dice.chance(0.5);
     const { topic, partition } = dice.pick(isOwn ? this.#owned : this.world.partitions());
     const topicId = this.world.image?.topics.named(topic)?.id;

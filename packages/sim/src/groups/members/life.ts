@@ -3,7 +3,7 @@ import type { ClientProcess } from '../../cluster/clients/client-process.js';
 import type { MemberPlan } from '../plan.js';
 import type { GroupsWorld } from '../world.js';
 
-/** By topic names, or by a pattern. */
+/** A subscription by topic names or by pattern. */
 export type Wish = readonly string[] | { readonly pattern: string };
 
 export interface LifeParts {
@@ -12,7 +12,7 @@ export interface LifeParts {
   readonly plan: MemberPlan;
   readonly process: ClientProcess;
   readonly wish: Wish;
-  /** The membership is over, and not by leaving. */
+  /** Called when the membership ends for any reason other than leaving. */
   readonly onOver: (why: string) => void;
 }
 
@@ -20,10 +20,10 @@ export interface MemberLife {
   subscribe(wish: Wish): void;
   /** The application does nothing for a while. */
   busy(ms: number): void;
-  /** Reads some of what it owns again. */
+  /** Rereads some of its partitions. */
   rewind(): void;
   enforceRebalance(): void;
-  /** Ends in good order; resolves when it has. */
+  /** Leaves gracefully, and resolves when done. */
   leave(timeoutMs: number): Promise<void>;
   /** The process is dead. */
   died(): void;

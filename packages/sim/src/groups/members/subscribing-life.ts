@@ -14,7 +14,7 @@ type Stream = MessageStream<v1.SubscribeResponse, v1.SubscribeRequest>;
 type Said = NonNullable<v1.SubscribeResponse['response']>;
 
 export class SubscribingLife implements MemberLife, Worker {
-  /** What its node has given up it hears of later, or never. */
+  /** The client learns late, or never, which partitions its node has released. */
   readonly isFarFromItsMember = true;
   memberId = '';
   incarnation = 0;
@@ -25,11 +25,11 @@ export class SubscribingLife implements MemberLife, Worker {
   readonly #positions = new Map<string, v1.SubscribePosition>();
   /** How often each partition was assigned. */
   readonly #stretches = new Map<string, number>();
-  /** By correlation id of their seek: what comes before it is answered is void. */
+  /** The correlation id of each pending seek. Records that arrive before its response are discarded. */
   readonly #seeking = new Map<string, number>();
   #seeks = 0;
   #busyUntilMs = 0;
-  /** What was revoked, until the application lets it go. */
+  /** Revoked partitions that the application has not released yet. */
   readonly #leaving = new Map<string, () => void>();
   readonly #later: (() => void)[] = [];
   #isOver = false;
@@ -142,7 +142,7 @@ export class SubscribingLife implements MemberLife, Worker {
     const why = error?.errorName ?? 'nothing was wrong';
     world.trace.note(`  ${this.name}: the stream is over: ${why}`);
     world.tally.count(`streams over: ${why}`);
-    // After an error that is not retriable the membership is over: the member came back too late, for example.
+    // A non-retriable error ends the membership, for example if the member came back too late.
     if (error?.retriable !== true) {
       this.#letGoOfAll();
       return this.parts.onOver(why);
@@ -154,7 +154,7 @@ export class SubscribingLife implements MemberLife, Worker {
     if (!this.#isOver) this.#stream?.write({ request });
   }
 
-  // --- what the node says ---
+  // --- messages from the node ---
 
   #heard(said: Said): void {
     const { world } = this.parts;
@@ -200,7 +200,7 @@ export class SubscribingLife implements MemberLife, Worker {
       const name = nameOf(position);
       this.#positions.set(name, position);
       this.#stretches.set(name, (this.#stretches.get(name) ?? 0) + 1);
-      // Where the node begins, which has fetched it: as with any answer, that was true then.
+      // The node's start offset, which it fetched. Like any response, it was accurate at that time.
       if (position.offset >= 0) world.ledger.sought(this, name, position.offset);
     }
   }
@@ -225,7 +225,7 @@ export class SubscribingLife implements MemberLife, Worker {
     this.parts.process.scope.after(graceMs, letGo);
   }
 
-  /** What waits for a busy application is void when the partition has gone and come back meanwhile. */
+  /** Records buffered for a busy application are discarded if the partition was revoked and reassigned meanwhile. */
   #received(records: v1.SubscribeRecords): void {
     const name = nameOf(records);
     const stretch = this.#stretches.get(name);
@@ -245,9 +245,10 @@ export class SubscribingLife implements MemberLife, Worker {
     this.#say({ $case: 'ack', ack: { positions: [position] } });
   }
 
-  /** A partition that is left out stays where it was: it was not this client's when the node heard of the seek. */
+  /** An omitted partition keeps its position, because this client did not own it when the node received the seek. */
   #sought({ correlationId, positions }: v1.SubscribeSought): void {
-    // 0: the node itself had to go on elsewhere. One that was on its way when the membership was lost counts, too.
+    // Correlation id 0 means that the node itself had to reposition. A seek that was in flight when the membership was
+    // lost also counts.
     const isLast = (name: string): boolean => (this.#seeking.get(name) ?? correlationId) === correlationId;
     const moved = positions.filter((one) => correlationId === 0 || isLast(nameOf(one)));
     for (const [name, asked] of this.#seeking) if (asked === correlationId) this.#seeking.delete(name);
@@ -265,7 +266,7 @@ export class SubscribingLife implements MemberLife, Worker {
     this.parts.world.ledger.lost(this);
   }
 
-  // --- an application that takes its time ---
+  // --- a slow application ---
 
   #whenFree(work: () => void): void {
     const stream = this.#stream;

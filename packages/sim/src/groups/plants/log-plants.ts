@@ -3,7 +3,7 @@ import type { GroupCoordinatorOptions, GroupLog } from '@barnabas/broker/parts';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { GroupPlant } from './plant.js';
 
-/** The checks that find answers which are not true. */
+/** The checks that detect incorrect responses. */
 const UNTRUE = ['told', 'committed', 'fetched', 'fenced-commit'];
 
 function wrapLogs(options: GroupCoordinatorOptions, wrap: (log: GroupLog) => GroupLog): GroupCoordinatorOptions {
@@ -24,7 +24,7 @@ export const answerBeforeCommitted: GroupPlant = {
     ),
 };
 
-/** What a coordinator forgets of its log. */
+/** The number of records at the end of its log that a coordinator fails to load. */
 const FORGOTTEN_RECORDS = 5;
 
 export const loadPartOfTheLog: GroupPlant = {

@@ -5,11 +5,11 @@ import type { ClusterPlant, PlantSite } from '../../cluster/plants/plant.js';
 import type { Trick } from '../plan.js';
 
 export interface GroupPlant extends ClusterPlant {
-  /** What members must do for it to show. */
+  /** The member actions needed to trigger the bug. */
   readonly tricks?: readonly Trick[];
-  /** A coordinator's shard, once, when it has been loaded. */
+  /** Called once for each coordinator shard, after it is loaded. */
   shard?(shard: GroupShard, site: PlantSite): void;
-  /** How a member is made. */
+  /** Alters a member's options. */
   membership?(options: MembershipOptions): MembershipOptions;
 }
 

@@ -24,21 +24,24 @@ interface Question {
 }
 
 const METHODS = new Set(['ConsumerGroupHeartbeat', 'CommitOffsets', 'FetchOffsets']);
-/** An answer that is seen on its way may come too late for its call, or to a member that stands still: once or twice, not for ever. */
+/**
+ * A response observed in flight may miss its call's deadline or reach a suspended member. That is tolerated a few
+ * times, but not indefinitely.
+ */
 const TOO_OFTEN = 8;
 
 export interface AnswerCheckParts {
   readonly history: GroupHistory;
   readonly rewinds: Rewinds;
   readonly topicId: (name: string) => string | undefined;
-  /** A life of a member was told that it is over: does it go on? */
+  /** Whether a member incarnation is still running after being told that it is fenced. */
   readonly goesOn: (groupId: string, memberId: string, incarnation: number) => boolean;
   readonly count: (what: string) => void;
 }
 
 export class AnswerChecks {
   readonly #questions = new WeakMap<object, Question>();
-  /** How often a life was told that it is over. */
+  /** The number of fencing responses sent to each incarnation. */
   readonly #fenced = new Map<string, number>();
 
   constructor(private readonly parts: AnswerCheckParts) {}
@@ -83,7 +86,7 @@ export class AnswerChecks {
     }
     const lives = moments.map((image) => image.members.get(memberId));
     const isTrue = lives.some((member) => {
-      // It waited for news, and has left by another call.
+      // The member was waiting for an update, and left through another call.
       if (answer.memberEpoch < 0) return member === undefined || member.epoch === answer.memberEpoch;
       if (member === undefined || member.incarnation !== incarnation || member.epoch !== answer.memberEpoch)
         return false;
@@ -155,7 +158,7 @@ export class AnswerChecks {
         });
       }
       const values = moments.map((image) => image.offsets.get(key));
-      // What takes the place of a commit that is late was committed later.
+      // A late commit may be superseded only by one that was committed later.
       const isTrue = values.some((value) => {
         if (value === undefined) return false;
         const counted = rewinds ?? value.rewinds;

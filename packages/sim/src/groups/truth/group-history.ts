@@ -9,12 +9,12 @@ import { decodeBatches, emptyGroup, replayInto } from '@barnabas/broker/parts';
 import type { GroupImage, GroupRecord } from '@barnabas/broker/parts';
 
 interface Moment {
-  /** The batch that made it. */
+  /** The batch that produced this state. */
   readonly at: number;
   readonly image: GroupImage;
 }
 
-/** Told of each committed record. */
+/** Called for each committed record. */
 export type RecordListener = (record: GroupRecord, before: GroupImage, after: GroupImage) => void;
 
 export class GroupHistory {
@@ -33,7 +33,7 @@ export class GroupHistory {
     return this.#groups.get(groupId) ?? emptyGroup(groupId);
   }
 
-  /** The state that was in force at `at`, and all that followed. */
+  /** Returns the state at `at` and all later states. */
   since(groupId: string, at: number): readonly GroupImage[] {
     const moments = this.#moments.get(groupId) ?? [];
     let first = moments.length;
@@ -42,7 +42,7 @@ export class GroupHistory {
     return first === 0 ? [emptyGroup(groupId), ...images] : images;
   }
 
-  /** The partitions that the member has owned, the latest first. A topic that was made again has another id. */
+  /** Yields the partitions that the member has owned, latest first. A recreated topic has a different id. */
   *ownedBy(groupId: string, memberId: string): Iterable<string> {
     for (const { image } of [...(this.#moments.get(groupId) ?? [])].reverse()) {
       const member = image.members.get(memberId);

@@ -22,25 +22,25 @@ export interface Place {
   readonly partition: number;
 }
 
-/** A member in one of its lives, at one place. */
+/** One incarnation of a member, at one location. */
 export interface Worker {
   readonly name: string;
   readonly groupId: string;
   readonly memberId: string;
   readonly incarnation: number;
-  /** Whether its application may still touch the partition: one that has let it go need not say so at once. */
+  /** Whether its application may still process the partition. A release need not be reported immediately. */
   worksOn(name: string): boolean;
   /**
-   * A thin client hears late which partitions its node was given and has let go. The node does not wait for the client,
-   * so a partition may be another member's by then.
+   * A thin client learns late which partitions its node has been assigned or has released. The node does not wait for
+   * the client, so by then a partition may belong to another member.
    */
   readonly isFarFromItsMember?: boolean;
 }
 
 interface Stretch extends Place {
-  /** The next record must be this one; undefined: any of `starts`. */
+  /** The expected next offset. If undefined, any of `starts` is valid. */
   next: number | undefined;
-  /** Where it may begin; undefined: anywhere, since it is another's already. */
+  /** The valid start offsets. If undefined, any is valid, because the partition already has another owner. */
   readonly starts: ReadonlySet<number> | undefined;
 }
 
@@ -52,12 +52,12 @@ export interface LedgerParts {
 
 export class Ledger {
   readonly #work = new Map<Worker, Map<string, Stretch>>();
-  /** By group, then by topic id and partition: offsets. */
+  /** Delivered offsets by group, then by topic id and partition. */
   readonly #delivered = new Map<string, Map<string, Set<number>>>();
 
   constructor(private readonly parts: LedgerParts) {}
 
-  /** A member has joined, or has joined again after it had lost everything. */
+  /** Records that a member has joined, or has rejoined after losing all partitions. */
   begun(worker: Worker): void {
     const left = [...this.#of(worker).keys()].filter((name) => worker.worksOn(name));
     if (left.length === 0) return;
@@ -67,7 +67,7 @@ export class Ledger {
     });
   }
 
-  /** The worker was told that these are its own. `starts`: where it will read on, if it is known. */
+  /** Records an assignment to the worker. `starts` gives the offsets at which it will resume, if known. */
   assigned(worker: Worker, places: readonly Place[]): void {
     const work = this.#of(worker);
     for (const place of places) {
@@ -81,7 +81,7 @@ export class Ledger {
     }
   }
 
-  /** The application has let these go. */
+  /** Records that the application has released these partitions. */
   released(worker: Worker, names: Iterable<string>): void {
     const work = this.#of(worker);
     for (const name of names) work.delete(name);
@@ -103,7 +103,7 @@ export class Ledger {
     return [...this.#of(worker).keys()];
   }
 
-  /** The application reads on from elsewhere. */
+  /** Records a seek by the application. */
   sought(worker: Worker, name: string, offset: number): void {
     const stretch = this.#of(worker).get(name);
     if (stretch !== undefined) stretch.next = offset;
@@ -111,7 +111,7 @@ export class Ledger {
 
   received(worker: Worker, name: string, offset: number, value: Uint8Array | null): void {
     const stretch = this.#of(worker).get(name);
-    // Let go already, by its grace.
+    // Already released because its grace period ended.
     if (stretch === undefined) return;
     const { truth, count } = this.parts;
     truth.told('read', name, offset, value === null ? '' : markIn(value));
@@ -178,7 +178,7 @@ export class Ledger {
     }
   }
 
-  /** Whether the group counts this life among its members. */
+  /** Whether this incarnation is a current member of the group. */
   #counts({ groupId, memberId, incarnation }: Worker): boolean {
     return this.parts.image(groupId).members.get(memberId)?.incarnation === incarnation;
   }

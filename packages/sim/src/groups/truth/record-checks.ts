@@ -13,7 +13,7 @@ import type { GroupImage, GroupRecord, MemberImage } from '@barnabas/broker/part
 import { Violation } from '../../kernel/violation.js';
 import type { Rewinds } from './rewinds.js';
 
-/** Of a target that is in force: who had what, and who was there. */
+/** The current target assignment: the members and each one's partitions. */
 type Targets = ReadonlyMap<string, ReadonlySet<string>>;
 
 export class RecordChecks {

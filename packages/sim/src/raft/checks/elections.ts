@@ -19,7 +19,7 @@ export class ElectionChecks {
   /** By `voter in term`. */
   readonly #votes = new Map<string, string>();
   readonly #terms = new Map<string, number>();
-  /** Who would vote for a node, by `candidate in term`. */
+  /** The nodes that granted a pre-vote, by `candidate in term`. */
   readonly #wouldVote = new Map<string, Set<string>>();
 
   /** `majorityOf`: the majority of the voters in the node's configuration at this moment. */
@@ -32,7 +32,7 @@ export class ElectionChecks {
   }
 
   sent(message: PeerMessage): void {
-    // A pre-vote is about a term that has not begun, a snapshot's transfer about the one in which it began.
+    // A pre-vote carries a term that has not begun, and a snapshot transfer carries the term in which it started.
     if (message.type === 'snapshotChunk' || message.type === 'snapshotChunkResponse') return;
     if (message.type === 'preVote') return;
     if (message.type === 'announce' || message.type === 'announceResponse') return;
@@ -65,7 +65,7 @@ export class ElectionChecks {
   }
 
   #stands(message: Vote): void {
-    // The leader has handed the lead over to this node: it needs no pre-votes.
+    // After a leadership transfer, the node needs no pre-votes.
     if (message.force) return;
     const { term } = message;
     const from = speakerOf(message);
@@ -83,6 +83,6 @@ export class ElectionChecks {
   }
 }
 
-/** A node that has lost its disk is another one. */
+/** A node that has lost its disk counts as a different node. */
 const speakerOf = ({ from, fromDirectory }: Addressed): string => `${from}@${fromDirectory}`;
 const hearerOf = ({ to, toDirectory }: Addressed): string => `${to}@${toDirectory}`;

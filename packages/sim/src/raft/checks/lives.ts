@@ -13,7 +13,7 @@ type Shown = Pick<RaftStatus, 'nodeId' | 'term' | 'commitIndex' | 'appliedIndex'
 export class LifeChecks {
   readonly #before = new WeakMap<object, Shown>();
 
-  /** `life`: an object that stands for this life of the node. */
+  /** `life` is an object that identifies the node's current process. */
   shows(life: object, status: RaftStatus): void {
     const { nodeId, term, commitIndex, appliedIndex, lastIndex } = status;
     const before = this.#before.get(life);

@@ -19,17 +19,17 @@ export class LogChecks {
   readonly #sentEntries = new Map<string, string>();
   /** Highest index that a node of the term knew to be committed. */
   readonly #committed = new Map<number, number>();
-  /** Leaders that have been looked at when they began. */
+  /** The terms whose leaders were checked on election. */
   readonly #seenTerms = new Set<number>();
-  /** The highest index that a client has been told of. */
+  /** The highest index reported to a client. */
   #told = 0;
 
-  /** Entries that some state machine has seen. */
+  /** The number of entries that any state machine has applied. */
   get length(): number {
     return this.#entries.length - 1;
   }
 
-  /** For a read that is asked for now: what it must see at least. */
+  /** The minimum index that a read issued now must see. */
   get told(): number {
     return this.#told;
   }
@@ -50,7 +50,7 @@ export class LogChecks {
     this.#positions.set(command, index);
   }
 
-  /** A node has been given a whole image in place of its own. */
+  /** Checks a node that has replaced its state with a snapshot. */
   restored(nodeId: number, index: number, before: number): void {
     if (index >= before) return;
     throw new Violation('state-machine', 'a state machine has been taken back', { nodeId, index, before });
@@ -61,14 +61,17 @@ export class LogChecks {
     if (index > (this.#committed.get(term) ?? 0)) this.#committed.set(term, index);
   }
 
-  /** Looked at after each event: the first time, its log holds only what it began with, and the entry that begins its term. */
+  /**
+   * Called after each event. On the first call for a term, the leader's log holds only its initial entries and the
+   * entry that starts the term.
+   */
   leads(nodeId: number, term: number, lastIndex: number): void {
     if (this.#seenTerms.has(term)) return;
     this.#seenTerms.add(term);
     this.#isComplete(nodeId, term, lastIndex - 1);
   }
 
-  /** The node's state machine has been told that it leads. */
+  /** Checks a node whose state machine has been notified of its leadership. */
   announced(nodeId: number, term: number, applied: number): void {
     this.#isComplete(nodeId, term, applied);
   }
@@ -85,7 +88,7 @@ export class LogChecks {
     this.#told = Math.max(this.#told, lastIndex);
   }
 
-  /** A read has been answered with a prefix of this length; `least` is `told` of when it was asked for. */
+  /** Checks a read that returned a prefix of this length. `least` is the value of `told` when the read was issued. */
   read(nodeId: number, index: number, least: number, applied: number): void {
     if (index < least || applied < index) {
       throw new Violation('read-barrier', 'a read has missed what was there before', { nodeId, index, least, applied });

@@ -10,13 +10,13 @@ import type { Fault, QuorumPlan } from '../plan.js';
 
 export interface QuorumPlant {
   readonly name: string;
-  /** The bug, in a sentence. */
+  /** A one-sentence description of the bug. */
   readonly says: string;
-  /** Checks of which one must find it. */
+  /** At least one of these checks must detect the bug. */
   readonly caughtBy: readonly string[];
-  /** What a run must have for it to show. */
+  /** The faults that a run needs in order to trigger the bug. */
   readonly needs?: readonly Fault[];
-  /** A quorum in which it shows sooner. */
+  /** Adjusts the plan so that the bug is triggered sooner. */
   tune?(plan: QuorumPlan): QuorumPlan;
   /** The node's core, with one of its rules broken. */
   rules?(): Rules;
@@ -25,13 +25,13 @@ export interface QuorumPlant {
   node?(node: RaftNode, stage: Stage): RaftNode;
   /** A message as it is sent. */
   said?(message: PeerMessage, stage: Stage, speaker: RaftStatus | undefined): PeerMessage;
-  /** Forged messages that travel along with a message that is sent: the node that they name has not made them. */
+  /** Forged messages to deliver along with a sent message. Their apparent sender did not create them. */
   forged?(message: PeerMessage, stage: Stage): readonly PeerMessage[];
   /** A message as it arrives. */
   heard?(message: PeerMessage, stage: Stage, hearer: RaftStatus | undefined): PeerMessage;
 }
 
-/** What a quorum does that has forgotten something it had promised to keep. */
+/** The checks that detect a quorum that has lost state that it promised to keep. */
 export const FORGETFUL = [
   'votes',
   'terms',

@@ -31,7 +31,7 @@ interface Standing {
 export class Attempts {
   readonly #all = new Map<string, Attempt>();
   readonly #refused = new Set<Attempt>();
-  /** Offsets that clients were told, by partition and key. */
+  /** Offsets acknowledged to clients, by partition and key. */
   readonly #acknowledged = new Map<string, Set<number>>();
 
   begin(attempt: Attempt): void {
@@ -39,7 +39,7 @@ export class Attempts {
   }
 
   acknowledged(attempt: Attempt, offset: number): void {
-    // A duplicate's place may be forgotten.
+    // The offset of a duplicate may be unknown.
     if (offset >= 0) this.#acknowledgedOf(attempt).add(offset);
   }
 
@@ -50,7 +50,7 @@ export class Attempts {
       throw new Violation('conflict', 'an append was refused though its condition held', { ...attempt, actualOffset });
   }
 
-  /** What is known to stand there by now: a history that is asked for later must have it. */
+  /** Returns the offsets acknowledged so far, which any history requested later must include. */
   known(partition: string, key: string): ReadonlySet<number> {
     return new Set(this.#acknowledgedOf({ partition, key }));
   }
@@ -69,7 +69,7 @@ export class Attempts {
     }
   }
 
-  /** `found`: all that there is from the beginning to the end. */
+  /** `found` holds all records in the logs, from start to end. */
   judge(found: ReadonlyMap<string, readonly Place[]>): void {
     for (const standing of this.#byPartition(found).values()) {
       const last = new Map<string, number>();
@@ -80,7 +80,7 @@ export class Attempts {
     }
   }
 
-  /** What each key's history must be in the end. */
+  /** Yields each key's expected final history. */
   *histories(found: ReadonlyMap<string, readonly Place[]>) {
     for (const [partition, standing] of this.#byPartition(found)) {
       for (const key of new Set(standing.map(({ attempt }) => attempt.key))) {

@@ -12,13 +12,16 @@ import { DECIDED_TOPIC } from '../world.js';
 import type { Attempt, Attempts, HistoryEntry } from './attempts.js';
 
 const KEYS = ['a', 'b', 'c'];
-/** Of the first attempt; each is a session of its own, so that a late one may stand behind others. */
+/**
+ * The session number of the first attempt. Each attempt has its own session, so that a delayed one may appear after
+ * others.
+ */
 const FIRST_SESSION = 1000;
 
 export class Decider {
   readonly #process: ClientProcess;
   readonly #producer: Producer;
-  /** Ends of partitions, and last offsets of keys, as it was told. */
+  /** The partition end offsets and last key offsets reported to this client. */
   readonly #believed = new Map<string, number>();
   #made = 0;
   #isDone = false;
@@ -38,12 +41,12 @@ export class Decider {
     this.#work().catch((error: unknown) => world.fail(error));
   }
 
-  /** Since everything was healed it has appended something. */
+  /** Whether it has appended a record since all faults were healed. */
   get isDone(): boolean {
     return this.#isDone;
   }
 
-  /** The history of the key, compared with what is known. */
+  /** Reads the key's history and compares it with the known offsets. */
   async readHistory(partition: string, key: string, known: ReadonlySet<number>): Promise<void> {
     const entries: HistoryEntry[] = [];
     const at = { partition: partitionIn(partition), timeoutMs: 8000 };
@@ -72,7 +75,7 @@ export class Decider {
     }
   }
 
-  /** True if it was appended. */
+  /** Returns whether the record was appended. */
   async #append(partition: string, key: string): Promise<boolean> {
     const { dice, tally, truth, trace } = this.world;
     const session = FIRST_SESSION * (this.number + 1) + this.#made++;
