@@ -27,7 +27,7 @@ interface ForeignKeyJoin {
 }
 
 const bytes = Serdes.bytes as AnySerde;
-/** Without serdes, in the form of earlier releases. */
+/** Tables without serdes use the encoding of earlier releases. */
 const ofTable = (serde: AnySerde | undefined): AnySerde =>
   serde === undefined || serde === internalSerde ? formerSerde : serde;
 
@@ -53,7 +53,7 @@ export function joinByForeignKey(
   const requests = `${registration}-topic`;
   const asking = { foreignKeyOf, isLeftJoin, key, value, foreignKey };
   topology.addProcessor(registration, () => subscribe(asking), left.state.node);
-  // Requests go to the partitions that the rows have.
+  // Send each request to the partition that holds the right row.
   const partitioner = build.partitionerFor(right.state.key);
   topology.addSink(`${requests}-sink`, requests, { key: foreignKey, value: requestSerde, partitioner }, registration);
   topology.addInternalTopic({ name: requests, partitions: undefined });

@@ -345,7 +345,7 @@ export class KStream<K, V> {
     topology.addProcessor(names.leftWindow, () => rememberForJoin(leftStore.name), left.node);
     topology.addProcessor(names.rightWindow, () => rememberForJoin(rightStore.name), right.node);
     const times = new Map<string, JoinTime>();
-    // The left side begins first. A task that is made again must not know times that its state does not.
+    // The left side is initialized first. A recreated task must not keep timestamps that are missing from its state.
     const time = (taskId: string, side: 'left' | 'right'): JoinTime => {
       const known = side === 'left' ? undefined : times.get(taskId);
       const made = known ?? { streamTime: -1 };
@@ -373,7 +373,7 @@ export class KStream<K, V> {
     topology.addStateStore(leftStore, names.leftWindow, names.right);
     topology.addStateStore(rightStore, names.rightWindow, names.left);
     if (waits !== undefined) {
-      // A byte for the side is before each key.
+      // Each key is prefixed with a byte for the side.
       const former = (name: Buffer) => {
         const before = formerBytes(key, name.subarray(1));
         return before && Buffer.concat([name.subarray(0, 1), before]);
@@ -383,7 +383,7 @@ export class KStream<K, V> {
     return new KStream(build, { ...state, topics: [...left.topics, ...right.topics] });
   }
 
-  /** The stream with each key in one partition. */
+  /** Returns the stream, repartitioned by key if necessary. */
   #byKey(
     serdes: { readonly key?: Serde<K> | undefined; readonly value?: unknown },
     name: string,
@@ -402,7 +402,7 @@ export class KStream<K, V> {
     return new KStream(this.build, { ...this.state, node: this.#add(prefix, name, supply) });
   }
 
-  /** `serdes` names what the step changes: the serdes of the new types are not known. */
+  /** `serdes` lists the parts that the step changes, whose new serdes are unknown. */
   #changed<K2, V2>(
     prefix: string,
     name: string | undefined,

@@ -15,7 +15,7 @@ export interface Aggregation {
   readonly aggregator: (key: unknown, value: unknown, aggregate: unknown) => unknown;
 }
 
-/** A reduction is an aggregation that begins with nothing: the first value is the aggregate. */
+/** A reduction is an aggregation without an initial value: the first value becomes the aggregate. */
 export function reduction(reducer: (aggregate: unknown, value: unknown) => unknown): Aggregation {
   return {
     initializer: () => null,
@@ -25,7 +25,7 @@ export function reduction(reducer: (aggregate: unknown, value: unknown) => unkno
 
 const isNothing = (value: unknown): value is null | undefined => value === null || value === undefined;
 
-/** The old value for later operators. That of a new aggregate is its initial value, as in Kafka. */
+/** The old value for downstream operators. As in Kafka, a new aggregate's old value is its initial value. */
 const seen = (value: unknown, traits: TableTraits): unknown => (traits.sendsOldValues ? value : null);
 
 export const aggregate = (store: string, { initializer, aggregator }: Aggregation, traits: TableTraits): AnyProcessor =>
@@ -44,12 +44,12 @@ export const aggregate = (store: string, { initializer, aggregator }: Aggregatio
   });
 
 export type EmitStrategy =
-  /** Every update at once. */
+  /** Emits every update immediately. */
   | 'on-window-update'
-  /** One final result for each window, when it takes no more records. */
+  /** Emits one final result for each window, when it closes. */
   | 'on-window-close';
 
-/** Final results: forwards what has closed since the last time, in the order of ends, starts and keys. */
+/** Emits final results: forwards the windows that have closed since the last call, ordered by end, start and key. */
 export class ClosedWindows {
   readonly #open = new Map<string, { readonly key: unknown; readonly window: Window }>();
   #closedBefore = Number.NEGATIVE_INFINITY;
@@ -63,7 +63,7 @@ export class ClosedWindows {
     this.#open.set(nameOf(key, window), { key, window });
   }
 
-  /** The window is part of another one. */
+  /** Forgets a window that was merged into another. */
   gone(key: unknown, window: Window): void {
     this.#open.delete(nameOf(key, window));
   }
@@ -101,7 +101,7 @@ export const aggregateWindows = (
     const values = context.getStateStore<WindowValues>(store);
     const closed = new ClosedWindows(context, (key, { start }) => values.fetchOne(key, start, true));
     const time = values.timeOf(operator);
-    // Windows that were open before a restart have not had their result yet.
+    // Windows that were open before a restart have not emitted their result yet.
     for (const { key, start } of values.restoredWindows.splice(0)) {
       const window = { start, end: start + windows.sizeMs };
       if (window.end > time.seen - windows.graceMs) closed.touched(key, window);
@@ -124,7 +124,7 @@ export const aggregateWindows = (
           context.forward(record.withKey(new Windowed(key, window)).withValue(update).withTimestamp(timestamp));
         }
       }
-      // The end of a window is not in it, so that one that ends just then is closed too.
+      // A window's end is exclusive, so a window that ends exactly at the close time is closed too.
       if (emit === 'on-window-close') closed.close(closeTime + 1, record);
     };
   });
@@ -155,7 +155,7 @@ export const aggregateSessions = (
       const { key, value, timestamp } = record;
       if (isNothing(key)) return;
       time.seen = Math.max(time.seen, timestamp);
-      // Before this record moves the time of the store, which forgets them.
+      // Emit closed windows before this record advances the store's time and expires them.
       if (emit === 'on-window-close') closed.close(time.seen - graceMs - gap, record);
       const send = (session: Windowed<unknown>, newValue: unknown, oldValue: unknown) => {
         if (emit === 'on-window-close') {
@@ -178,7 +178,7 @@ export const aggregateSessions = (
         merged = { start: Math.min(merged.start, session.window.start), end: Math.max(merged.end, session.window.end) };
       }
       if (merged.end < time.seen - graceMs - gap) return;
-      // A session that is this one moment is replaced in place.
+      // A session that spans only this timestamp is replaced in place.
       if (merged.start !== timestamp || merged.end !== timestamp) {
         for (const [session, part] of met) {
           sessions.remove(session);

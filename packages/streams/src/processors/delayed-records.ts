@@ -27,12 +27,12 @@ export class DelayedRecords {
     private readonly delay: Delay,
   ) {
     const waiting = buffer.entries();
-    // The newest record always waits.
+    // The newest record is always still buffered.
     this.#streamTime = waiting.at(-1)?.time ?? -1;
     for (const { name } of waiting) this.#next = Math.max(this.#next, name.readDoubleBE() + 1);
   }
 
-  /** Returns the records whose time has come; one that is late does not wait. */
+  /** Returns the records that are due. A late record is not buffered. */
   add(record: AnyRecord): readonly AnyRecord[] {
     const { timestamp } = record;
     this.#streamTime = Math.max(this.#streamTime, timestamp);

@@ -58,7 +58,7 @@ class Sliding {
     private readonly windows: SlidingWindows,
     private readonly aggregation: Aggregation,
     private readonly traits: TableTraits,
-    /** Results that leave when their window closes; undefined if each update does. */
+    /** Tracks the results to emit when their window closes. Undefined if every update is emitted. */
     private readonly closed: ClosedWindows | undefined,
   ) {}
 
@@ -66,7 +66,7 @@ class Sliding {
     const { key, value, timestamp } = record;
     if (key === null || key === undefined || value === null || value === undefined) return;
     this.time.seen = Math.max(this.time.seen, timestamp);
-    // Before this record moves the time of the store, which forgets them.
+    // Emit closed windows before this record advances the store's time and expires them.
     this.closed?.close(this.#closeTime, record);
     const { timeDifferenceMs } = this.windows;
     if (timestamp + timeDifferenceMs < this.#closeTime) return;
@@ -87,7 +87,7 @@ class Sliding {
     let previousRecord: number | undefined;
     let beforeLeft: Slide | undefined;
     let right: Slide | undefined;
-    // From the latest window back, as Kafka does: updates leave in this order.
+    // As in Kafka, updates are emitted from the latest window backward.
     for (const slide of found.toReversed()) {
       if (slide.start > timestamp) continue;
       if (slide.start < leftStart) {
@@ -109,7 +109,7 @@ class Sliding {
     this.#createRight(record, right, starts);
   }
 
-  /** Left windows would begin before time 0: all early records share one. */
+  /** Handles records whose left window would start before time 0. They all share one window. */
   #addEarly(record: Input): void {
     const { key, timestamp } = record;
     const found: Slide[] = this.values.fetch(key, 0, timestamp + 1);
@@ -127,7 +127,7 @@ class Sliding {
     this.#update(record, 0, shared);
   }
 
-  /** SWI2 for the record before this one: this may be the first within reach. */
+  /** Maintains SWI2 for the previous record, since this may be the first record within its range. */
   #followPrevious(record: Input, previousRecord: number | undefined, starts: ReadonlySet<number>): void {
     if (previousRecord === undefined) return;
     const start = previousRecord + 1;
@@ -135,14 +135,14 @@ class Sliding {
     this.#update(record, start, undefined);
   }
 
-  /** SWI2 for this record: later ones may be there already. */
+  /** Maintains SWI2 for this record, since later records may already exist. */
   #createRight(record: Input, right: Slide | undefined, starts: ReadonlySet<number>): void {
     const start = record.timestamp + 1;
     if (right === undefined || right.timestamp <= record.timestamp || starts.has(start)) return;
     this.#store(record, start, right.value, right.timestamp, null);
   }
 
-  /** Adds the record to a window; `slide` is what the window holds so far. */
+  /** Adds the record to a window. `slide` holds the window's current contents. */
   #update(record: Input, start: number, slide: Slide | undefined): void {
     if (start + this.windows.timeDifferenceMs < this.#closeTime) return;
     const { key, value, timestamp } = record;

@@ -11,7 +11,7 @@ export type KeyValue<K, V> = readonly [key: K, value: V];
 type Any = StreamRecord<unknown, unknown>;
 type Forward = (record: Any, child?: string) => void;
 
-/** A processor of one step: `work` computes something from a record, `pass` forwards what came of it. */
+/** Creates a single-step processor. `work` computes a result from a record, and `pass` forwards it. */
 function step<T>(
   work: (record: Any) => MaybePromise<T>,
   pass: (forward: Forward, record: Any, result: T) => void,
@@ -32,7 +32,7 @@ function step<T>(
   return processor as AnyProcessor;
 }
 
-/** `undefined` of a function that returns nothing is a tombstone, as null is. */
+/** Treats an `undefined` result as a tombstone, like null. */
 const orNull = (value: unknown): unknown => value ?? null;
 
 type Of<T> = (key: never, value: never) => MaybePromise<T>;
@@ -98,7 +98,7 @@ export const passThrough = (): AnyProcessor =>
     (forward, record) => forward(record),
   );
 
-/** Gives a record to the branch of the first predicate that holds, or to `otherwise`. */
+/** Routes a record to the branch of the first matching predicate, or to `otherwise`. */
 export function branch(
   branches: readonly { readonly predicate: Of<boolean>; readonly child: string }[],
   otherwise: () => string | undefined,

@@ -16,9 +16,9 @@ const CHUNK_BYTES = 1024 * 1024;
 
 const stored = (key: Uint8Array): Buffer => Buffer.concat([ENTRY, key]);
 
-/** How far a store follows which changelog. */
+/** A store's changelog and its position in it. */
 export interface Position {
-  /** The next offset of the changelog that the store lacks. */
+  /** The next changelog offset to restore. */
   readonly nextOffset: number;
   /** When the store had everything below `nextOffset`; 0 if unknown. */
   readonly completeAt: number;
@@ -58,7 +58,7 @@ export class DiskState implements StateReader {
     }
   }
 
-  /** Not synced: what the machine loses, the changelog restores, from the position that is left with it. */
+  /** Does not sync. Writes lost in a crash are restored from the changelog, starting at the surviving position. */
   async write(changes: readonly StateChange[], position: Position): Promise<void> {
     const operations: StoreOperation[] = changes.map(({ key, value }) =>
       value === null ? { type: 'del', key: stored(key) } : { type: 'put', key: stored(key), value },
@@ -71,7 +71,7 @@ export class DiskState implements StateReader {
     return this.store.clear({ gte: ENTRY, lt: stored(below) });
   }
 
-  /** Forgets everything: the changelog cannot complete what the store has. */
+  /** Clears the store when the changelog cannot bring it up to date. */
   async reset(): Promise<void> {
     await this.store.clear({});
     this.current = BEGINNING;

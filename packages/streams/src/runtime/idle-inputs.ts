@@ -11,7 +11,7 @@ export class IdleInputs {
 
   constructor(
     private readonly consumer: Pick<Consumer, 'currentLag'>,
-    /** How long to wait for new records; -1: not even for those that are there. */
+    /** How long to wait for new records. With -1, a task does not even wait for existing ones. */
     private readonly maxIdleMs: number,
     private readonly now: () => number,
   ) {}
@@ -26,12 +26,12 @@ export class IdleInputs {
     return this.now() - since >= this.maxIdleMs;
   }
 
-  /** Records of the partition have come. */
+  /** Called when records arrive for the partition. */
   filled(partition: TopicPartition): void {
     this.#emptySince.delete(nameOf(partition));
   }
 
-  /** Undefined while the partition is not assigned yet, or nothing has been heard of it. */
+  /** Returns undefined until the partition is assigned and its lag is known. */
   #lagOf(partition: TopicPartition): number | undefined {
     try {
       return this.consumer.currentLag(partition);

@@ -73,7 +73,7 @@ class MemoryState implements StateReader {
     }
   }
 
-  /** Looks at all entries, and so only when more has expired than before. */
+  /** Scans all entries, so it runs only when the expiry bound has changed. */
   expire(below: Buffer): void {
     if (this.#expired?.equals(below) === true) return;
     this.#expired = below;
@@ -92,7 +92,7 @@ export class MemoryTopology {
   readonly #tasks: StreamTask[] = [];
   readonly #state = new Map<string, MemoryState>();
   readonly #offsets = new Map<string, number>();
-  /** Records that are to be read back in. */
+  /** Output records waiting to be fed back in. */
   readonly #queue = new PartitionGroup<OutputRecord>();
   #now: number;
   #isRunning = false;

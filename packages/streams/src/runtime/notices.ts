@@ -25,7 +25,7 @@ export const consoleNotices: Notices = {
   error: (text, action) => console.error(`${text}: ${action}`),
 };
 
-/** The application has stopped, and nobody waits to hear it: the process says so, and ends with a code that is not 0. */
+/** Reports a failure that the application does not handle, and sets a non-zero exit code. */
 export function tellOfFailure(notices: Notices, application: string, error: unknown): void {
   const why = error instanceof Error ? error.message : String(error);
   notices.error(

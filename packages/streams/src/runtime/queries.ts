@@ -26,7 +26,7 @@ export interface QueriesParts {
 export class Queries {
   constructor(private readonly parts: QueriesParts) {}
 
-  /** The parts of a store that are here. */
+  /** Returns the local partitions of a store. */
   stores(name: string): readonly StateStore[] {
     const { topology, tasks, globals } = this.parts;
     const global = globals()?.store(name);
@@ -44,7 +44,7 @@ export class Queries {
       ?.stores.get(name);
   }
 
-  /** All instances that the group knows. */
+  /** Returns all instances in the group. */
   async metadataForAll(): Promise<readonly StreamsMetadata[]> {
     const { topology, names, instances } = this.parts;
     const subs = topology.subTopologies().map((sub) => ({
@@ -87,7 +87,7 @@ export class Queries {
       return { partition, isLocal: true, server: own, standbyServers };
     }
     const server = await instances.serverOf(input, partition);
-    // The group may still name this instance for a partition that it has just let go.
+    // The group may still list this instance for a partition that it has just released.
     return { partition, isLocal: false, server: server === own ? undefined : server, standbyServers };
   }
 }

@@ -89,7 +89,7 @@ async function answer(
     return { status, body: { ...body, isStale } };
   }
   if (!isLocal && server !== undefined) {
-    // Frameworks that mount the handler below a path keep the whole one here.
+    // Frameworks that mount the handler under a path keep the full path in `originalUrl`.
     const path = (request as { readonly originalUrl?: string }).originalUrl ?? request.url ?? '/';
     const location = `${server.includes('://') ? server : `http://${server}`}${path}`;
     return { status: 307, body: { server }, headers: { location } };

@@ -6,7 +6,7 @@ import type { Admin } from '@barnabas/client';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { StreamsOptions } from './options.js';
 
-/** The cluster may be starting itself. */
+/** The cluster itself may still be starting. */
 const PATIENCE_MS = 30_000;
 
 export async function reachCluster(

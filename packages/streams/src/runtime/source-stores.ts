@@ -24,7 +24,7 @@ export interface SourceStoresParts {
 }
 
 export class SourceStores {
-  /** Their source topics, which end where the application has committed. */
+  /** The stores' source topics, with the application's committed offsets as their end offsets. */
   readonly topics: Changelogs;
 
   constructor(private readonly parts: SourceStoresParts) {
@@ -53,7 +53,7 @@ export class SourceStores {
       globalStore: () => undefined,
       output: () => undefined,
       partitionsOf: () => 1,
-      // The application has committed the record's offset: what fails again was left out before.
+      // The record's offset is committed, so a record that fails again was skipped the first time.
       onFailure: () => 'continue',
     });
     for (const { restore } of task.stores.values()) {

@@ -4,7 +4,9 @@ import { committedOffsets } from './member-life.js';
 
 export type OffsetReset = 'earliest' | 'latest';
 
-/** Those that the consumer has: a group may take partitions away at any time, before its listener hears of it. */
+/**
+ * Filters for the currently assigned partitions. The group may revoke partitions at any time, before the listener runs.
+ */
 export function heldBy(
   consumer: Pick<Consumer, 'assignment'>,
   partitions: readonly TopicPartition[],
@@ -16,7 +18,7 @@ export function heldBy(
 export async function seekToStart(
   consumer: Pick<Consumer, 'assignment' | 'committed' | 'groupMetadata' | 'seekToBeginning' | 'seekToEnd'>,
   partitions: readonly TopicPartition[],
-  /** Undefined: as the application, whose consumer does it by itself. */
+  /** Undefined means the application's setting, which the consumer applies itself. */
   resetOf: (topic: string) => OffsetReset | undefined,
 ): Promise<void> {
   const asked = partitions.filter(({ topic }) => resetOf(topic) !== undefined);
@@ -32,7 +34,7 @@ export async function seekToStart(
     try {
       await (reset === 'earliest' ? consumer.seekToBeginning(wanted) : consumer.seekToEnd(wanted));
     } catch (error) {
-      // Taken away while the offset was looked up.
+      // A partition may have been revoked during the lookup.
       if (heldBy(consumer, wanted).length === wanted.length) throw error;
     }
   };

@@ -54,7 +54,7 @@ interface Thread {
   state: StreamsState;
 }
 
-/** A thread that has failed may take so long to close its stores. */
+/** How long a failed thread may take to close its stores. */
 const FAILED_THREAD_MS = 5_000;
 
 /**
@@ -73,16 +73,16 @@ const FAILED_THREAD_MS = 5_000;
 export class StreamThreads {
   readonly #module: string;
   readonly #count: number;
-  /** By number: a thread that is added takes the lowest free one, and the state that is left there. */
+  /** Keyed by thread number. A new thread takes the lowest free number, and any state left under it. */
   readonly #threads = new Map<number, Thread>();
   readonly #failure: Deferred<never> = deferred<never>();
   readonly #listeners = new Set<(state: StreamsState) => void>();
   #state: StreamsState = 'CREATED';
   #isPaused = false;
-  /** The application asks for its failure, or decides about those of threads. */
+  /** Whether the application has read `failed` or set a handler for thread failures. */
   #isWatched = false;
   #onFailure: ((error: StreamsError) => ThreadFailureResponse) | undefined;
-  /** Threads that end to be replaced. */
+  /** Threads that are stopping in order to be replaced. */
   readonly #ending = new Set<Promise<void>>();
   #closing: Promise<void> | undefined;
 
@@ -213,7 +213,7 @@ export class StreamThreads {
       return;
     }
     this.#threads.delete(number);
-    // The new thread takes the number, and with it the state that this one still holds.
+    // The replacement reuses this thread's number and state, which this thread still holds open.
     const ending = this.#end(thread, FAILED_THREAD_MS).then(() => {
       this.#ending.delete(ending);
       if (this.#closing === undefined) this.#add();

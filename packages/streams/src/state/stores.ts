@@ -108,7 +108,7 @@ export class KeyValueStore<K, V> implements StateStore {
       return;
     }
     const first = from === undefined ? undefined : asBuffer(this.keySerde.serialize(from));
-    // The least key above `to`.
+    // The smallest key greater than `to`.
     const last = to === undefined ? undefined : Buffer.concat([this.keySerde.serialize(to), Buffer.alloc(1)]);
     const formerFirst = first && formerBytes(this.keySerde, first);
     const formerLast = last && formerBytes(this.keySerde, last.subarray(0, -1));
@@ -118,7 +118,7 @@ export class KeyValueStore<K, V> implements StateStore {
       if (!hasFormer || bytes.equals(this.keySerde.serialize(key))) yield [key, this.#decode(value).value];
     }
     if (!hasFormer) return;
-    // Texts of an earlier release lie together elsewhere, in quotation marks.
+    // String keys written by earlier releases are quoted, so they sort in a separate range.
     const end = formerLast && Buffer.concat([formerLast, Buffer.alloc(1)]);
     for await (const [bytes, value] of this.buffer.read(formerFirst ?? QUOTED, end ?? BEHIND_QUOTED, isReverse)) {
       const key = this.keySerde.deserialize(bytes);
@@ -172,7 +172,7 @@ export class KeyValueStore<K, V> implements StateStore {
     this.buffer.committed();
   }
 
-  /** An entry of an earlier release keeps the form of its key until it is deleted. */
+  /** An entry written by an earlier release keeps its old key encoding until it is deleted. */
   #bytesOf(key: K): Buffer {
     const bytes = asBuffer(this.keySerde.serialize(key));
     const former = formerBytes(this.keySerde, bytes);
@@ -185,7 +185,7 @@ export class KeyValueStore<K, V> implements StateStore {
   }
 }
 
-/** Null: no text. */
+/** Returns null if the key is not a string. */
 function textBound(key: unknown): Buffer | undefined | null {
   if (key === undefined) return undefined;
   return typeof key === 'string' ? Buffer.from(key) : null;
@@ -225,7 +225,7 @@ export class WindowStore<K, V> implements StateStore {
     return this.#blocks.timeOf(operator);
   }
 
-  /** Windows with final results are still there when they expire just now, as in Kafka. */
+  /** As in Kafka, windows with final results remain readable at the moment when they expire. */
   get #hasFinalResults(): boolean {
     return this.options.listsRestored === true;
   }

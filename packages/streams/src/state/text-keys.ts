@@ -10,10 +10,12 @@ import type { StateBuffer } from './state-buffer.js';
 type Entry = readonly [key: Buffer, value: Buffer];
 
 const [QUOTE, BEHIND_QUOTE] = [Buffer.from('"'), Buffer.from('#')];
-/** These differ within quotation marks, or come before the mark that ends a shorter text. */
+/** Characters that are escaped when quoted, or that sort before the closing quote of a shorter string. */
 const UNLIKE_TEXT = /["\\\u0000-\u0021\ud800-\udfff]/;
 
-/** `from` inclusive, `below` exclusive, as bytes of a text. Other keys than texts are where their bytes put them. */
+/**
+ * `from` (inclusive) and `below` (exclusive) are string bytes. Non-string keys are ordered by their serialized bytes.
+ */
 export async function* readTexts(
   buffer: StateBuffer,
   from: Buffer | undefined,
@@ -39,7 +41,7 @@ export async function* readTexts(
   yield* merge(readPlain(), readQuoted(), isReverse);
 }
 
-/** The least bytes above all that begin with these; undefined: there are none. */
+/** Returns the smallest key greater than all keys with this prefix, or undefined if there is none. */
 export function behindPrefix(prefix: Buffer): Buffer | undefined {
   const end = prefix.findLastIndex((byte) => byte < 0xff);
   if (end < 0) return undefined;

@@ -24,7 +24,10 @@ const NEWEST = Buffer.from([0xff]);
 const HIGHEST_TIME = Buffer.from([0xfe]);
 const SPANS = 16;
 
-/** A value's first byte in the history: deletions are kept too, since a late value ends at them. */
+/**
+ * The first byte of a value in the history. Deletions are kept too, because they end the validity of out-of-order
+ * values.
+ */
 const DELETED = Buffer.from([0]);
 const PRESENT = Buffer.from([1]);
 
@@ -47,7 +50,7 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     private readonly historyRetentionMs: number,
   ) {
     const spanMs = Math.max(1, Math.ceil(historyRetentionMs / SPANS));
-    // Two more than the retention has: it begins and ends within a span.
+    // Two extra slots, because the retention period starts and ends in the middle of a span.
     this.#history = new TimeBlocks(buffer, spanMs, historyRetentionMs + 1, {
       places: SPANS + 2,
       former: (key) => formerBytes(keySerde, key),
@@ -84,7 +87,7 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
   getVersions(key: K, from = 0, to = Number.MAX_SAFE_INTEGER): VersionedRecord<V>[] {
     const keyBytes = asBuffer(this.keySerde.serialize(key));
     const { newest: streamTime } = this.#history;
-    // An interval ends where the next one begins: one that ends at `from` has no part in it.
+    // Interval ends are exclusive, so a version that ends at `from` is not included.
     const first = Math.max(from, streamTime - this.historyRetentionMs) + 1;
     const found = this.#history
       .find(keyBytes, first, streamTime)
@@ -150,7 +153,7 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     return bytes === undefined ? undefined : { value: bytes.subarray(8), timestamp: bytes.readDoubleBE() };
   }
 
-  /** An entry of an earlier release keeps the form of its key. */
+  /** An entry written by an earlier release keeps its old key encoding. */
   #placeOfNewest(key: Buffer): Buffer {
     const place = Buffer.concat([NEWEST, key]);
     const former = formerBytes(this.keySerde, key);
@@ -163,7 +166,7 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     const stored = this.#placeOfNewest(key);
     if (value === null) {
       this.buffer.put(stored, null);
-      // The deletion's time, for values that come late.
+      // Keep the deletion's timestamp, for out-of-order values.
       this.#keep(key, timestamp, timestamp, null);
       return;
     }
@@ -172,7 +175,10 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     this.buffer.put(stored, Buffer.concat([time, value]));
   }
 
-  /** An interval of the history. One that ends at the same time is the same one, or only marks that end. */
+  /**
+   * Stores a history interval. An existing one with the same end is either the same interval or only a marker for that
+   * end.
+   */
   #keep(key: Buffer, from: number, until: number, value: Buffer | null): void {
     const there = from === until ? this.#history.find(key, until, until) : [];
     if (there.length > 0) return;
