@@ -26,7 +26,7 @@ export function toError(thrown: unknown): Error {
 
 export const messageOf = (thrown: unknown): string => toError(thrown).message;
 
-/** A status is a record, and drivers may put a whole statement into their messages. */
+/** A status must fit in a record, and drivers may include a whole statement in their messages. */
 const MOST_TRACE = 20_000;
 
 /** Formats the `trace` field of a status: the stack traces of the error and its causes. */

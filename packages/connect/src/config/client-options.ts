@@ -24,7 +24,7 @@ const TABLES: Readonly<Record<Use, Readonly<Record<string, Spec>>>> = {
   consumer: CONSUMER_OPTIONS,
 };
 
-/** A worker of Kafka's may have Java classes there, whose work nothing here depends on. */
+/** A Kafka worker's configuration may name Java classes in these keys. Nothing here depends on them. */
 const CLASSES = /^(?:interceptor\.classes|partitioner\.class)$/;
 
 export function producerOptions(worker: ConnectorConfig, connector: ConnectorConfig): ProducerOptions {
@@ -69,11 +69,14 @@ const specOf = (use: Use, name: string) =>
   Object.entries(TABLES[use]).find(([own, { kafka }]) => (kafka ?? own) === name);
 
 const CLUSTER = 'bootstrap.servers';
-/** Passed over, it would send records to another place than a person thinks. */
+/** Ignoring this override would send records to a different cluster than the user expects. */
 const ONE_CLUSTER =
   'tasks always use the cluster in their worker’s bootstrap.servers. Run a separate worker for another cluster';
 
-/** An option of Kafka's clients that is not one of the producer or consumer here: another part, or none, has it. */
+/**
+ * Whether a Kafka client option is not a producer or consumer option here, because another component or none handles
+ * it.
+ */
 const isElsewhere = (use: Use, name: string): boolean =>
   name !== CLUSTER && specOf(use, name) === undefined && kafkaOptionElsewhere(name) !== undefined;
 

@@ -22,11 +22,11 @@ const file = (isAllowed: (place: string) => boolean): Provider => ({
   },
 });
 
-/** A mounted secret: one file for each key. */
+/** Reads a mounted secret, which has one file per key. */
 const directory = (isAllowed: (place: string) => boolean): Provider => ({
   read: async (place, name) => {
     if (!isAllowed(place)) throw new Error('the path is not in the provider’s allowed.paths');
-    // Editors end files with a line break that is no part of the secret.
+    // Editors add a trailing line break, which is not part of the secret.
     return withoutLastLineEnd(readTextFile(path.join(place, path.basename(name))));
   },
 });

@@ -40,7 +40,7 @@ export async function referencesIn(
   return found;
 }
 
-/** Shorter values are no secrets, and would be found in any text. */
+/** Shorter values are not treated as secrets, because they would match almost any text. */
 const LEAST_SECRET = 3;
 
 async function resolveText(text: string, providers: Providers): Promise<string> {
@@ -87,7 +87,7 @@ export function withReferences(
 
 export const HIDDEN = '[hidden]';
 
-/** `https://user:PASSWORD@host`: an address may have one too. */
+/** Matches the password in a URL such as `https://user:PASSWORD@host`. */
 const IN_ADDRESS = /(:\/\/[^/:@\s]*:)([^/@\s]+)(?=@)/g;
 
 /** Masks the passwords in a configuration for display. References to passwords remain visible. */

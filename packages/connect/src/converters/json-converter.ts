@@ -30,7 +30,7 @@ export class JsonConverter implements Converter {
   readonly #hasSchemas: boolean;
   readonly #isNumeric: boolean;
   readonly #fillsDefaults: boolean;
-  /** Records of one source share their schema objects: each is written once. */
+  /** Records from one source share their schema objects, so each is serialized once. */
   readonly #schemaTexts = new WeakMap<Schema, string>();
 
   constructor(config: ConnectorConfig) {
@@ -118,7 +118,7 @@ export class JsonConverter implements Converter {
       );
     }
     const entries = Object.entries(value).map(([key, item]) => [key, this.toJson(schema.values, item)] as const);
-    // As Kafka does: maps whose keys are not texts are lists of pairs.
+    // As in Kafka, maps with non-string keys are lists of pairs.
     const isByText = schema.keys === undefined || schema.keys.type === 'string';
     return isByText ? Object.fromEntries(entries) : entries.map(([key, item]) => [parseJson(key), item]);
   }
@@ -159,7 +159,7 @@ export class JsonConverter implements Converter {
       );
     }
     if (schema.type === 'float32' || schema.type === 'float64') {
-      // JSON lacks these numbers, and has them as texts.
+      // JSON cannot represent these numbers, so they are written as strings.
       const number = value === 'NaN' || value === 'Infinity' || value === '-Infinity' ? Number(value) : asDouble(value);
       if (number !== undefined) return number;
     }
@@ -168,7 +168,7 @@ export class JsonConverter implements Converter {
   }
 }
 
-/** A decimal as a JSON number, with all its digits. PostgreSQL's NaN is a text. */
+/** Converts a decimal to a JSON number with full precision. PostgreSQL's NaN stays a string. */
 function decimalNumber(text: string): unknown {
   const number = text
     .trim()
@@ -182,7 +182,7 @@ function parse(bytes: Uint8Array): unknown {
   try {
     return parseJsonExactly(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('utf8'));
   } catch (error) {
-    // Kafka's words, and what they mean.
+    // Kafka's message, followed by an explanation.
     const what =
       'the data is not valid JSON. For other formats, set key.converter or value.converter, for example to StringConverter';
     throw new Error(`Converting byte[] to Kafka Connect data failed due to serialization error: ${what}`, {
@@ -195,7 +195,7 @@ function scaleOf(schema: Schema): number {
   return Number(schema.parameters?.['scale'] ?? 0);
 }
 
-/** `valueOf` reads a default, which is written as values are. */
+/** `valueOf` parses a default, which is encoded like any other value. */
 function schemaFromJson(json: unknown, valueOf: (schema: Schema, json: unknown) => unknown): Schema | undefined {
   if (json === null || json === undefined) return undefined;
   if (!isObject(json)) throw new Error('The "schema" field of a JSON record must be an object');

@@ -47,7 +47,7 @@ export const REGISTRY_KEYS: readonly ConfigKey[] = [
 export const shortName = (className: string): string => className.slice(className.lastIndexOf('.') + 1);
 
 export const JSON_SCHEMA_KEYS = [
-  // One schema of the configuration says nothing that JsonConverter could not do without it.
+  // A single configured schema would add nothing to what JsonConverter does without one.
   ...REGISTRY_KEYS.filter(({ name }) => name !== 'schema' && name !== 'schema.file'),
   {
     name: 'object.additional.properties',

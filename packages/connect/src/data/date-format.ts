@@ -6,7 +6,7 @@ const TOKEN = /'((?:[^']|'')*)'|([a-zA-Z])\2*|[^a-zA-Z']+/g;
 const DAY_MS = 86_400_000;
 
 interface Part {
-  /** Empty: literal text. */
+  /** Empty for literal text. */
   readonly letter: string;
   readonly text: string;
 }

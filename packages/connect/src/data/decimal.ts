@@ -26,7 +26,7 @@ export function decimalFromBytes(bytes: Uint8Array, scale: number): string {
   return scale === 0 ? sign + whole : `${sign}${whole}.${digits.slice(-scale)}`;
 }
 
-/** More digits than a decimal may have: an exponent must not make a text of any length. */
+/** More digits than any decimal may have. It keeps an exponent from producing an arbitrarily long string. */
 const MOST_DIGITS = 10_000;
 
 /** Expands an exponent, so that 1.5e3 becomes 1500. Other strings are returned unchanged. */

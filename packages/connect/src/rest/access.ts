@@ -7,7 +7,7 @@ import { ConfigReader } from '../config/keys.js';
 import { WORKER_KEYS } from '../config/worker-keys.js';
 import { badRequest } from '../errors.js';
 
-/** Kafka Connect's extension that asks for a password; others are Java's. */
+/** Kafka Connect's basic authentication extension. Other extensions are Java classes. */
 const EXTENSION = /(?:^|\.)BasicAuthSecurityRestExtension$/;
 
 export interface Access {
@@ -34,7 +34,7 @@ export async function accessOf(config: ConnectorConfig): Promise<Access | undefi
     throw badRequest('BasicAuthSecurityRestExtension requires rest.basic.auth.file or rest.basic.auth.users');
   }
   const listed = new Map(given.split(',').flatMap(toUser));
-  // The file is read for each call, so that its changes count at once.
+  // The file is read for each request, so that changes take effect immediately.
   const users = (): ReadonlyMap<string, string> => {
     if (file === '') return listed;
     const entries = parseProperties(readTextFile(file));

@@ -61,7 +61,7 @@ export function routesOf({ operations, version, metrics }: RestParts): readonly 
       'health',
       () => ok({ status: 'healthy', message: 'Worker has completed startup and is ready to handle requests.' }),
     ],
-    // As the other roles of a cluster.
+    // The same probe endpoints as on the cluster's other roles.
     ...['readyz', 'healthz'].map((path): Route => ['GET', path, () => ok({ status: 'ready' })]),
     [
       'GET',
@@ -114,7 +114,7 @@ export function routesOf({ operations, version, metrics }: RestParts): readonly 
       async (request, name) => {
         const includesTasks = isTrue(request, 'includeTasks');
         const onlyFailed = isTrue(request, 'onlyFailed');
-        // A connector alone holds nothing that could be restarted: its tasks are.
+        // A connector itself has no state to restart. Only its tasks do.
         const status = await operations.restart(name, includesTasks ? { onlyFailed } : { tasks: [] });
         return includesTasks || onlyFailed ? { status: 202, body: status } : NO_CONTENT;
       },
@@ -217,7 +217,7 @@ export function routesOf({ operations, version, metrics }: RestParts): readonly 
   ];
 }
 
-/** A sink may keep its place in its target, and then reads on from there. */
+/** A sink may store its offsets in the target system, in which case it resumes from those. */
 function offsetsMessage(operations: Operations, name: string, verb: 'altered' | 'reset'): string {
   if (operations.info(name).type !== 'sink') return `The offsets for this connector have been ${verb} successfully`;
   return `The Connect framework-managed offsets for this connector have been ${verb} successfully. However, if this connector manages offsets externally, they will need to be manually ${verb} in the system that the connector uses.`;

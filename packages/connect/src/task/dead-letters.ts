@@ -16,7 +16,7 @@ export class DeadLetters {
   readonly #topic: string;
   readonly #hasContext: boolean;
   readonly #replicationFactor: number;
-  /** The raw records of those that a task may report. */
+  /** The raw record for each sink record that a task may report. */
   readonly #originals = new WeakMap<SinkRecord, ConsumerRecord>();
   #producer: Promise<Producer> | undefined;
 

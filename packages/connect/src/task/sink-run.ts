@@ -38,14 +38,14 @@ export class SinkRun {
   readonly #letters: DeadLetters;
   readonly #consumer: Consumer;
   readonly #backoff: Backoff;
-  /** The next offset of each partition that the task has, after all that was put. */
+  /** The offset after the last record passed to `put`, for each assigned partition. */
   readonly #put = new Map<string, TopicPartitionOffset>();
   readonly #committed = new Map<string, bigint>();
   readonly #owned = new Set<string>();
   readonly #topics = new Set<string>();
-  /** Partitions whose place the task has changed during a call: the end of the batch is not their place. */
+  /** Partitions in which the task called `seek` during a call, so that the end of the batch is not their position. */
   readonly #sought = new Set<string>();
-  /** Records that the target has, or that were reported. */
+  /** Records that were written to the target system or reported. */
   readonly #taken = new WeakSet<SinkRecord>();
   #line: Promise<unknown> = Promise.resolve();
   #flushedAtMs = performance.now();
@@ -95,7 +95,8 @@ export class SinkRun {
     try {
       await this.#copy();
     } catch (error) {
-      // Otherwise the next run would begin with what the target has. Tasks with a `flush` know that themselves.
+      // Otherwise the next run would redeliver records that the target already has. Tasks with a `flush` track that
+      // themselves.
       if (this.task.flush === undefined) {
         await this.#inLine(() => this.#flush()).catch((thrown: unknown) =>
           listener.onLog('warn', `Failed to commit the records delivered before the task failed: ${String(thrown)}`),
@@ -110,7 +111,7 @@ export class SinkRun {
   async #copy(): Promise<void> {
     const { signal, gate } = this.#run;
     while (!signal.aborted) {
-      // While it is paused the task stays in the group, so that nothing moves, and reads nothing.
+      // A paused task reads nothing but stays in the group, so that no rebalance occurs.
       if (gate.isOpen) this.#consumer.resume(this.#consumer.paused());
       else this.#consumer.pause(this.#consumer.assignment());
       const records = await this.#consumer.poll(POLL_MS);
@@ -214,7 +215,7 @@ export class SinkRun {
     retrying.set('runtime');
   }
 
-  /** Also where nothing was put since: a target may finish what it has by time. */
+  /** Runs even if there were no new records, because a target may complete buffered data on a timer. */
   async #flush(): Promise<void> {
     this.#flushedAtMs = performance.now();
     if (this.#owned.size === 0) return;

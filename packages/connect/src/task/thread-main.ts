@@ -27,7 +27,7 @@ async function main({ spec, module, className }: ThreadData): Promise<void> {
     await running.done;
     say({ kind: 'done' });
   } catch (thrown) {
-    // Errors of other classes lose what is not plain when they are copied.
+    // Custom error classes lose their non-plain properties when copied between threads.
     const error = rewordError(toError(thrown), (text) => text);
     say({ kind: 'failed', error });
   }

@@ -55,7 +55,7 @@ export const insertField: SideTransform = (side) => ({
     return onSide(side, (value, record) => {
       const added = inserted.map(({ name, schema, read }) => {
         const made = read(record) ?? null;
-        // Without a schema nothing says that a time is one: it is a number, as in Kafka Connect.
+        // Without a schema, nothing identifies a timestamp, so it becomes a number, as in Kafka Connect.
         return { name, schema, value: made instanceof Date && value.schema === undefined ? made.getTime() : made };
       });
       const names = new Set(added.map(({ name }) => name));
@@ -207,7 +207,7 @@ export const flatten: SideTransform = (side) => ({
         const isNested = isObject(field.value) || field.schema?.type === 'struct';
         if (!isNested) return [{ ...field, name }];
         if (isObject(field.value)) return flat({ schema: field.schema, value: field.value }, name + delimiter);
-        // A struct that is absent still has its columns.
+        // A null struct still contributes its columns.
         return (field.schema?.fields ?? []).flatMap((member) =>
           member.schema.type === 'struct'
             ? flat({ schema: member.schema, value: {} }, name + delimiter + member.name + delimiter)

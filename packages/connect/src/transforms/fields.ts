@@ -27,7 +27,10 @@ export function fieldsOf({ schema, value }: SideValue, purpose: string, fillsDef
   }));
 }
 
-/** The schema that was last made from another: most records of a topic share theirs, and converters write each once. */
+/**
+ * Caches the schema last derived from each schema. Most records of a topic share one, and converters serialize each
+ * only once.
+ */
 const madeFrom = new WeakMap<Schema, Schema>();
 
 /** Returns the value with its fields replaced, and with an updated schema if it had one. */

@@ -66,7 +66,7 @@ interface Part<Made> {
   readonly alias: string;
   readonly className: string;
   readonly kind: Kind<Made> | undefined;
-  /** Below `transforms.ALIAS.`. */
+  /** The keys under `transforms.ALIAS.`. */
   readonly config: ConnectorConfig;
 }
 

@@ -48,7 +48,7 @@ export const put = (record: ConnectRecord, side: Side, { schema, value }: SideVa
 /** Parses a configuration value as JSON, or returns it as a string if it is not valid JSON. */
 export function literal(text: string): unknown {
   if (text === 'true' || text === 'false') return text === 'true';
-  // 007 is no number of JSON: its digits mean something.
+  // 007 is not a JSON number, and its leading zeros are significant.
   return /^-?(?:0|[1-9]\d*)(?:\.\d+)?$/.test(text) ? numberOf(text) : text;
 }
 

@@ -81,7 +81,7 @@ function converterProblem(name: string, className: string): string | undefined {
   return `Invalid value ${className} for configuration ${name}: Class ${className} could not be found.`;
 }
 
-/** As Kafka Connect, which says it of both keys. */
+/** As in Kafka Connect, the error is reported for both keys. */
 function topicsProblem(name: string, config: ConnectorConfig): string | undefined {
   if (name !== 'topics' && name !== 'topics.regex') return undefined;
   const isGiven = (key: string) => (config[key] ?? '').trim() !== '';

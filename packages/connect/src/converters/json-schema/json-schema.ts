@@ -133,7 +133,7 @@ const SCALARS: Readonly<Record<string, SchemaType>> = {
   number: 'float64',
 };
 
-/** Connect numbers them, and says by oneOf which may be null; of others' schemas, `required` says it. */
+/** Schemas from Connect number their fields and mark nullable ones with oneOf. Other schemas use `required`. */
 function fieldsOf(json: Struct, read: (property: unknown) => Schema | undefined): readonly SchemaField[] | undefined {
   const properties = Object.entries(json['properties'] as Struct);
   const indexOf = (property: unknown) => (isObject(property) ? Number(property['connect.index'] ?? -1) : -1);

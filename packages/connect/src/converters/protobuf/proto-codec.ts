@@ -98,7 +98,7 @@ function fieldCodec(field: Field, outer: readonly Type[]): Codec {
       },
     };
   }
-  // Messages, members of a oneof and what is marked optional can be absent; other scalars then are 0 or empty.
+  // Messages, oneof members and optional fields can be absent. Other scalars default to 0 or empty.
   const canBeAbsent = field.resolvedType instanceof Type || field.partOf !== null || field.hasPresence;
   return {
     ...one,

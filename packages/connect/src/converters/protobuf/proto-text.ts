@@ -16,7 +16,7 @@ const SCALARS: Partial<Record<SchemaType, string>> = {
   bytes: 'bytes',
 };
 
-/** The types that Confluent's converter has for logical ones, and their files. */
+/** The Protobuf types that Confluent's converter uses for logical types, and the files that define them. */
 const LOGICAL_TYPES: Readonly<Record<string, readonly [type: string, file: string]>> = {
   [LOGICAL.timestamp]: ['google.protobuf.Timestamp', 'google/protobuf/timestamp.proto'],
   [LOGICAL.date]: ['google.type.Date', 'google/type/date.proto'],
@@ -60,7 +60,7 @@ function message(name: string, schema: Schema, imports: Set<string>, indent: str
   return [`${indent}message ${name} {`, ...lines, `${indent}}`].join('\n');
 }
 
-/** The type with its label. Messages that it needs are added to `own`. */
+/** Returns the type with its label. Any messages that it needs are added to `own`. */
 function typeOf(schema: Schema, name: string, own: string[], imports: Set<string>, indent: string): string {
   const single = (of: Schema): string => {
     const [type, file] = LOGICAL_TYPES[of.name ?? ''] ?? [];
@@ -81,6 +81,6 @@ function typeOf(schema: Schema, name: string, own: string[], imports: Set<string
     return `map<${keys}, ${single(schema.values ?? { type: 'string' })}>`;
   }
   const type = single(schema);
-  // So that null is not read as 0 or an empty text.
+  // Mark it optional, so that null is not read as 0 or an empty string.
   return schema.optional === true && SCALARS[schema.type] === type ? `optional ${type}` : type;
 }

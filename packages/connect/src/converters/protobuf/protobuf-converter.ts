@@ -59,7 +59,7 @@ export class ProtobufConverter implements Converter {
     return this.#registry;
   }
 
-  /** undefined: without a schema, the newest that there is. */
+  /** Returns undefined for a schemaless value, which uses the latest registered schema. */
   #textFor(schema: Schema | undefined): string | undefined {
     if (schema === undefined) return undefined;
     const known = this.#texts.get(schema) ?? toProtoText(schema);
@@ -86,7 +86,7 @@ class ProtoFile {
       ...references.map(({ name, text: of }) => [name, of] as const),
     ]);
     this.#add(text, files, new Set());
-    // Only then fields know whether they can be absent.
+    // Field presence is known only after resolution.
     this.#root.resolveAll();
     this.#own = messagesOf(parse(text, new Root()).root);
   }
@@ -123,7 +123,7 @@ class ProtoFile {
 
 const typesIn = (space: NamespaceBase): readonly Type[] => space.nestedArray.filter((one) => one instanceof Type);
 
-/** Those outside of others, in the order of the file. */
+/** Returns the top-level messages, in file order. */
 function messagesOf(space: NamespaceBase): readonly Type[] {
   return space.nestedArray.flatMap((one) => {
     if (one instanceof Type) return [one];
