@@ -8,7 +8,7 @@ import { numberOfFloat } from '@barnabas/protocol';
 
 type Table = Readonly<Record<string, unknown>>;
 
-/** A value with the type that amqplib shall give it. */
+/** A value with an explicit type for amqplib. */
 interface Typed {
   readonly '!': 'int64' | 'double' | 'timestamp';
   readonly value: number | bigint;
@@ -88,14 +88,14 @@ export const readTable = (bytes: Buffer): Table => new TableReader(bytes).table(
 
 const exact = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 
-/** As text, with all digits. */
+/** Formats a decimal as a string, with full precision. */
 function decimal(places: number, digits: number): string {
   const text = String(Math.abs(digits)).padStart(places + 1, '0');
   const whole = text.slice(0, text.length - places);
   return `${digits < 0 ? '-' : ''}${whole}${places === 0 ? '' : `.${text.slice(-places)}`}`;
 }
 
-/** A header's value as amqplib writes it without loss; undefined for what is sent as text. */
+/** Converts a header value to a form that amqplib writes losslessly. Returns undefined for values sent as strings. */
 export function headerValue(value: unknown): string | boolean | number | Buffer | Typed | null | undefined {
   if (value === undefined || value === null) return null;
   if (value instanceof Uint8Array) return Buffer.from(value);
@@ -116,7 +116,7 @@ export function headerValue(value: unknown): string | boolean | number | Buffer 
   }
 }
 
-/** Bytes that a header takes: name, tag and value. */
+/** The encoded size of a header: name, tag and value. */
 export function sizeOfHeader(name: string, value: ReturnType<typeof headerValue>): number {
   const size =
     typeof value === 'string'
@@ -133,6 +133,6 @@ export function sizeOfHeader(name: string, value: ReturnType<typeof headerValue>
   return 2 + Buffer.byteLength(name) + size;
 }
 
-/** amqplib takes the smallest type that holds it. */
+/** amqplib uses the smallest type that fits. */
 const sizeOfInteger = (value: number): number =>
   [1, 2, 4].find((size) => value >= -(2 ** (8 * size - 1)) && value < 2 ** (8 * size - 1)) ?? 8;

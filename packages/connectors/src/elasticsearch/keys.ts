@@ -3,10 +3,10 @@ import type { ConfigKey } from '@barnabas/connect';
 import { atLeast, notEmpty, oneOf, splitList } from '../shared/settings.js';
 import { tlsKeys } from '../shared/tls.js';
 
-/** Stands before the keys for TLS. */
+/** The prefix of the TLS keys. */
 export const TLS_PREFIX = 'elastic.https.';
 
-/** Confluent's connector takes these names in any case. */
+/** As in Confluent's connector, these names are case-insensitive. */
 const named =
   (...names: readonly string[]): NonNullable<ConfigKey['validate']> =>
   (value, config) =>

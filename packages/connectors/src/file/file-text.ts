@@ -10,7 +10,7 @@ export interface Decoded {
   readonly isDamaged: boolean;
 }
 
-/** Characters of UTF-8 with several bytes, each byte a letter here, and any other byte that ASCII has not. */
+/** Matches a multibyte UTF-8 sequence, with one character per byte, or any other non-ASCII byte. */
 const BYTES =
   /[\xc2-\xdf][\x80-\xbf]|\xe0[\xa0-\xbf][\x80-\xbf]|\xed[\x80-\x9f][\x80-\xbf]|[\xe1-\xef][\x80-\xbf]{2}|\xf0[\x90-\xbf][\x80-\xbf]{2}|\xf4[\x80-\x8f][\x80-\xbf]{2}|[\xf1-\xf3][\x80-\xbf]{3}|[\x80-\xff]/g;
 
@@ -24,12 +24,12 @@ export class FileText {
     this.encoding = this.#strict.encoding;
   }
 
-  /** Two bytes, or four, for each character. */
+  /** Whether each character takes two or four bytes. */
   get isWide(): boolean {
     return this.encoding.startsWith('utf-16');
   }
 
-  /** Whole characters. A byte order mark at their start is left out. */
+  /** Decodes whole characters, skipping a leading byte order mark. */
   decode(bytes: Buffer): Decoded {
     if (this.encoding === 'utf-8') {
       const isDamaged = !isUtf8(bytes);
@@ -44,7 +44,7 @@ export class FileText {
   }
 }
 
-/** UTF-8, and windows-1252 where it is not. */
+/** Decodes as UTF-8, falling back to windows-1252 for invalid bytes. */
 function mixedText(bytes: Buffer): string {
   const western = decoderFor('windows-1252', false);
   return bytes.toString('latin1').replace(BYTES, (letters) => {
@@ -55,7 +55,7 @@ function mixedText(bytes: Buffer): string {
 
 const decoders = new Map<string, TextDecoder>();
 
-/** Each is made once: logs may be many thousands. No text is left in one between two calls. */
+/** Decoders are cached, because there may be thousands of logs. They hold no state between calls. */
 function decoderFor(label: string, fatal: boolean): TextDecoder {
   const name = `${label} ${fatal}`;
   const known = decoders.get(name) ?? new TextDecoder(label, { fatal });
@@ -63,6 +63,6 @@ function decoderFor(label: string, fatal: boolean): TextDecoder {
   return known;
 }
 
-/** As a stream: Node 20 decodes a whole text of windows-1252 as ISO 8859-1, without the euro sign. */
+/** Decodes in streaming mode, because Node 20 otherwise treats windows-1252 as ISO 8859-1 and loses the euro sign. */
 const decoded = (decoder: TextDecoder, bytes: Buffer): string =>
   decoder.decode(bytes, { stream: true }) + decoder.decode();

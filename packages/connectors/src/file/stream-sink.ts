@@ -36,7 +36,7 @@ export const fileStreamSink: Connector = {
   config: [
     { name: 'file', type: 'string', importance: 'high', documentation: 'The file to append to.', validate: notEmpty },
   ],
-  // Tasks that append to one file would mix their lines.
+  // Several tasks appending to one file would interleave their lines.
   taskConfigs: (config) => Promise.resolve([config]),
   createTask: () => new FileStreamSinkTask(),
 };

@@ -12,7 +12,7 @@ export interface AvroField {
   readonly name: string;
   readonly type: AvroType;
   readonly default?: unknown;
-  /** Iceberg's id of the field, which stays when its name changes. */
+  /** Iceberg's field id, which is stable across renames. */
   readonly 'field-id'?: number;
 }
 

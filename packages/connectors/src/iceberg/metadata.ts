@@ -2,7 +2,7 @@
  * The parts of Iceberg's JSON table metadata that a writer needs, as defined by the specification and REST catalogs.
  */
 
-/** Ids of snapshots fill 64 bits. */
+/** Snapshot ids use all 64 bits. */
 export type Long = number | bigint;
 
 /** A primitive type is its name, such as `long` or `decimal(9,2)`. */
@@ -97,7 +97,7 @@ export function snapshotOf(metadata: TableMetadata, id: Long | null | undefined)
   return metadata.snapshots?.find((one) => BigInt(one['snapshot-id']) === BigInt(id));
 }
 
-/** Catalogs write -1 for a table without snapshots, or nothing. */
+/** For a table without snapshots, catalogs write -1 or omit the id. */
 export function currentSnapshot(metadata: TableMetadata): Snapshot | undefined {
   return snapshotOf(metadata, metadata['current-snapshot-id']);
 }

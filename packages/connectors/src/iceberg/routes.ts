@@ -7,15 +7,15 @@ export type Router = (record: SinkRecord) => readonly string[];
 
 export interface Routes {
   readonly route: Router;
-  /** Tables that are known before the first record comes. */
+  /** Tables that are known before the first record arrives. */
   readonly fixedTables: readonly string[];
-  /** A record itself names its table: where there is none, the record is at fault. */
+  /** Whether each record names its table. A missing table is then a record error. */
   readonly isDynamic?: boolean;
 }
 
 export interface RouteOptions {
   readonly tables: readonly string[];
-  /** A field of the value, with dots into nested ones. */
+  /** A field of the value, with dots for nested fields. */
   readonly field: string | undefined;
   /** The field holds the table's name. */
   readonly isDynamic: boolean;
@@ -31,7 +31,7 @@ export function routesOf({ tables, field, isDynamic }: RouteOptions, config: Con
     };
     return { route, fixedTables: [], isDynamic };
   }
-  // A dot would make a namespace of the topic's first part.
+  // A dot would turn the first part of the topic name into a namespace.
   const named = (table: string, record: SinkRecord): string =>
     table.replaceAll(TOPIC, record.topic.replaceAll('.', '_'));
   const fixedTables = tables.filter((table) => !table.includes(TOPIC));

@@ -23,14 +23,14 @@ export interface IcebergOptions extends TableOptions {
   /** See Routes. */
   readonly isDynamic?: boolean;
   readonly commitIntervalMs: number;
-  /** Rows of all tables that take this much memory, roughly, end the largest data file. */
+  /** When the buffered rows of all tables reach about this size, the largest data file is written. */
   readonly mostBytes: number;
 }
 
 interface Partition extends GivenPartition {
-  /** Behind all records that were put. */
+  /** The offset after all records passed to `put`. */
   next: bigint | undefined;
-  /** Behind all records that are in their tables. */
+  /** The offset after all records committed to their tables. */
   committed: bigint | undefined;
 }
 
@@ -39,9 +39,9 @@ export class IcebergSinkTask implements SinkTask {
   #context: SinkTaskContext | undefined;
   readonly #tables = new Map<string, TableWriter>();
   readonly #partitions = new Map<string, Partition>();
-  /** When the first record came that no table has. */
+  /** When the first uncommitted record arrived. */
   #sinceMs: number | undefined;
-  /** While records are being added, some are in tables' files whose offsets are not in `next` yet. */
+  /** While records are being added, the tables' files may contain records that `next` does not cover yet. */
   #isAdding = false;
 
   constructor(
@@ -62,7 +62,7 @@ export class IcebergSinkTask implements SinkTask {
     for (const table of this.#tables.values()) await table.open(partitions.map(placeOf));
   }
 
-  /** Files hold records of several partitions, so what is there is committed before one of them goes. */
+  /** Files contain records from several partitions, so everything is committed before any partition is revoked. */
   async close(partitions: readonly TopicPartition[]): Promise<void> {
     if (this.#context?.signal.aborted !== true && !this.#isAdding) await this.#commit();
     for (const partition of partitions) this.#partitions.delete(placeOf(partition));

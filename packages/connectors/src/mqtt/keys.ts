@@ -35,7 +35,7 @@ export const connectionKeys: readonly ConfigKey[] = [
   ...tlsKeys,
 ];
 
-/** The header of a record for this property of a message. */
+/** The record header that holds a message's content type. */
 export const CONTENT_TYPE = 'mqtt.content.type';
 
 export function connectionOf(settings: Settings): Omit<MqttOptions, 'sessionS' | 'receiveMaximum'> {

@@ -39,7 +39,7 @@ const keys: readonly ConfigKey[] = [
   },
 ];
 
-/** Brokers of version 3.1.1 do not say how many they take at a time. */
+/** MQTT 3.1.1 brokers do not announce a limit on in-flight messages. */
 const MOST_AT_ONCE = 1_000;
 
 class MqttSinkTask implements SinkTask {
@@ -53,7 +53,7 @@ class MqttSinkTask implements SinkTask {
     this.#settings = new Settings(keys, config);
     this.#context = context;
     this.#sender = new RecordSender(context);
-    // Tasks with the same id would throw each other out.
+    // Tasks with the same client id would disconnect each other.
     this.#task = `-${Math.random().toString(36).slice(2, 10)}`;
     await this.#connected();
   }

@@ -20,7 +20,7 @@ function named(text: string, schema: string): Table {
   return names.length > 1 ? tableOf(names[0] ?? '', names[1] ?? '') : tableOf(schema, names[0] ?? '');
 }
 
-/** `schema`: that of the session. */
+/** `schema` is the session's default schema. */
 export function unloggedChange(
   statement: string,
   schema: string,

@@ -5,7 +5,9 @@ import { isStruct } from '../shared/struct.js';
 import { columnFor, encodeColumns } from './parquet.js';
 import type { Column } from './parquet.js';
 
-/** `value`: the records' values alone. `record`: also topic, partition, offset, timestamp, key and headers. */
+/**
+ * `value` writes only the record values. `record` also writes the topic, partition, offset, timestamp, key and headers.
+ */
 export type Content = 'value' | 'record';
 
 export interface Format {
@@ -51,7 +53,7 @@ const recordSchemas: ReadonlyMap<string, Schema> = new Map<string, Schema>([
   ['headers', { type: 'map', keys: TEXT, values: TEXT }],
 ]);
 
-/** A struct's fields are columns; another value is in a column `value`. */
+/** A struct's fields become columns. Any other value goes in a column named `value`. */
 function columnsOf(records: readonly SinkRecord[], content: Content): Column[] {
   const schemas = new Map<string, Schema>(content === 'record' ? recordSchemas : []);
   const rows = records.map((record) => {

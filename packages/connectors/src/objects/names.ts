@@ -28,7 +28,7 @@ export function timeFolders(format: string, timezone: string): (timeMs: number) 
   };
   let last: readonly [number, string] = [NaN, ''];
   return (timeMs) => {
-    // Records come in order of time, more or less: most have the second of the one before.
+    // Records arrive roughly in time order, so most fall in the same second as the previous one.
     const second = Math.floor(timeMs / 1000);
     if (second === last[0]) return last[1];
     const values = new Map(parts.formatToParts(timeMs).map(({ type, value }) => [type, value]));
@@ -44,7 +44,7 @@ export function timeFolders(format: string, timezone: string): (timeMs: number) 
   };
 }
 
-/** Sorted by name, files of a partition are in the order of their offsets. `generation`: how often the topic was made anew. */
+/** A partition's file names sort in offset order. `generation` is the number of times that the topic was recreated. */
 export function fileName(topic: string, partition: number, first: bigint, last: bigint, generation = 0): string {
   const digits = (offset: bigint): string => offset.toString().padStart(10, '0');
   return `${topic}+${partition}+${generation === 0 ? '' : `g${generation}+`}${digits(first)}-${digits(last)}`;

@@ -17,7 +17,7 @@ export interface Column {
 }
 
 const TIMESTAMP = 'org.apache.kafka.connect.data.Timestamp';
-/** The most that readers of decimals take. */
+/** The maximum decimal precision that readers support. */
 const MOST_DIGITS = 38;
 
 export async function encodeColumns(columns: readonly Column[]): Promise<Buffer> {
@@ -28,7 +28,8 @@ export async function encodeColumns(columns: readonly Column[]): Promise<Buffer>
   const file = new ParquetWriter({ writer, schema, createdBy: 'barnabas' });
   const columnData = columns.map(({ name, data }) => ({ name, data: [...data] }));
   await file.write({ columnData, rowGroupSize: 100_000 });
-  // The writer makes text of JSON columns itself, and rounds. So they are written as text, and called JSON at the end.
+  // The writer serializes JSON columns itself and rounds numbers, so they are written as strings and marked as JSON
+  // afterwards.
   for (const [index, element] of elements.entries()) {
     if (columns[index]?.type === 'json') element.converted_type = 'JSON';
   }
@@ -82,8 +83,9 @@ function typeOf(schema: Schema): string {
 }
 
 /**
- * Without a schema a file cannot know what the next one holds: each number is a double, so that readers of many files
- * never round a fraction to fit the first file's column. Numbers that no double holds make an exception.
+ * Without a schema, the contents of later files are unknown. Every number is therefore a double, so that readers of
+ * many files never round a fraction to fit the first file's column. Numbers that do not fit in a double are the
+ * exception.
  */
 function guess(values: readonly unknown[]): string {
   const present = values.filter((value) => value !== null);
@@ -103,7 +105,7 @@ function kindOf(value: unknown): string {
   return value instanceof Uint8Array ? 'binary' : 'json';
 }
 
-/** The decimal that holds all these numbers; undefined where none does. */
+/** Returns a decimal type that holds all these numbers, or undefined if there is none. */
 function decimalFor(values: readonly unknown[]): string | undefined {
   let [whole, scale] = [1, 0];
   for (const value of values) {
@@ -115,7 +117,7 @@ function decimalFor(values: readonly unknown[]): string | undefined {
   return whole + scale > MOST_DIGITS ? undefined : `decimal(${whole + scale}, ${scale})`;
 }
 
-/** Undefined for what the column cannot hold. */
+/** Returns undefined if the value does not fit the column. */
 function convert(type: string, value: unknown): unknown {
   switch (type) {
     case 'json':

@@ -5,16 +5,16 @@ import path from 'node:path';
 
 export interface ObjectStore {
   put(name: string, body: Buffer): Promise<void>;
-  /** Undefined where there is none of that name. */
+  /** Returns undefined if the object does not exist. */
   get(name: string): Promise<Buffer | undefined>;
-  /** Why there can be no object of that name. */
+  /** Returns the reason why the name is invalid, if it is. */
   faultOf?(name: string): string | undefined;
 }
 
 /** Less than the 255 bytes of most file systems, since an unfinished file has a longer name. */
 const MOST_PART = 242;
 
-/** The name of a topic may leave no room for offsets: a part that is too long keeps its ends. */
+/** A long topic name may leave no space for the offsets. An overlong path segment keeps its start and end. */
 function shortened(part: string): string {
   if (Buffer.byteLength(part) <= MOST_PART) return part;
   const hash = createHash('sha256').update(part).digest('hex').slice(0, 16);

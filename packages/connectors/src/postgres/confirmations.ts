@@ -4,7 +4,7 @@
  */
 import type { Lsn } from './pgoutput.js';
 
-/** A record's place: its transaction's commit, and its number in the transaction from 0. */
+/** A record's position: its transaction's commit LSN, and its zero-based index in the transaction. */
 export interface Place {
   readonly lsn: Lsn;
   readonly index: number;
@@ -19,16 +19,16 @@ export class Confirmations {
   #open: { readonly last: Place; readonly end: Lsn }[] = [];
   #stored: Place = { lsn: 0n, index: -1 };
 
-  /** The transaction has been read whole. `last`: the place of its last record; absent: it has none. */
+  /** Marks a transaction as fully read. `last` is the position of its last record, if it has any. */
   finished(last: Place | undefined, end: Lsn): void {
     if (last !== undefined && isAfter(last, this.#stored)) this.#open.push({ last, end });
     else this.idle(end);
   }
 
-  /** The server's log has nothing more for us up to `end`. */
+  /** Records that the log has no more relevant changes up to `end`. */
   idle(end: Lsn): void {
     const newest = this.#open.at(-1);
-    // It counts once the records before it are stored.
+    // It takes effect once the preceding records are stored.
     if (newest !== undefined) this.#open[this.#open.length - 1] = { last: newest.last, end };
     else this.#confirmed = end;
   }

@@ -32,7 +32,7 @@ async function open(settings: Settings): Promise<SinkDatabase> {
   };
 }
 
-/** Two tasks that make the same table at once would trip over each other, in spite of IF NOT EXISTS. */
+/** Takes a lock, because two tasks that create the same table concurrently would conflict despite IF NOT EXISTS. */
 async function define(client: Client, text: string): Promise<void> {
   await inTransaction(client, async () => {
     await client.query("SELECT pg_advisory_xact_lock(hashtext('barnabas'))");

@@ -10,7 +10,7 @@ export interface SnapshotTable {
   readonly isPartitioned: boolean;
 }
 
-/** `onFailure`: a table cannot be read. The others are read all the same. */
+/** `onFailure` is called for a table that cannot be read. The other tables are still read. */
 export async function* snapshot(
   client: Client,
   tables: readonly SnapshotTable[],
@@ -31,7 +31,7 @@ export async function* snapshot(
   await client.query('COMMIT');
 }
 
-/** Data and rights of the table, and damage to its files. */
+/** Errors specific to one table: its data, its privileges, or corruption of its files. */
 const isOfTable = (error: unknown): boolean =>
   isOfData(error) || isDenied(error) || /^XX00[12]$/.test(String((error as { readonly code?: unknown }).code));
 
@@ -53,10 +53,12 @@ async function* readTable(
   await client.query('CLOSE rows');
 }
 
-/** Whether the rows of a snapshot have what a transaction did, by the 32 bits of its id that the log has. */
+/** Whether a snapshot includes a transaction's changes, given the 32-bit transaction id from the log. */
 export type TransactionFilter = (transaction: number) => boolean;
 
-/** `text`: what txid_current_snapshot() gives, the first that ran, the first to come, and those that ran between. */
+/**
+ * `text` is the result of txid_current_snapshot(): the oldest running id, the next id, and the running ids in between.
+ */
 export function seenBy(text: string): TransactionFilter {
   const [first = '0', next = '0', running = ''] = text.split(':');
   const [from, end] = [BigInt(first), BigInt(next)];
@@ -67,13 +69,13 @@ export function seenBy(text: string): TransactionFilter {
   };
 }
 
-/** Inside a snapshot. */
+/** Must be called inside a snapshot. */
 export async function transactionsSeen(client: Client): Promise<TransactionFilter> {
   const { rows } = await client.query<{ text: string }>('SELECT txid_current_snapshot()::text AS text');
   return seenBy(rows[0]?.text ?? '');
 }
 
-/** `exported`: the snapshot of a new slot; absent: the tables as they are now. */
+/** `exported` is a new slot's snapshot. Without it, the tables' current state is read. */
 export async function beginSnapshot(client: Client, exported?: string): Promise<void> {
   await client.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY');
   if (exported !== undefined) await client.query(`SET TRANSACTION SNAPSHOT ${quoteText(exported)}`);

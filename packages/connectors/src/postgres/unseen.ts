@@ -3,16 +3,16 @@ import type { Client } from 'pg';
 import { isListed } from './catalog.js';
 import { quoteTable } from './sql.js';
 
-/** One that rows are read from: a table, a partition or a view. */
+/** A relation that rows are read from: a table, a partition or a view. */
 export interface Relation {
   readonly schema: string;
   readonly name: string;
-  /** As PostgreSQL's catalog has it: r table, p partitioned table, v view, m materialized view, f foreign table. */
+  /** PostgreSQL's relkind: r for table, p partitioned table, v view, m materialized view, f foreign table. */
   readonly kind: string;
   /** The partitioned table that it belongs to. */
   readonly parent: string | null;
   readonly isLogged: boolean;
-  /** Policies of row-level security keep rows from this user. */
+  /** Whether row-level security hides rows from this user. */
   readonly isFiltered: boolean;
 }
 
@@ -22,7 +22,7 @@ const WITHOUT_LOG: Readonly<Record<string, string>> = {
   f: 'a foreign table',
 };
 
-/** Patterns with `*` also meet what nobody means; a name on the list is meant. */
+/** Wildcard patterns may match relations unintentionally, whereas an exact name is deliberate. */
 export function unseen(relations: readonly Relation[], patterns: readonly string[], user: string): readonly string[] {
   const names = patterns.filter((pattern) => !/[*?]/.test(pattern));
   const texts = relations.flatMap(({ schema, name, kind, parent, isLogged, isFiltered }): string[] => {

@@ -48,7 +48,7 @@ function plainType(oid: number): Schema['type'] {
   }
 }
 
-/** `text` as a session with time zone UTC, ISO dates and hexadecimal bytes gives it. */
+/** `text` must come from a session with time zone UTC, ISO dates and hexadecimal bytea output. */
 export function valueOf(oid: number, text: string): unknown {
   switch (oid) {
     case OID.bool:

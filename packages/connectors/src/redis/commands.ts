@@ -53,7 +53,7 @@ export const dataKeys: readonly ConfigKey[] = [
   },
 ];
 
-/** Throws where the record itself is at fault. */
+/** Throws if the record is invalid. */
 export function commandsOf(record: SinkRecord, settings: Settings): Command[] {
   const type = settings.text('redis.type').toUpperCase();
   const keyspace = fill(settings.text('redis.keyspace'), (name) => ({ topic: record.topic })[name]);
@@ -66,7 +66,7 @@ export function commandsOf(record: SinkRecord, settings: Settings): Command[] {
     case 'HASH': {
       const fields = fieldsOf(value);
       if (fields === undefined) throw new Error('The record value must be a struct or a JSON object');
-      // Fields that the value no longer has would stay.
+      // Delete the key first. Otherwise fields removed from the value would remain.
       return fields.length === 0
         ? [['DEL', key]]
         : lasting(
@@ -103,7 +103,7 @@ function keyOf({ key }: SinkRecord, keyspace: string, settings: Settings): Buffe
   return Buffer.concat([Buffer.from(prefix), writePayload(key)]);
 }
 
-/** Names and values in turn. Undefined: the value is none with fields. */
+/** Returns alternating names and values, or undefined if the value has no fields. */
 function fieldsOf(value: unknown): Argument[] | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Number) return undefined;
   if (value instanceof Uint8Array || value instanceof Date) return undefined;

@@ -5,11 +5,11 @@ import type { Reply } from './resp.js';
 
 export interface Entry {
   readonly id: string;
-  /** Names and values in turn. Undefined: the entry was deleted after a consumer got it. */
+  /** Alternating names and values. Undefined if the entry was deleted after delivery to a consumer. */
   readonly fields: readonly Buffer[] | undefined;
 }
 
-/** MILLISECONDS-NUMBER, each of 64 bits. */
+/** Ids have the form MILLISECONDS-NUMBER, with 64 bits each. */
 export function isAfter(id: string, other: string): boolean {
   const [[time, count], [otherTime, otherCount]] = [partsOf(id), partsOf(other)];
   return time > otherTime || (time === otherTime && count > otherCount);
@@ -20,7 +20,7 @@ function partsOf(id: string): readonly [bigint, bigint] {
   return [BigInt(time), BigInt(count)];
 }
 
-/** The reply of XREAD and XREADGROUP, by stream. Null: nothing came in time. */
+/** Parses the reply of XREAD or XREADGROUP, by stream. A null reply means a timeout. */
 export function entriesOf(reply: Reply): Map<string, Entry[]> {
   const streams = (reply ?? []) as readonly (readonly [
     Buffer,
@@ -54,7 +54,7 @@ const BYTES_ENTRY: Schema = {
 
 type Content = Pick<SourceRecord, 'key' | 'keySchema' | 'value' | 'valueSchema'>;
 
-/** All values of an entry are bytes where one of them is no text. */
+/** If any value of an entry is not valid UTF-8, all its values are kept as bytes. */
 export function recordOf(stream: string, { id, fields = [] }: Entry): Content {
   const isText = fields.every((field) => isUtf8(field));
   const body: Record<string, string | Buffer> = {};

@@ -16,7 +16,7 @@ function decoderOf(label: string): TextDecoder | undefined {
 
 const CHARSET = /;\s*charset\s*=\s*"?([^\s";]+)"?/i;
 
-/** UTF-8 where the type names no encoding. Undefined: the bytes are no text in it, or it is not known. */
+/** Defaults to UTF-8. Returns undefined if the charset is unknown or the bytes are invalid in it. */
 export function textOf(bytes: Uint8Array, contentType = ''): string | undefined {
   try {
     return decoderOf((CHARSET.exec(contentType)?.[1] ?? 'utf-8').toLowerCase())?.decode(bytes);
@@ -25,7 +25,7 @@ export function textOf(bytes: Uint8Array, contentType = ''): string | undefined 
   }
 }
 
-/** The type of what is written anew, which is always UTF-8. */
+/** Returns the content type for re-encoded text, which is always UTF-8. */
 export const inUtf8 = (contentType: string): string => contentType.replace(CHARSET, '; charset=utf-8');
 
 export const withoutMark = (text: string): string => (text.startsWith('\u{feff}') ? text.slice(1) : text);

@@ -81,7 +81,10 @@ const valueSchema: Schema = {
   ],
 };
 
-/** TCP senders wait when this many messages do; UDP has no way to wait, so what comes then is dropped and counted. */
+/**
+ * When this many messages are buffered, TCP senders are paused. UDP has no flow control, so its messages are dropped
+ * and counted.
+ */
 const MOST_WAITING = 50_000;
 
 class SyslogTask implements SourceTask {

@@ -34,12 +34,12 @@ export class TablesAside {
     return this.#tables.has(table);
   }
 
-  /** Whether it is to be left alone now. */
+  /** Whether the table is currently suspended. */
   isResting(table: string): boolean {
     return (this.#tables.get(table)?.untilMs ?? 0) > performance.now();
   }
 
-  /** The table has been read. */
+  /** Ends the suspension after the table has been read. */
   remove(table: string): void {
     if (this.#tables.delete(table)) this.#tell();
   }

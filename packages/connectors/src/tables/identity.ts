@@ -5,9 +5,9 @@ function textOf(value: unknown): string | null {
   if (value === null || value === undefined) return null;
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex');
   if (value instanceof Date) return value.toISOString();
-  // A number is the same row as its text: a key without a schema may have either.
+  // A number and its string identify the same row, because a schemaless key may use either.
   return typeof value === 'object' ? toJson(value) : String(value as string | number | bigint | boolean);
 }
 
-/** The same text for the same values, with all their digits and bytes. */
+/** Returns the same string for equal values, at full precision. */
 export const identityOf = (values: readonly unknown[]): string => JSON.stringify(values.map(textOf));

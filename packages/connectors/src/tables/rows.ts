@@ -8,10 +8,10 @@ export type KeyMode = 'none' | 'kafka' | 'record_key' | 'record_value';
 
 export interface RowOptions {
   readonly keyMode: KeyMode;
-  /** The columns of the key. Empty: all fields of the record's key. */
+  /** The key columns. If empty, all fields of the record's key are used. */
   readonly keyFields: readonly string[];
   readonly deletes: boolean;
-  /** Empty: all fields. */
+  /** If empty, all fields are written. */
   readonly fields: readonly string[];
 }
 
@@ -23,7 +23,7 @@ export interface Field {
 export interface RowChange {
   readonly record: SinkRecord;
   readonly key: readonly string[];
-  /** Absent fields keep their value in the table. Undefined: the row is deleted. */
+  /** Absent fields keep their value in the table. Undefined deletes the row. */
   readonly row: ReadonlyMap<string, Field> | undefined;
   readonly keyValues: ReadonlyMap<string, Field>;
 }
@@ -41,7 +41,7 @@ export function rowOf(record: SinkRecord, options: RowOptions): RowChange {
   const chosen = [...fields].filter(([name]) => options.fields.length === 0 || options.fields.includes(name));
   const row = new Map(chosen);
   for (const [name, field] of keyValues) {
-    // A key without schema, as text or JSON, has the column type of the value's field of that name.
+    // A schemaless text or JSON key takes the column type of the value's field with the same name.
     const schema = record.keySchema === undefined ? fields.get(name)?.schema : undefined;
     row.set(name, { value: field.value, schema: schema ?? field.schema });
   }
@@ -64,7 +64,7 @@ function keyOf(record: SinkRecord, { keyMode, keyFields }: RowOptions): Map<stri
     keyMode === 'record_key' ? [record.key, record.keySchema] : [record.value, record.valueSchema];
   if (holder === undefined || holder === null)
     throw new Error(`The record has no ${keyMode === 'record_key' ? 'key' : 'value'}`);
-  // A key that is one value, as text, has the name that pk.fields gives it.
+  // A primitive key, such as a string, takes its name from pk.fields.
   const [only] = keyFields;
   if (keyMode === 'record_key' && !isStruct(holder)) {
     if (only === undefined || keyFields.length > 1)
@@ -97,8 +97,8 @@ function fieldsOf(value: unknown, schema: Schema | undefined, what: string): Map
 }
 
 /**
- * One statement changes a row once at most. So the changes of a row become one delete at most, and then one row at most:
- * with the last value of each field since the delete.
+ * A statement can change a row only once. A row's changes are therefore collapsed into at most one delete, followed by
+ * at most one write with the latest value of each field since the delete.
  */
 export function lastOfEach(changes: readonly RowChange[]): RowChange[] {
   const deletes = new Map<string, RowChange>();

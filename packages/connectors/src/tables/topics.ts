@@ -4,8 +4,8 @@ import { createHash } from 'node:crypto';
 const MOST_LENGTH = 249;
 
 /**
- * A topic has letters, digits, dots, _ and - in its name. Another character of a table's name becomes `_u` and its number, so
- * that two tables never share a topic: `order items` is order_u0020items.
+ * Topic names allow only letters, digits, dots, underscores and hyphens. Any other character becomes `_u` and its code,
+ * so that two tables never share a topic: `order items` becomes order_u0020items.
  */
 export function topicOf(prefix: string, table: string): string {
   const name = table.replace(/[^a-zA-Z0-9._-]/g, (one) => `_u${one.charCodeAt(0).toString(16).padStart(4, '0')}`);

@@ -3,7 +3,7 @@
  * a wrong value.
  */
 
-/** Bytes that are no event, or one that this reader does not know. */
+/** The data is not a valid event, or the event is not supported. */
 export class BinlogError extends Error {
   override readonly name = 'BinlogError';
 }
@@ -51,7 +51,7 @@ export class Bytes {
     return this.take(8).readBigUInt64LE();
   }
 
-  /** MySQL's number of 1 to 9 bytes. */
+  /** Reads MySQL's length-encoded integer of 1 to 9 bytes. */
   length(): number {
     const first = this.uint(1);
     if (first < 251) return first;
@@ -63,7 +63,7 @@ export class Bytes {
     return Number(value);
   }
 
-  /** With its header, which has its length. */
+  /** Reads an event, including the header that holds its length. */
   event(): Buffer {
     const length = this.left < 13 ? 0 : this.buffer.readUInt32LE(this.#at + 9);
     if (length < 19) throw new BinlogError(`A binary log event is too short: ${length} bytes`);
@@ -74,7 +74,7 @@ export class Bytes {
     return this.take(length).toString('utf8');
   }
 
-  /** `count` bits. The first is the lowest of the first byte, or its highest. */
+  /** Reads `count` bits, starting with the lowest bit of the first byte or, with `isHighFirst`, the highest. */
   bits(count: number, isHighFirst = false): boolean[] {
     const bytes = this.take((count + 7) >> 3);
     return Array.from({ length: count }, (_, index) => {
@@ -84,5 +84,5 @@ export class Bytes {
   }
 }
 
-/** A number that is exact as it is, or a bigint. */
+/** Returns a number if that is exact, and otherwise a bigint. */
 export const exact = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
