@@ -78,7 +78,7 @@ export class Topology {
     });
   }
 
-  /** @internal Returns the node for another reader of a source's topics: the source itself, if both read alike. */
+  /** @internal Returns the node for another reader of a source's topics: the source itself, if their options match. */
   static shareSource(topology: Topology, source: string, name: string, options: SourceOptions): string {
     const first = topology.#nodes.get(source) as SourceNode;
     const [one, other] = [first.options.offsetReset, options.offsetReset];
@@ -210,7 +210,7 @@ export class Topology {
     return this;
   }
 
-  /** @internal Takes a repartition topic away. What has read it reads from the node that wrote to it, and is returned. */
+  /** @internal Removes a repartition topic, connects its readers to the node that wrote to it, and returns them. */
   removeRepartition(topic: string, writer: string): readonly string[] {
     const source = `${topic}-source`;
     const readers = [...(this.#nodes.get(source)?.children ?? [])];
@@ -231,14 +231,14 @@ export class Topology {
     after.children.push(name);
   }
 
-  /** @internal The topic is in the place of the others. */
+  /** @internal Replaces `topics` with `by` in the co-partitioning groups. */
   replaceTopics(topics: readonly string[], by: string): void {
     for (const [index, group] of this.#copartitioned.entries()) {
       this.#copartitioned[index] = [...new Set(group.map((topic) => (topics.includes(topic) ? by : topic)))];
     }
   }
 
-  /** @internal Parents come first again. */
+  /** @internal Restores the order in which parents come before their children. */
   sortNodes(): void {
     const nodes = [...this.#nodes.values()];
     this.#nodes.clear();
@@ -255,12 +255,12 @@ export class Topology {
     this.#generated.add(name);
   }
 
-  /** @internal The name is generated, or made of such a name. */
+  /** @internal Whether the name is generated, or derived from a generated name. */
   isGenerated(name: string): boolean {
     return [...this.#generated].some((one) => name.startsWith(one));
   }
 
-  /** @internal The processor makes updates of a table with such keys, which a cache may hold back. */
+  /** @internal Allows the processor's table updates to be cached, using this key serde. */
   cacheUpdates(name: string, key: Serde<unknown>): void {
     const node = this.#nodes.get(name);
     if (node?.kind === 'processor') node.cachedBy = key;
@@ -338,7 +338,10 @@ export class Topology {
     return new TopologyDescription(this.subTopologies());
   }
 
-  /** Each node's group, named by one of its members. Global stores connect nothing: everybody has them whole. */
+  /**
+   * Maps each node to its group, named after one member. Global stores connect no nodes, because every instance has
+   * them in full.
+   */
   #groups(): ReadonlyMap<string, string> {
     const group = new Map<string, string>([...this.#nodes.keys()].map((name) => [name, name]));
     const join = (a: string, b: string) => {
@@ -368,7 +371,7 @@ export class Topology {
     if (this.#nodes.has(node.name)) {
       throw new StreamsError('TOPOLOGY', `A node named ${node.name} already exists. Give each operator a unique name.`);
     }
-    // A stream that is merged with itself gives each record once.
+    // A stream that is merged with itself emits each record once.
     for (const parent of new Set(node.parents)) {
       const found = this.#nodes.get(parent);
       if (found === undefined || found.kind === 'sink') {

@@ -18,7 +18,7 @@ export class PartitionGroup<R extends { readonly timestamp: number }> {
     return this.#size;
   }
 
-  /** Records that wait of one partition. */
+  /** The number of buffered records in one partition. */
   waiting(partition: string): number {
     return this.#queues.get(partition)?.size ?? 0;
   }
@@ -31,7 +31,7 @@ export class PartitionGroup<R extends { readonly timestamp: number }> {
     this.#size += 1;
   }
 
-  /** `isExhausted`: a partition is known to have no more records for now. */
+  /** `isExhausted` returns whether a partition is known to have no more records for now. */
   next(isExhausted: (partition: string) => boolean = () => true): R | undefined {
     if (this.#size === 0) return undefined;
     let first: Queue<R> | undefined;
@@ -52,7 +52,7 @@ export class PartitionGroup<R extends { readonly timestamp: number }> {
   }
 }
 
-/** Batches bring thousands of records at once: taking one moves no others. */
+/** A queue that removes its head without moving other elements, because batches add thousands of records at once. */
 class Queue<R> {
   servedAt = 0;
   #records: R[] = [];

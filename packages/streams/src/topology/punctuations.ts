@@ -21,7 +21,7 @@ export class Punctuations {
     return { cancel: () => void this.#all.delete(punctuation) };
   }
 
-  /** Runs what is due, earliest first. */
+  /** Runs the punctuators that are due, earliest first. */
   run(type: PunctuationType, now: number): boolean {
     const isDue = (one: Punctuation) => one.type === type && one.nextAt <= now;
     const due = [...this.#all].filter(isDue).toSorted((a, b) => a.nextAt - b.nextAt);
