@@ -29,7 +29,7 @@ export function parseSchema(type: SchemaType, source: SchemaSource, isNew = true
   try {
     return language.parse(source, isNew);
   } catch (error) {
-    // A text with thousands of levels overflows the stack, and is no schema either.
+    // A text with thousands of nesting levels overflows the stack, and is also reported as invalid.
     const why = error instanceof Error ? error.message : String(error);
     throw registryError('invalidSchema', `Invalid ${type} schema: ${why}`);
   }

@@ -31,7 +31,7 @@ export function avroCodec(source: SchemaSource): ValueCodec {
   };
 }
 
-/** Throws an Error for what the type does not hold. */
+/** Throws an Error if the value does not fit the type. */
 function toAvro(type: AvroType, value: unknown, path: string): unknown {
   const refuse = (expected: string) => wrong(path, expected, value);
   switch (type.kind) {
@@ -84,7 +84,7 @@ function toAvro(type: AvroType, value: unknown, path: string): unknown {
       return Object.fromEntries(
         type.fields.map((field) => {
           const given = value[field.name];
-          // avsc puts the default value in.
+          // avsc fills in the default value.
           if (given === undefined && field.hasDefault) return [field.name, undefined];
           return [field.name, toAvro(field.type, given, within(path, field.name))];
         }),
@@ -159,7 +159,7 @@ function mapped(value: Readonly<Record<string, unknown>>, change: (item: unknown
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, change(item, key)]));
 }
 
-// --- decimals: the unscaled number in two's complement, the highest byte first ---
+// --- decimals: the unscaled value in big-endian two's complement ---
 
 function decimalText(bytes: Buffer, scale: number): string {
   const unscaled = bytes.length === 0 ? 0n : BigInt.asIntN(bytes.length * 8, BigInt(`0x${bytes.toString('hex')}`));

@@ -106,7 +106,7 @@ export class SchemaSerde {
     return { schema, decode: (bytes, options) => codec.decode(headerOf(bytes)?.payload ?? Buffer.alloc(0), options) };
   }
 
-  /** With all that the schema refers to, those first that others need. */
+  /** Returns the schema with its transitive references, dependencies first. */
   async #sourceOf({ text, references }: RegisteredSchema): Promise<SchemaSource> {
     const found = new Map<string, ReferredSchema>();
     const visit = async (wanted: RegisteredSchema['references']): Promise<void> => {

@@ -50,7 +50,7 @@ export function makeValidator(root: unknown): Validator {
   return validator;
 }
 
-/** Loaded with the first schema: a hundred files, which a node without JSON schemas starts faster without. */
+/** Loaded lazily, because it is about a hundred files that would slow the startup of nodes without JSON schemas. */
 function ajvFor(name: string): AjvModule {
   if (name.includes('draft-04')) return require('ajv-draft-04') as AjvModule;
   if (name.includes('2019-09')) return require('ajv/dist/2019') as AjvModule;
@@ -66,7 +66,7 @@ export function withKnownDraft(root: Node): AnySchemaObject | boolean {
   return typeof name === 'string' && KNOWN.test(name) ? { ...root } : rest;
 }
 
-/** Validators are slow to make: one for each draft. */
+/** Validators are slow to create, so one is cached for each draft. */
 const metaValidators = new Map<string, Validator>();
 
 export function parseJsonSchema({ text, references }: SchemaSource, isNew: boolean): JsonSchema {
@@ -85,7 +85,7 @@ export function parseJsonSchema({ text, references }: SchemaSource, isNew: boole
   return { text: stringifyJson(root), canonical: stringifyJson(sorted(root)), root, document, resolve };
 }
 
-/** Validators compare each value with each other. */
+/** Limited because validators compare enum values pairwise. */
 const MAX_VALUES = 5_000;
 
 function checkByDraft(root: Node): void {
@@ -105,7 +105,10 @@ function checkByDraft(root: Node): void {
   throw new Error(validator.errorsText(validator.errors?.slice(0, 3), { dataVar: 'schema' }));
 }
 
-/** In JavaScript's language, as JSON Schema has it, or with what Java's and Python's have beside: clients use their own. */
+/**
+ * Accepts JavaScript's syntax, as JSON Schema specifies, and Java and Python extensions, because clients use their own
+ * engines.
+ */
 function isPattern(text: string): boolean {
   const plain = text
     .replaceAll(/\(\?[a-zA-Z-]+\)/g, '')
@@ -180,7 +183,7 @@ function pointed(start: Node, pointer: string): unknown {
   return value;
 }
 
-/** Members in the order of their names; so are the names in `required`, whose order means nothing. */
+/** Sorts members by name. The names in `required` are sorted too, because their order is insignificant. */
 function sorted(value: unknown, key = ''): unknown {
   if (Array.isArray(value)) {
     const items = value.map((item) => sorted(item));

@@ -19,7 +19,9 @@ export const protobuf: SchemaLanguage<ProtoSchema> = {
   isFormOf: (given, stored) => given.isDescriptor && given.canonical === printProto(stored.file),
 };
 
-/** Some clients send a FileDescriptorProto in base64, which has none of the signs that a text needs. */
+/**
+ * Some clients send a base64-encoded FileDescriptorProto, which has none of the punctuation that a .proto text needs.
+ */
 const BASE64 = /^[A-Za-z0-9+/\s]+=*\s*$/;
 
 function parseProto({ text, references }: SchemaSource, isNew: boolean): ProtoSchema {
@@ -42,7 +44,7 @@ function parseProto({ text, references }: SchemaSource, isNew: boolean): ProtoSc
   return { text: isDescriptor ? printed : text, canonical, isDescriptor, file, types: all, packages };
 }
 
-/** All that a file imports, also through others; undefined: what compilers bring and is not known here. */
+/** Collects a file's transitive imports. Undefined marks a file that ships with compilers but is not available here. */
 function collect(
   file: ProtoFile,
   references: readonly ReferredSchema[],

@@ -15,7 +15,7 @@ export interface ProtoSide {
   readonly packages: readonly string[];
 }
 
-/** Types whose values have the same form in bytes. */
+/** Groups the types that have the same wire format. */
 const FORMS: Readonly<Record<string, string>> = {
   ...Object.fromEntries(['int32', 'int64', 'uint32', 'uint64', 'bool', 'enum'].map((type) => [type, 'varint'])),
   sint32: 'zigzag',
@@ -38,7 +38,7 @@ export function protoProblems(reader: ProtoSide, writer: ProtoSide, names: SideN
 }
 
 class Comparison {
-  /** Messages of other files that are compared, or were. */
+  /** Messages from other files that are being or have been compared. */
   readonly #seen = new Set<string>();
   readonly #outermost = new Map<ProtoFile, ReadonlySet<string>>();
 
@@ -85,7 +85,7 @@ class Comparison {
     ];
   }
 
-  /** Fields that could be set together must not exclude each other. */
+  /** Fields that could be set together must not become mutually exclusive. */
   #oneofs(own: ProtoMessage, before: ProtoMessage, name: string): readonly string[] {
     const oneofs = new Set(own.fields.flatMap(({ oneof }) => (oneof === undefined ? [] : [oneof])));
     return [...oneofs].flatMap((oneof) => {
@@ -114,7 +114,7 @@ class Comparison {
     if (now !== then || FORMS[own.keyType ?? ''] !== FORMS[before.keyType ?? '']) return differ;
     if (isMessage(type) && isMessage(typeBefore)) {
       if (this.#localName(own.type, this.reader) !== this.#localName(before.type, this.writer)) return differ;
-      // Those of the file itself are compared anyway.
+      // The file's own messages are compared anyway.
       const isOwn = this.#isOwn(own.type, this.reader) && this.#isOwn(before.type, this.writer);
       if (isOwn || this.#seen.has(own.type)) return [];
       this.#seen.add(own.type);
@@ -136,7 +136,7 @@ class Comparison {
     return known;
   }
 
-  /** Without its package, which may be another one when a message moves to another file. */
+  /** Strips the package, which may change when a message moves to another file. */
   #localName(type: string, { packages }: ProtoSide): string {
     const prefixes = packages
       .map((name) => (name === '' ? '.' : `.${name}.`))

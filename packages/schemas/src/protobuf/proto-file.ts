@@ -80,7 +80,7 @@ export const KNOWN_FILES: Readonly<Record<string, string>> = {
 /** Whether an import without a reference is a file that ships with compilers. */
 export const isBuiltIn = (path: string): boolean => /^(google|confluent)\//.test(path);
 
-/** protobufjs looks at all fields of a message for each that it adds. */
+/** Limited because protobufjs scans all of a message's fields for each field that it adds. */
 const MAX_FIELDS = 3_000;
 
 export function readProtoText(text: string): ProtoFile {
@@ -107,7 +107,7 @@ export function readProtoText(text: string): ProtoFile {
   };
 }
 
-/** A version that changes only one of these is a new version all the same. */
+/** Collects the declarations that are not printed. Changing only one of them still creates a new version. */
 function unprintedOf(object: ReflectionObject): string[] {
   const { valuesOptions = {}, reserved = [] } = object.constructor.name === 'Enum' ? (object as Enum) : {};
   const { nestedArray = [], fieldsArray = [], oneofsArray = [], methodsArray = [] } = object as Partial<Type & Service>;

@@ -69,7 +69,7 @@ function one(state: RegistryState, subject: string, version: number, isPermanent
   return stored;
 }
 
-/** Versions of a subject may refer to each other when all of them go. */
+/** References between a subject's own versions are allowed if all of them are deleted. */
 function refuseReferred(state: RegistryState, stored: StoredSchema, areAll: boolean, isPermanent: boolean): void {
   const user = state
     .referencesTo(stored)

@@ -129,7 +129,10 @@ function importedVersion(state: RegistryState, asked: Registration, id: number):
 const nextNumber = (state: RegistryState, subject: string): number =>
   (state.versions(subject, true).at(-1)?.version ?? 0) + 1;
 
-/** An id has one text, however later registrations spell it: other registries skip records that differ. */
+/**
+ * An id keeps its original text, even if later registrations format it differently, because other registries skip
+ * records that differ.
+ */
 function storedOf(
   state: RegistryState,
   content: SchemaContent,
@@ -188,7 +191,7 @@ export function lookup(
   return found;
 }
 
-/** The newest of `versions` that has the schema with the first of `contracts` that any has. */
+/** Returns the newest of `versions` with this schema and the first of `contracts` that matches any version. */
 function findVersion(
   state: RegistryState,
   versions: readonly StoredSchema[],

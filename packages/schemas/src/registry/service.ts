@@ -97,7 +97,7 @@ function optionsText({ subject: _subject, compatibilityLevel: _level, ...options
   return set.length === 0 ? undefined : stringifyJson(Object.fromEntries(set));
 }
 
-/** Each format concerns one language, and leaves schemas of the others as they are. */
+/** Each format applies to one schema language. Schemas in other languages are returned unchanged. */
 function formatted(
   state: RegistryState,
   stored: StoredSchema,
@@ -134,7 +134,7 @@ function jsonObject(text: string | undefined): Fields | undefined {
   try {
     value = parseJson(text);
   } catch {
-    // Said below.
+    // Reported below.
   }
   if (isObject(value)) return value;
   throw new BarnabasError('INVALID_REQUEST', 'metadata, rule_set and options must be JSON objects.');

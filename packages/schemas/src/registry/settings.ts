@@ -77,7 +77,7 @@ function checkOptions(options: Fields): void {
   }
 }
 
-/** Null for an empty text. */
+/** Returns null for an empty string. */
 function oneOf(kind: SettingKind, value: string): string | null {
   const allowed: readonly string[] = kind === 'config' ? COMPATIBILITY_LEVELS : MODES;
   if (value === '' || allowed.includes(value.toUpperCase())) return value.toUpperCase() || null;

@@ -30,7 +30,7 @@ export interface SchemaContent {
   readonly ruleSet?: object | undefined;
 }
 
-/** Settings of all subjects without their own. */
+/** The key of the defaults for subjects without their own settings. */
 const ALL = '';
 const INHERITED_OPTIONS = ['normalize', 'validateFields', 'validateNewSchemas', 'validateRules', 'compatibilityGroup'];
 
@@ -41,7 +41,9 @@ export class RegistryState {
   /** By the subject and version that they refer to. */
   readonly #references = new Map<string, Set<StoredSchema>>();
   readonly #settings = { config: new Map<string, Fields>(), mode: new Map<string, Fields>() };
-  /** The keys that others wrote of the same setting: some versions of Confluent's registry write `"subject":null`. */
+  /**
+   * The record key that each setting was written with. Some versions of Confluent's registry write `"subject":null`.
+   */
   readonly #keys = new Map<string, string>();
   readonly #parsed = new WeakMap<StoredSchema, ParsedSchema>();
   /** Ids by the identity of their schemas. An entry is stale if its id has been deleted permanently. */
@@ -189,12 +191,12 @@ export class RegistryState {
 
   mode(subject: string | undefined): Mode {
     const mode = (of: string | undefined) => this.setting('mode', of)?.['mode'];
-    // A registry that is read-only as a whole stays so whatever subjects say.
+    // READONLY_OVERRIDE on the whole registry takes precedence over each subject's mode.
     const given = mode(undefined) === 'READONLY_OVERRIDE' ? mode(undefined) : (mode(subject) ?? mode(undefined));
     return MODES.find((one) => one === given) ?? 'READWRITE';
   }
 
-  // --- what schemas say ---
+  // --- schema contents ---
 
   /** The id of an equivalent schema, if there is one. */
   idOf(content: SchemaContent, parsed: ParsedSchema): number | undefined {
@@ -265,7 +267,7 @@ export class RegistryState {
 
 const placeOf = ({ subject, version }: Pick<StoredSchema, 'subject' | 'version'>): string => `${version} ${subject}`;
 
-/** References to other versions make another schema, as their texts may differ. */
+/** Schemas that reference different versions are distinct, because the referenced texts may differ. */
 function identityOf(content: SchemaContent, { canonical }: ParsedSchema): string {
   const text = JSON.stringify([
     content.type,
