@@ -32,7 +32,7 @@ export async function* runSql(
 ): AsyncGenerator<Record<string, unknown>, void, undefined> {
   const request = v1.ExecuteRequest.create({ sql, fromBeginning });
   /** Nodes that do not serve SQL (brokers and some gateways). Each is tried once. */
-  const rejected = new Set<Channel>();
+  const unsupportedChannels = new Set<Channel>();
   // Until the first message arrives, fail over to another node if one does not respond.
   const responses = await router.callAnyNode(async (channel) => {
     const opened = new Responses(channel, request);
@@ -43,8 +43,8 @@ export async function* runSql(
       if (!isUnserved(error)) throw error;
       const reason =
         'No known node serves SQL. Set sql.enable=true on a gateway, and use that gateway as the bootstrap address.';
-      if (rejected.has(channel)) throw new BarnabasError('UNSUPPORTED_VERSION', reason);
-      rejected.add(channel);
+      if (unsupportedChannels.has(channel)) throw new BarnabasError('UNSUPPORTED_VERSION', reason);
+      unsupportedChannels.add(channel);
       throw new BarnabasError('BROKER_NOT_AVAILABLE', reason);
     }
   });

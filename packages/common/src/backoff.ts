@@ -7,11 +7,11 @@ export interface BackoffLimits {
 }
 
 /** Enough to exceed any limit while keeping the result finite. */
-const MOST_DOUBLINGS = 30;
+const MAX_DOUBLINGS = 30;
 
 /** Returns the delay after `failures` consecutive failures (1 or more). It doubles each time, up to `maxMs`. */
 export function growingPauseMs({ minMs, maxMs }: BackoffLimits, failures: number): number {
-  return Math.min(maxMs, minMs * 2 ** Math.min(failures - 1, MOST_DOUBLINGS));
+  return Math.min(maxMs, minMs * 2 ** Math.min(failures - 1, MAX_DOUBLINGS));
 }
 
 export class Backoff {

@@ -27,7 +27,7 @@ export class DelayedRecords {
   /** A segment gets a new summary whenever its content changes. */
   readonly #known = new WeakMap<SegmentSummary, SegmentContent>();
   /** The end offsets of the segments that have been pruned. */
-  readonly #markPruned = new Set<number>();
+  readonly #prunedEndOffsets = new Set<number>();
 
   constructor(private readonly parts: DelayedRecordsParts) {}
 
@@ -40,7 +40,7 @@ export class DelayedRecords {
   async scan(input: RetentionInput): Promise<void> {
     const { segments } = this.parts.state();
     const ends = new Set(segments.closed.map(({ endOffset }) => endOffset));
-    for (const endOffset of this.#markPruned) if (!ends.has(endOffset)) this.#markPruned.delete(endOffset);
+    for (const endOffset of this.#prunedEndOffsets) if (!ends.has(endOffset)) this.#prunedEndOffsets.delete(endOffset);
     for (;;) {
       const { unknown } = retainedFrom(this.parts.state().view, this.parts.config(), input, (one) => this.in(one));
       const content = unknown === undefined ? undefined : await this.#read(unknown, input.now);
@@ -68,11 +68,11 @@ export class DelayedRecords {
   /** Whether the segment has nothing to remove, because it is empty or has only delayed records. */
   isPruned(segment: SegmentSummary, now: number): boolean {
     if (segment.recordCount === 0 || isEmptied(segment)) return true;
-    return this.#markPruned.has(segment.endOffset) && (this.in(segment)?.keptUntilMs ?? Infinity) > now;
+    return this.#prunedEndOffsets.has(segment.endOffset) && (this.in(segment)?.keptUntilMs ?? Infinity) > now;
   }
 
   markPruned(segments: readonly SegmentSummary[]): void {
-    for (const { endOffset } of segments) this.#markPruned.add(endOffset);
+    for (const { endOffset } of segments) this.#prunedEndOffsets.add(endOffset);
   }
 
   /** Returns undefined if the log was truncated in the meantime. */

@@ -58,8 +58,8 @@ export async function openLogDisks(options: LogManagerOptions): Promise<LogManag
     const disks = opened.map(({ checkpoints }) => checkpoints);
     const directoryId = await identify(disks, newDirectoryId);
     await finishMoves(opened);
-    const homes = await locateLogs(opened);
-    const manager = new LogDisks(opened, homes, directoryId, cleanShutdownEpochOf(disks), options);
+    const managersByLog = await locateLogs(opened);
+    const manager = new LogDisks(opened, managersByLog, directoryId, cleanShutdownEpochOf(disks), options);
     if (opened.length > 1) sampleLogs(options.metrics, () => manager.stats());
     return manager;
   } catch (error) {
@@ -225,18 +225,18 @@ async function finishMoves(disks: readonly StoredLogManager[]): Promise<void> {
 
 /** Finds the directory of each log, including stray logs. */
 async function locateLogs(disks: readonly StoredLogManager[]): Promise<Map<string, StoredLogManager>> {
-  const homes = new Map<string, StoredLogManager>();
-  for (const disk of disks) for (const stray of disk.strays()) homes.set(stray, disk);
+  const managersByLog = new Map<string, StoredLogManager>();
+  for (const disk of disks) for (const stray of disk.strays()) managersByLog.set(stray, disk);
   const stored = new Set<string>();
   for (const disk of disks) {
     for (const log of await disk.storedLogs()) {
       const id = idOf(log);
-      if (stored.has(id)) throw duplicateLogError(log, homes.get(id)?.directory ?? '', disk.directory);
+      if (stored.has(id)) throw duplicateLogError(log, managersByLog.get(id)?.directory ?? '', disk.directory);
       stored.add(id);
-      homes.set(id, disk);
+      managersByLog.set(id, disk);
     }
   }
-  return homes;
+  return managersByLog;
 }
 
 /** The id of the broker's set of disks. A directory that has always been the only one uses its own id. */

@@ -15,7 +15,7 @@ import type { BatchHeader } from '@barnabas/protocol';
 
 /** Kafka's limit of requests in flight for an idempotent producer. */
 const NUM_BATCHES_TO_RETAIN = 5;
-const SEQUENCES = 2 ** 31;
+const SEQUENCE_RANGE = 2 ** 31;
 
 export interface ProducedBatch {
   readonly baseSequence: number;
@@ -35,7 +35,7 @@ export interface ProducerEntry {
 
 /** Sequences wrap from 2^31-1 to 0. */
 export function sequenceAfter(baseSequence: number, records: number): number {
-  return (baseSequence + records) % SEQUENCES;
+  return (baseSequence + records) % SEQUENCE_RANGE;
 }
 
 export class ProducerStates {

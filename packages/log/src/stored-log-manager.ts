@@ -106,7 +106,7 @@ export class StoredLogManager implements LogManager {
   readonly #deleted: DeletedLogs;
   readonly #logs = new Map<string, StoredPartitionLog>();
   /** The directories of the open logs. */
-  readonly #locations = new Map<string, LogHome<StoredLogManager>>();
+  readonly #logHomes = new Map<string, LogHome<StoredLogManager>>();
   /** Logs that are being copied here from another directory. */
   readonly #arriving = new Set<string>();
   /** Logs that another directory may own after the next startup. Until then they are neither read nor written here. */
@@ -156,14 +156,14 @@ export class StoredLogManager implements LogManager {
       const known = this.#logs.get(idOf(partition));
       if (known !== undefined) return known;
       if (this.isUndecided(partition)) throw moveInDoubt(partition);
-      const manager = new LogHome<StoredLogManager>(this);
+      const home = new LogHome<StoredLogManager>(this);
       const log = await this.#recoveries
-        .run(() => this.#recover(partition, config, options, manager))
+        .run(() => this.#recover(partition, config, options, home))
         .catch((error: unknown) => {
           throw error instanceof StoreError ? failedStorage(partition, error) : error;
         });
       this.#logs.set(idOf(partition), log);
-      this.#locations.set(idOf(partition), manager);
+      this.#logHomes.set(idOf(partition), home);
       return log;
     });
   }
@@ -172,14 +172,14 @@ export class StoredLogManager implements LogManager {
     partition: TopicPartition,
     config: LogConfig,
     { acceptLoss = false }: OpenLogOptions,
-    manager: LogHome<StoredLogManager>,
+    home: LogHome<StoredLogManager>,
   ): Promise<StoredPartitionLog> {
     await this.#deleted.restoreStray(partition, this.#location(directoryName(partition)));
     const checkpointed = await this.checkpoints.read(partition.topicId, partition.partition);
     const localStartOffset = await this.checkpoints.readLocalStart(partition.topicId, partition.partition);
     if (acceptLoss) await this.#repair(partition, checkpointed.highWatermark, localStartOffset);
     const cleaner = await this.checkpoints.readCleaner(partition.topicId, partition.partition);
-    const environment = this.#environmentOf(partition, manager);
+    const environment = this.#environmentOf(partition, home);
     const checkpoint = { ...checkpointed, localStartOffset };
     try {
       // Without a checkpoint it is not known which batches were deleted on purpose.
@@ -209,10 +209,10 @@ export class StoredLogManager implements LogManager {
   }
 
   /** Builds a log's environment, which routes each operation to the log's current directory. */
-  #environmentOf(partition: TopicPartition, manager: LogHome<StoredLogManager>): LogEnvironment {
+  #environmentOf(partition: TopicPartition, home: LogHome<StoredLogManager>): LogEnvironment {
     const { topicId, partition: number } = partition;
     const name = directoryName(partition);
-    let located = { place: manager.current, location: manager.current.#location(name) };
+    let located = { place: home.current, location: home.current.#location(name) };
     return {
       clock: this.options.clock,
       timers: this.options.timers,
@@ -222,7 +222,7 @@ export class StoredLogManager implements LogManager {
       mayUseValueFiles: this.options.mayUseValueFiles ?? (() => true),
       store: {
         use: (work) =>
-          manager.use((owner) => {
+          home.use((owner) => {
             if (owner.isUndecided(partition)) return Promise.reject(moveInDoubt(partition));
             if (located.place !== owner) located = { place: owner, location: owner.#location(name) };
             return owner.#stores.use(located.location, work);
@@ -230,16 +230,15 @@ export class StoredLogManager implements LogManager {
       },
       tail: this.#cache.newTail(),
       keyIndex: {
-        use: (work) => manager.use((owner) => owner.#keyIndexOf(partition).use(work)),
-        destroy: () => manager.use((owner) => owner.#keyIndexOf(partition).destroy()),
+        use: (work) => home.use((owner) => owner.#keyIndexOf(partition).use(work)),
+        destroy: () => home.use((owner) => owner.#keyIndexOf(partition).destroy()),
       },
-      persistLogStart: () => manager.use((owner) => owner.#writeCheckpoints([owner.#requireLog(partition)], true)),
-      persistCleaner: (checkpoint) =>
-        manager.use((owner) => owner.checkpoints.writeCleaner(topicId, number, checkpoint)),
+      persistLogStart: () => home.use((owner) => owner.#writeCheckpoints([owner.#requireLog(partition)], true)),
+      persistCleaner: (checkpoint) => home.use((owner) => owner.checkpoints.writeCleaner(topicId, number, checkpoint)),
       remote: this.options.remote,
-      persistLocalStart: (offset) => manager.use((owner) => owner.checkpoints.writeLocalStart(topicId, number, offset)),
+      persistLocalStart: (offset) => home.use((owner) => owner.checkpoints.writeLocalStart(topicId, number, offset)),
       onOffline: (failed, error) => {
-        manager.current.#hasFailed = true;
+        home.current.#hasFailed = true;
         this.options.onOffline?.(failed, error);
       },
     };
@@ -271,12 +270,12 @@ export class StoredLogManager implements LogManager {
       if (keepMs === undefined) await this.checkpoints.forget(topicId, partition);
       if (stored === undefined) return;
       const until = this.options.clock.now() + (keepMs ?? 0);
-      const toDelete = this.#location(keepMs === undefined ? deletedName(target) : strayName(target, until));
-      await this.factory.rename(stored.directory, toDelete).catch((error: unknown) => {
+      const newLocation = this.#location(keepMs === undefined ? deletedName(target) : strayName(target, until));
+      await this.factory.rename(stored.directory, newLocation).catch((error: unknown) => {
         throw failedStorage(target, error);
       });
-      if (keepMs === undefined) this.#deleted.destroyAfter(toDelete, log?.config.fileDeleteDelayMs ?? 0);
-      else this.#deleted.addStray({ topicId, partition, location: toDelete, until });
+      if (keepMs === undefined) this.#deleted.destroyAfter(newLocation, log?.config.fileDeleteDelayMs ?? 0);
+      else this.#deleted.addStray({ topicId, partition, location: newLocation, until });
     });
   }
 
@@ -393,7 +392,7 @@ export class StoredLogManager implements LogManager {
   handOver(log: TopicPartition, other: StoredLogManager, signal: AbortSignal): Promise<void> {
     const id = idOf(log);
     return this.#runSerialized(log, async () => {
-      const [open, manager] = [this.#logs.get(id), this.#locations.get(id)];
+      const [open, home] = [this.#logs.get(id), this.#logHomes.get(id)];
       let failure: { readonly error: unknown } | undefined;
       const move = async (): Promise<StoredLogManager> => {
         try {
@@ -418,12 +417,12 @@ export class StoredLogManager implements LogManager {
           other.#keyIndexes.add(other.#location(keyIndexName(log)));
         }
         if (open !== undefined) other.#logs.set(id, open);
-        if (manager !== undefined) other.#locations.set(id, manager);
+        if (home !== undefined) other.#logHomes.set(id, home);
         this.#forget(log);
         return other;
       };
-      if (open === undefined || manager === undefined) await move();
-      else await open.relocate(() => manager.move(move));
+      if (open === undefined || home === undefined) await move();
+      else await open.relocate(() => home.move(move));
       if (failure !== undefined) throw failure.error;
     });
   }
@@ -478,7 +477,7 @@ export class StoredLogManager implements LogManager {
     }
     await this.checkpoints.close();
     this.#logs.clear();
-    this.#locations.clear();
+    this.#logHomes.clear();
     if (failed !== undefined) throw failed.reason;
   }
 
@@ -609,7 +608,7 @@ export class StoredLogManager implements LogManager {
 
   #forget(log: LogId): void {
     this.#logs.delete(idOf(log));
-    this.#locations.delete(idOf(log));
+    this.#logHomes.delete(idOf(log));
   }
 
   #requireLog(partition: TopicPartition): StoredPartitionLog {

@@ -123,8 +123,8 @@ export function groupTimeouts(
     return value === undefined ? undefined : Math.min(limits[max], Math.max(limits[min], Number(value)));
   });
   const sessionTimeoutMs = session ?? defaults.sessionTimeoutMs;
-  const most = Math.floor(
+  const maxIntervalMs = Math.floor(
     sessionTimeoutMs / (interval === undefined ? MIN_HEARTBEATS_PER_SESSION + 1 : MIN_HEARTBEATS_PER_SESSION),
   );
-  return { sessionTimeoutMs, heartbeatIntervalMs: Math.min(interval ?? defaults.heartbeatIntervalMs, most) };
+  return { sessionTimeoutMs, heartbeatIntervalMs: Math.min(interval ?? defaults.heartbeatIntervalMs, maxIntervalMs) };
 }

@@ -11,7 +11,7 @@ export class MemoryStoreFactory implements StoreFactory {
   readonly #open = new Map<string, MemoryStore>();
   readonly #openings = new Map<string, number>();
   readonly #journals = new Map<string, Map<string, Buffer[]>>();
-  #life = 0;
+  #generation = 0;
   #readOnlyCopies = 0;
 
   async open(location: string, options: OpenOptions = {}): Promise<MemoryStore> {
@@ -67,14 +67,15 @@ export class MemoryStoreFactory implements StoreFactory {
   journalFiles(directory: string): JournalFiles {
     const files = this.#journals.get(directory) ?? new Map<string, Buffer[]>();
     this.#journals.set(directory, files);
-    const generation = this.#life;
-    return new MemoryJournalFiles(files, () => this.#life === generation);
+    const generation = this.#generation;
+    return new MemoryJournalFiles(files, () => this.#generation === generation);
   }
 
   valueFiles(location: string): ValueFiles {
-    const generation = this.#life;
+    const generation = this.#generation;
     const change: ChangeDisk = async (apply) => {
-      if (this.#life !== generation) throw new StoreError('closed', 'the simulated machine has crashed', location);
+      if (this.#generation !== generation)
+        throw new StoreError('closed', 'the simulated machine has crashed', location);
       const store = this.#open.get(location);
       return store === undefined ? apply() : store.changeFile(apply);
     };
@@ -101,7 +102,7 @@ export class MemoryStoreFactory implements StoreFactory {
 
   /** Simulates a machine crash for all stores. */
   crash(random?: Random, options: { readonly holes?: boolean } = {}): void {
-    this.#life++;
+    this.#generation++;
     for (const [location, disk] of this.#disks) {
       const store = this.#open.get(location);
       if (store === undefined) disk.crash(random, options);

@@ -78,10 +78,10 @@ export function readLog(file: Buffer, { isBehind = false } = {}): LogContent {
       continue;
     }
     const fragment = fragmentAt(file, position);
-    const started = open[0]?.at;
+    const recordStart = open[0]?.at;
     if (fragment === undefined) {
       const next = nextFragment(file, position);
-      addGap(started ?? position, next, position);
+      addGap(recordStart ?? position, next, position);
       open = [];
       position = next;
       continue;
@@ -89,9 +89,9 @@ export function readLog(file: Buffer, { isBehind = false } = {}): LogContent {
     position = fragment.end;
     const { type } = fragment;
     const isBeginning = type === WHOLE || type === FIRST;
-    if (isBeginning && started !== undefined) addGap(started, fragment.at);
+    if (isBeginning && recordStart !== undefined) addGap(recordStart, fragment.at);
     // This is the remainder of a record whose first fragment is missing.
-    if (!isBeginning && started === undefined) addGap(fragment.at, fragment.end);
+    if (!isBeginning && recordStart === undefined) addGap(fragment.at, fragment.end);
     else open = isBeginning ? [fragment] : [...open, fragment];
     const [first] = open;
     if (first === undefined || (type !== WHOLE && type !== LAST)) continue;

@@ -128,7 +128,7 @@ export class ReplicaNode {
     const { objects, environment, follower } = options;
     const { clusterId } = follower.image;
     const remote = objects && new RemoteStore({ objects, clusterId, metrics: environment.metrics });
-    const room = new DiskSpaceMonitor({
+    const diskSpace = new DiskSpaceMonitor({
       nodeId: options.config['node.id'],
       minFreeBytes: options.config['barnabas.log.min.free.bytes'],
       logs: () => opened.node?.logs,
@@ -137,10 +137,10 @@ export class ReplicaNode {
     });
     const logs = await options.openLogs({
       ...logManagerOptions(options, (log, error) => opened.node?.driver.logFailed(log.topicId, log.partition, error)),
-      isCordoned: (directory) => options.configs.isCordoned(directory) || room.isFull(directory),
+      isCordoned: (directory) => options.configs.isCordoned(directory) || diskSpace.isFull(directory),
       ...(remote === undefined ? {} : { remote }),
     });
-    opened.node = new ReplicaNode(options, logs, room, remote);
+    opened.node = new ReplicaNode(options, logs, diskSpace, remote);
     return opened.node;
   }
 

@@ -40,8 +40,8 @@ export function fromWireElection(result: v1.ElectLeadersResult): ElectedLeader |
 export function fromWireReplicas(described: v1.DescribeReplicasResult): PartitionReplicas {
   const { error, writeError, mirror, ...result } = described;
   const progress = mirror && { mirror: fromWireProgress(mirror) };
-  const rejection = writeError && { writeError: errorFromProto(writeError) };
-  return { ...result, ...progress, ...rejection, error: error === undefined ? undefined : errorFromProto(error) };
+  const writeErrorField = writeError && { writeError: errorFromProto(writeError) };
+  return { ...result, ...progress, ...writeErrorField, error: error === undefined ? undefined : errorFromProto(error) };
 }
 
 export function fromWireDecommission(response: v1.DecommissionBrokerResponse): Decommission {
@@ -72,8 +72,8 @@ function fromWireQuorumReplica({ host, port, ...replica }: v1.QuorumReplica): Qu
 }
 
 export function toWireVoter({ id, directoryId = '', address }: NewVoter, timeoutMs: number): v1.AddVoterRequest {
-  const machineField = address === undefined ? { host: '', port: 0 } : parsed(address);
-  return { id, directoryId, ...machineField, timeoutMs };
+  const hostPort = address === undefined ? { host: '', port: 0 } : parsed(address);
+  return { id, directoryId, ...hostPort, timeoutMs };
 }
 
 function parsed(address: string): { readonly host: string; readonly port: number } {

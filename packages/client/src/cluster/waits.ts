@@ -96,8 +96,8 @@ export class Waits {
     const nowMs = clock.monotonic();
     if (nowMs - (this.#lastLoggedMs.get(message) ?? Number.NEGATIVE_INFINITY) < LOG_INTERVAL_MS) return;
     // Prune old entries, because a program may use any number of topics over its lifetime.
-    for (const [reported, atMs] of this.#lastLoggedMs)
-      if (nowMs - atMs >= LOG_INTERVAL_MS) this.#lastLoggedMs.delete(reported);
+    for (const [loggedMessage, atMs] of this.#lastLoggedMs)
+      if (nowMs - atMs >= LOG_INTERVAL_MS) this.#lastLoggedMs.delete(loggedMessage);
     this.#lastLoggedMs.set(message, nowMs);
     logger.warn(message, { ...(error === undefined ? {} : { error }), action });
   }

@@ -122,13 +122,13 @@ export class Commits {
 
   async #sendWith(transaction: v1.OffsetTransaction, entries: readonly Entry[]): Promise<void> {
     const lost = entries.filter(({ isUnassigned }) => isUnassigned).map(partitionRevoked);
-    const pendingPosition = entries.map(({ target: partition, position }) => {
+    const offsets = entries.map(({ target: partition, position }) => {
       const { progress } = partition;
       return toOffsetOfMember({ partition, position, rewinds: progress.rewinds(progress.life) });
     });
     const options = { timeoutMs: this.#options.defaultApiTimeoutMs, transaction };
     const outcomes =
-      lost.length > 0 || entries.length === 0 ? lost : await this.#ports.committer().commit(pendingPosition, options);
+      lost.length > 0 || entries.length === 0 ? lost : await this.#ports.committer().commit(offsets, options);
     const rejected = outcomes.filter(({ error }) => error !== undefined);
     if (rejected[0]?.error !== undefined) throw rejection(rejected[0].error, rejected);
   }
@@ -170,7 +170,7 @@ export class Commits {
    */
   async commitDone(partitions: readonly AssignedPartition[], timeoutMs?: number, committer?: Committer): Promise<void> {
     if (!this.isAutomatic) return;
-    const entries = partitions.map((assigned) => entryOf(assigned, processedPositionOf(assigned))).filter(isNew);
+    const entries = partitions.map((assigned) => entryOf(assigned, processedPositionOf(assigned))).filter(needsCommit);
     try {
       await this.#commit(entries, timeoutMs, committer);
     } catch (error) {
@@ -274,7 +274,7 @@ function withTopicId<T extends TopicPartition>(one: T, topicId: string | undefin
   return topicId === undefined ? one : { ...one, topicId };
 }
 
-function isNew({ target: { progress }, position }: Entry): boolean {
+function needsCommit({ target: { progress }, position }: Entry): boolean {
   return position.offset >= 0 && progress.isNews(position);
 }
 

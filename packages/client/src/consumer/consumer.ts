@@ -183,15 +183,15 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     if (version !== this.#assignments || this.#loop.isClosed) return;
     this.#reading.replace(
       assignments.map((assignment, index) => {
-        const started = committed[index];
+        const committedOffset = committed[index];
         const start = starts[index];
         const assigned = new AssignedPartition(
           assignment,
           isKnown(start) ? start : UNKNOWN_POSITION,
-          started?.leaderEpoch,
+          committedOffset?.leaderEpoch,
         );
         if (!isKnown(start)) assigned.beginning = start;
-        assigned.progress.begin(started);
+        assigned.progress.begin(committedOffset);
         return assigned;
       }),
     );
@@ -337,15 +337,15 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#checkNotLeft();
     this.#checkGroup();
     const { partitions, sent } = this.#commits.commitWith(transaction, offsets);
-    const notify = (ended: (assigned: AssignedPartition) => void) => (): void => {
+    const forEachStaged = (ended: (assigned: AssignedPartition) => void) => (): void => {
       for (const assigned of partitions) if (!assigned.isUnassigned) ended(assigned);
       this.#reading.changed();
     };
     return {
       sent,
-      committed: notify((assigned) => assigned.commitTxnPosition()),
-      aborted: notify((assigned) => assigned.abortTxnPosition()),
-      doubted: notify((assigned) => assigned.markTxnPositionInDoubt()),
+      committed: forEachStaged((assigned) => assigned.commitTxnPosition()),
+      aborted: forEachStaged((assigned) => assigned.abortTxnPosition()),
+      doubted: forEachStaged((assigned) => assigned.markTxnPositionInDoubt()),
     };
   }
 
@@ -472,10 +472,10 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
 
   /** Fetches the group's committed offsets for the assignments that have no position. */
   async #committedOf(assignments: readonly Assignment[]): Promise<readonly (OffsetAndMetadata | undefined)[]> {
-    const requested = assignments.filter(({ position }) => position === undefined);
-    if (this.#options.groupId === '' || requested.length === 0) return [];
-    const found = await this.#commits.committed(requested);
-    const byAssignment = new Map(requested.map((assignment, index) => [assignment, found[index]]));
+    const withoutPosition = assignments.filter(({ position }) => position === undefined);
+    if (this.#options.groupId === '' || withoutPosition.length === 0) return [];
+    const found = await this.#commits.committed(withoutPosition);
+    const byAssignment = new Map(withoutPosition.map((assignment, index) => [assignment, found[index]]));
     return assignments.map((assignment) => byAssignment.get(assignment));
   }
 

@@ -88,8 +88,8 @@ function check({ topic, partition, spec }: OffsetQuery): void {
     'atOffset' in spec
       ? 'an offset must be a non-negative integer'
       : 'a timestamp must be a non-negative integer in milliseconds';
-  const requested = `Cannot look up ${String(value)} in ${partitionName(topic, partition)}`;
-  throw new BarnabasError('INVALID_REQUEST', `${requested}: ${what}`);
+  const prefix = `Cannot look up ${String(value)} in ${partitionName(topic, partition)}`;
+  throw new BarnabasError('INVALID_REQUEST', `${prefix}: ${what}`);
 }
 
 function toEntry(

@@ -100,12 +100,12 @@ export class RecordDelivery {
   /** Marks the previous delivery as processed and returns the next batch, or the remainder of the current one. */
   takeBatch(): ConsumerBatch | undefined {
     this.settle();
-    const started = this.#liveCurrent();
+    const current = this.#liveCurrent();
     this.#current = undefined;
-    if (started !== undefined && started.index < started.records.length) {
-      const rest = started.batch.from(started.assigned.position);
-      this.#markDelivered(started.assigned);
-      started.assigned.advance(rest.nextOffset, rest.leaderEpoch);
+    if (current !== undefined && current.index < current.records.length) {
+      const rest = current.batch.from(current.assigned.position);
+      this.#markDelivered(current.assigned);
+      current.assigned.advance(rest.nextOffset, rest.leaderEpoch);
       return rest;
     }
     const item = this.#nextBatch();
@@ -118,11 +118,11 @@ export class RecordDelivery {
   /** Returns the next batch of a ready partition for a handler run, which tracks completion itself. */
   takeReady(isReady: (assigned: AssignedPartition) => boolean): AssignedBatch | undefined {
     this.settle();
-    const started = this.#liveCurrent();
-    if (started !== undefined && isReady(started.assigned)) {
+    const current = this.#liveCurrent();
+    if (current !== undefined && isReady(current.assigned)) {
       this.#current = undefined;
-      if (started.index < started.records.length) {
-        return { kind: 'batch', assigned: started.assigned, batch: started.batch.from(started.assigned.position) };
+      if (current.index < current.records.length) {
+        return { kind: 'batch', assigned: current.assigned, batch: current.batch.from(current.assigned.position) };
       }
     }
     return this.#nextBatch((assigned) => assigned !== this.#current?.assigned && isReady(assigned));

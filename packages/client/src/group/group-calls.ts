@@ -31,7 +31,7 @@ export type WholeGroupClient = ServiceClient<typeof v1.GroupServiceDefinition>;
 export type GroupClient = Omit<WholeGroupClient, 'streamsGroupHeartbeat' | 'describeStreamsGroups'>;
 
 /** A GroupService response, which may carry an error for the whole request. */
-interface GroupAnswer {
+interface GroupResponse {
   readonly error?: v1.Error | undefined;
 }
 
@@ -58,7 +58,7 @@ export class GroupCalls {
   /**
    * Retries until the coordinator responds, the error is permanent or the timeout expires. Rejects with the last error.
    */
-  async call<T extends GroupAnswer>(
+  async call<T extends GroupResponse>(
     send: (client: GroupClient, options: CallOptions) => Promise<T>,
     options: GroupCallOptions = {},
   ): Promise<T> {
@@ -95,7 +95,7 @@ export class GroupCalls {
     };
   }
 
-  async #attempt<T extends GroupAnswer>(
+  async #attempt<T extends GroupResponse>(
     send: (client: GroupClient, options: CallOptions) => Promise<T>,
     deadlineMs: number,
     { attemptTimeoutMs = this.#router.options.requestTimeoutMs, signal, onBehalfOf }: GroupCallOptions,

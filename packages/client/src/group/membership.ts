@@ -93,7 +93,7 @@ export class Membership {
   readonly #member: Member;
   readonly #offsets: MemberOffsets;
   readonly #abortControllers = new Map<number, AbortController>();
-  readonly #arrivals: PendingAssignments;
+  readonly #pendingAssignments: PendingAssignments;
   #timer: Timer | undefined;
   #isDraining = false;
   #isMuted = false;
@@ -120,7 +120,7 @@ export class Membership {
       identity: () => (this.#member.isMember ? this.#member.identity : undefined),
       ask: () => this.#step(() => this.#member.ask(this.#now())),
     });
-    this.#arrivals = new PendingAssignments(router.environment.timers, resume?.owned ?? [], {
+    this.#pendingAssignments = new PendingAssignments(router.environment.timers, resume?.owned ?? [], {
       fetch: (partitions) => this.#offsets.fetch(partitions),
       onArrived: (partitions, committed) => listener.onAssigned(partitions, committed),
       onFailed: (error) => this.#fail(error),
@@ -270,13 +270,13 @@ export class Membership {
         this.#listener.onEpoch?.(this.identity);
         return;
       case 'assigned':
-        this.#arrivals.expect(effect.partitions);
+        this.#pendingAssignments.expect(effect.partitions);
         return;
       case 'revoked':
         this.#revoke(effect.partitions, effect.graceMs);
         return;
       case 'lost':
-        this.#listener.onLost(this.#arrivals.lost(effect.partitions), effect.error);
+        this.#listener.onLost(this.#pendingAssignments.lost(effect.partitions), effect.error);
         return;
       case 'refused':
         this.#listener.onRefused(effect.error, effect.subscription);
@@ -357,7 +357,7 @@ export class Membership {
   // --- assignment changes ---
 
   #revoke(partitions: readonly GroupTopicPartition[], graceMs: number): void {
-    const { known, unreported } = this.#arrivals.revoked(partitions);
+    const { known, unreported } = this.#pendingAssignments.revoked(partitions);
     if (unreported.length > 0) this.released(unreported);
     if (known.length > 0) this.#listener.onRevoked(known, graceMs);
   }
@@ -371,7 +371,7 @@ export class Membership {
   /** Stops all calls to the listener. */
   #muteListener(): void {
     this.#isMuted = true;
-    this.#arrivals.stop();
+    this.#pendingAssignments.stop();
   }
 
   #logLeaving(error: BarnabasError | undefined): void {

@@ -57,8 +57,8 @@ function unknownOption<T>(owner: string, table: OptionTable<T>, name: string): B
   const specs = Object.entries<OptionSpec<unknown>>(table);
   const byKafkaName = specs.find(([option, { kafka }]) => kafka === name || camelCase(kafka ?? option) === name);
   const nearest = byKafkaName?.[0] ?? nearestName(name, Object.keys(table));
-  const response = (byKafkaName === undefined ? answerTo(name) : undefined) ?? `did you mean ${nearest}?`;
-  return new BarnabasError('INVALID_CONFIG', `Unknown ${owner} option ${name}: ${response}`, { option: name, nearest });
+  const hint = (byKafkaName === undefined ? answerTo(name) : undefined) ?? `did you mean ${nearest}?`;
+  return new BarnabasError('INVALID_CONFIG', `Unknown ${owner} option ${name}: ${hint}`, { option: name, nearest });
 }
 
 function shown(value: unknown): string {

@@ -39,9 +39,9 @@ export class ConditionalSender {
     const topic = await this.router.view.ensureTopic(first.topic, options);
     const partition = this.#partitionOf(topic, first, records[0] as BatchRecord);
     sources.forEach((source, index) => {
-      const isPresent = source.topic === first.topic && (source.partition ?? partition) === partition;
+      const isSamePartition = source.topic === first.topic && (source.partition ?? partition) === partition;
       const hasKey = index === 0 || this.#partitionOf(topic, source, records[index] as BatchRecord) === partition;
-      if (!isPresent || !hasKey)
+      if (!isSamePartition || !hasKey)
         throw new BarnabasError('INVALID_REQUEST', 'All records of a conditional append must go to the same partition');
     });
     const { baseOffset, logAppendTimeMs } = await this.#appends.append({

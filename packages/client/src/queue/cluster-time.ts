@@ -12,14 +12,14 @@ const REQUEST = { topics: [], allowAutoTopicCreation: false, brokersOnly: true }
 export class ClusterTime {
   /** The node's clock minus this process's monotonic clock. */
   #clockOffsetMs: number | undefined;
-  #requestedMs = -Infinity;
+  #requestedAtMs = -Infinity;
   #pendingRequest: Promise<void> | undefined;
 
   constructor(private readonly router: Pick<ClusterRouter, 'callAnyNode' | 'environment'>) {}
 
   /** Waits only during the first fetch. Concurrent senders wait too, which preserves their order. */
   async ready(isNeeded: boolean): Promise<void> {
-    const isOld = this.router.environment.clock.monotonic() - this.#requestedMs > REFRESH_INTERVAL_MS;
+    const isOld = this.router.environment.clock.monotonic() - this.#requestedAtMs > REFRESH_INTERVAL_MS;
     if (isNeeded && isOld) this.#pendingRequest ??= this.#ask().finally(() => (this.#pendingRequest = undefined));
     if (this.#clockOffsetMs === undefined) await this.#pendingRequest;
   }
@@ -33,7 +33,7 @@ export class ClusterTime {
   async #ask(): Promise<void> {
     const { clock } = this.router.environment;
     const startedMs = clock.monotonic();
-    this.#requestedMs = startedMs;
+    this.#requestedAtMs = startedMs;
     try {
       const { timeMs } = await this.router.callAnyNode(
         (channel, call) => channel.client(v1.MetadataServiceDefinition).getMetadata(REQUEST, call),
@@ -43,7 +43,7 @@ export class ClusterTime {
       if (timeMs !== undefined) this.#clockOffsetMs = timeMs - (startedMs + clock.monotonic()) / 2;
     } catch {
       // Fall back to the local clock. The next record triggers another attempt.
-      this.#requestedMs = -Infinity;
+      this.#requestedAtMs = -Infinity;
     }
   }
 }

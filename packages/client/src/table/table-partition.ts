@@ -99,11 +99,11 @@ export class TablePartition {
     // Copy the bytes, because a view would retain its whole batch.
     const key = Buffer.from(given);
     const name = rowName(key);
-    const location = { key, partition: this.#parts.at.partition, offset, timestamp };
+    const row = { key, partition: this.#parts.at.partition, offset, timestamp };
     const value = stored === null ? null : Buffer.from(stored);
     if (value === null) this.rows.delete(name);
-    else this.rows.set(name, { ...location, value });
-    this.#parts.onChange({ ...location, value });
+    else this.rows.set(name, { ...row, value });
+    this.#parts.onChange({ ...row, value });
   }
 
   #advance(position: number): void {

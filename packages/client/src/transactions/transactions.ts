@@ -439,7 +439,7 @@ export class Transactions {
 
   #reject(wanted: State): never {
     const { transactionalId } = this.#parts;
-    const reason: Record<State, string> = {
+    const reasonByState: Record<State, string> = {
       new: 'the producer is not initialized. Call initTransactions() first.',
       ready: 'no transaction is open. Call beginTransaction() first.',
       open: 'a transaction is already open. Commit or abort it first.',
@@ -448,7 +448,7 @@ export class Transactions {
       over: 'this producer is closed, or was fenced by another with the same transactional id. Create a new producer.',
     };
     const name = this.#state === 'over' ? 'PRODUCER_FENCED' : 'INVALID_TXN_STATE';
-    throw new BarnabasError(name, `${transactionalId}: ${reason[this.#state]}`, { wanted });
+    throw new BarnabasError(name, `${transactionalId}: ${reasonByState[this.#state]}`, { wanted });
   }
 }
 

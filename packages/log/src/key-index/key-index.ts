@@ -60,7 +60,7 @@ export class KeyIndex {
   #indexedTo = 0;
   /** At least as high as the mark on disk. */
   #mark = 0;
-  #life = 0;
+  #generation = 0;
   /** Earlier stretches have been deleted. */
   #firstBucket = 0;
   #running: Promise<void> | undefined;
@@ -69,7 +69,7 @@ export class KeyIndex {
   #failures = 0;
   #failure: BarnabasError | undefined;
   /** Set after repeated failures. The cause may be transient, such as a full disk. */
-  #hasGivenUp = false;
+  #isAbandoned = false;
   #waiters: Waiter[] = [];
   #removed: StoreOperation[] = [];
 
@@ -77,7 +77,7 @@ export class KeyIndex {
 
   /** A generation number that increases whenever existing entries may have been dropped. */
   get life(): number {
-    return this.#life;
+    return this.#generation;
   }
 
   /** Opens the existing index. Nothing may be appended to the log until this resolves. */
@@ -126,9 +126,9 @@ export class KeyIndex {
   /** Resolves when everything below the offset is in the index. */
   caughtUp(offset: number): Promise<void> {
     // Retry once per caller. A persistent problem fails the attempt immediately.
-    if (this.#hasGivenUp && this.#running === undefined) this.#failure = undefined;
+    if (this.#isAbandoned && this.#running === undefined) this.#failure = undefined;
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    if (offset <= this.#indexedTo && !this.#hasGivenUp) return Promise.resolve();
+    if (offset <= this.#indexedTo && !this.#isAbandoned) return Promise.resolve();
     this.wake();
     return new Promise((resolve, reject) => {
       this.#waiters.push({ offset, done: (error) => (error === undefined ? resolve() : reject(error)) });
@@ -158,7 +158,7 @@ export class KeyIndex {
 
   /** Nothing is read or written afterwards. */
   async stop(): Promise<void> {
-    this.#hasGivenUp = false;
+    this.#isAbandoned = false;
     const isWhole = this.#isOpen && this.#failure === undefined;
     this.#fail(new BarnabasError('KAFKA_STORAGE_ERROR', 'The key index is closed'));
     await this.#running;
@@ -171,8 +171,8 @@ export class KeyIndex {
     const hash = hashOf(key);
     return this.parts.store.use(async (store) => {
       for (let bucket = bucketOf(from); bucket <= bucketOf(to); bucket++) {
-        const stretchEntries = entriesOf(hashIn(store, hash), bucket, from, to);
-        const range = { ...stretchEntries, keysOnly: true, limit: OFFSETS_PER_READ };
+        const bucketEntries = entriesOf(hashIn(store, hash), bucket, from, to);
+        const range = { ...bucketEntries, keysOnly: true, limit: OFFSETS_PER_READ };
         const { entries } = await store.readChunk({ ...range, chunkBytes: 4096 });
         if (entries.length > 0) return entries.map((entry) => offsetOf(entry.key));
       }
@@ -185,8 +185,8 @@ export class KeyIndex {
     const hash = hashOf(key);
     return this.parts.store.use(async (store) => {
       for (let bucket = bucketOf(to); bucket >= bucketOf(from); bucket--) {
-        const stretchEntries = entriesOf(hashIn(store, hash), bucket, from, to);
-        const range = { ...stretchEntries, reverse: true, keysOnly: true, limit: OFFSETS_PER_READ };
+        const bucketEntries = entriesOf(hashIn(store, hash), bucket, from, to);
+        const range = { ...bucketEntries, reverse: true, keysOnly: true, limit: OFFSETS_PER_READ };
         const { entries } = await store.readChunk({ ...range, chunkBytes: 4096 });
         if (entries.length > 0) return entries.map((entry) => offsetOf(entry.key));
       }
@@ -196,7 +196,7 @@ export class KeyIndex {
 
   #hasWork(): boolean {
     const { logStartOffset, logEndOffset } = this.parts.log();
-    if (this.#hasGivenUp) return true;
+    if (this.#isAbandoned) return true;
     return this.#indexedTo < logEndOffset || this.#removed.length > 0 || bucketOf(logStartOffset) > this.#firstBucket;
   }
 
@@ -205,8 +205,8 @@ export class KeyIndex {
     await Promise.resolve();
     while (!this.#isHeld && this.#failure === undefined && this.#hasWork()) {
       try {
-        if (this.#hasGivenUp) await this.#removeEntries();
-        this.#hasGivenUp = false;
+        if (this.#isAbandoned) await this.#removeEntries();
+        this.#isAbandoned = false;
         await this.#step();
         this.#failures = 0;
       } catch (error) {
@@ -250,7 +250,7 @@ export class KeyIndex {
     this.parts.onFailure(error);
     const isLogError = error instanceof BarnabasError;
     if (isLogError || this.#failures >= MAX_FAILURES) {
-      this.#hasGivenUp = true;
+      this.#isAbandoned = true;
       this.#fail(
         new BarnabasError('KAFKA_STORAGE_ERROR', 'Failed to maintain the key index', undefined, { cause: error }),
       );
@@ -260,7 +260,7 @@ export class KeyIndex {
   }
 
   async #removeEntries(): Promise<void> {
-    this.#life++;
+    this.#generation++;
     this.#indexedTo = 0;
     this.#firstBucket = 0;
     await this.parts.store.destroy();

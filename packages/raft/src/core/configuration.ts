@@ -97,28 +97,28 @@ export function isPlainText(value: string): boolean {
 /** Returns undefined if the bytes are not a valid configuration. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration | undefined {
   let at = 0;
-  let intact = true;
+  let isIntact = true;
   const u8 = (): number => {
     const value = bytes[at++];
-    intact &&= value !== undefined;
+    isIntact &&= value !== undefined;
     return value ?? 0;
   };
   const u16 = (): number => u8() * 0x100 + u8();
   const text = (): string => {
     let value = '';
-    for (let left = u16(); left > 0 && intact; left--) value += String.fromCharCode(u8());
+    for (let left = u16(); left > 0 && isIntact; left--) value += String.fromCharCode(u8());
     return value;
   };
   const members = (): Member[] => {
     const list: Member[] = [];
-    for (let left = u16(); left > 0 && intact; left--) {
+    for (let left = u16(); left > 0 && isIntact; left--) {
       list.push({ id: u16() * 0x1_0000 + u16(), directoryId: text(), endpoint: text() });
     }
     return list;
   };
   if (u8() !== VERSION) return undefined;
   const configuration = { voters: members(), learners: members() };
-  return intact && at === bytes.length ? configuration : undefined;
+  return isIntact && at === bytes.length ? configuration : undefined;
 }
 
 /**

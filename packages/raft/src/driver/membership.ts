@@ -67,7 +67,7 @@ export class Membership {
       const { core, self, wake } = this.ports;
       if (to === self.id && core.status.role === 'leader') return self.id;
       const target = core.transferLeadership(to);
-      if (typeof target === 'string') throw this.#rejected(target);
+      if (typeof target === 'string') throw this.#rejectionError(target);
       const { term } = core.status;
       wake();
       return this.#until(() => {
@@ -108,7 +108,7 @@ export class Membership {
 
   /** Runs a call exclusively, with a deadline. */
   async #runExclusive<T>(timeoutMs: number, run: () => Promise<T>): Promise<T> {
-    if (this.#isBusy) throw this.#rejected('busy');
+    if (this.#isBusy) throw this.#rejectionError('busy');
     this.#isBusy = true;
     this.#isExpired = false;
     const timer = this.ports.timers.after(timeoutMs, () => this.end());
@@ -137,7 +137,7 @@ export class Membership {
     const { core, wake } = this.ports;
     if (core.status.term !== term) throw this.ports.notController();
     const placed = core.changeMembership(change);
-    if (typeof placed === 'string') throw this.#rejected(placed);
+    if (typeof placed === 'string') throw this.#rejectionError(placed);
     wake();
     await this.#committed(placed);
   }
@@ -169,7 +169,7 @@ export class Membership {
         return;
       }
       // On 'behind', the learner has just fallen behind again, so retry.
-      if (placed !== 'behind') throw this.#rejected(placed);
+      if (placed !== 'behind') throw this.#rejectionError(placed);
     }
   }
 
@@ -203,7 +203,7 @@ export class Membership {
     return done.promise as Promise<T>;
   }
 
-  #rejected(rejection: ChangeRejection | TransferRejection): BarnabasError {
+  #rejectionError(rejection: ChangeRejection | TransferRejection): BarnabasError {
     switch (rejection) {
       case 'notLeader':
         return this.ports.notController();

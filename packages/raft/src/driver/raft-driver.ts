@@ -169,8 +169,8 @@ export class RaftDriver implements RaftNode {
   readBarrier(): Promise<number> {
     if (this.#state !== 'running') return Promise.reject(this.#notController());
     const { id, answer } = this.#barriers.add();
-    const requested = this.parts.core.read(id);
-    if (!requested) this.#barriers.lost(id, this.#notController());
+    const isAccepted = this.parts.core.read(id);
+    if (!isAccepted) this.#barriers.lost(id, this.#notController());
     this.#wake();
     return answer;
   }

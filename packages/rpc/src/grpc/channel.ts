@@ -98,7 +98,7 @@ export class GrpcChannel {
       grpcCall.cancel();
     };
     const { bytes, metadata, deadline } = sent;
-    const onAnswer = (error: ServiceError | null, response?: Buffer) => {
+    const onResponse = (error: ServiceError | null, response?: Buffer) => {
       call.signal?.removeEventListener('abort', onAbort);
       if (error === null) done(undefined, response);
       else if (cancelled) done(cancelledByCaller());
@@ -107,7 +107,7 @@ export class GrpcChannel {
       else done(fromWireStatus(error));
     };
     const path = `/${call.name}`;
-    const grpcCall = this.#client.makeUnaryRequest(path, asBytes, asBytes, bytes, metadata, deadline, onAnswer);
+    const grpcCall = this.#client.makeUnaryRequest(path, asBytes, asBytes, bytes, metadata, deadline, onResponse);
     call.signal?.addEventListener('abort', onAbort, { once: true });
   }
 

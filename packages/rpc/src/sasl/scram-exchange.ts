@@ -78,9 +78,9 @@ export function serverFinal(
     const signature = hmac(mechanism, storedKey, signed);
     return proof.length === signature.length && timingSafeEqual(hash(mechanism, xor(proof, signature)), storedKey);
   };
-  const authenticated = [credential, credential.normalized ?? credential].filter(isProof)[0];
-  if (authenticated === undefined) throw notAuthenticated();
-  return `v=${hmac(mechanism, authenticated.serverKey, signed).toString('base64')}`;
+  const matchedCredential = [credential, credential.normalized ?? credential].filter(isProof)[0];
+  if (matchedCredential === undefined) throw notAuthenticated();
+  return `v=${hmac(mechanism, matchedCredential.serverKey, signed).toString('base64')}`;
 }
 
 /** The client's side of one exchange. */

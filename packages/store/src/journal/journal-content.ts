@@ -50,7 +50,7 @@ export async function readJournal(files: JournalFiles, stamp: string | undefined
   const settled = new Map<string, number>();
   let nextSequence = 0;
   let damage: string | undefined;
-  let started: string | undefined;
+  let beginStamp: string | undefined;
   for (const name of names.filter(isData)) {
     const bytes = await files.read(name);
     const content = readLog(bytes, { isBehind: true });
@@ -58,7 +58,7 @@ export async function readJournal(files: JournalFiles, stamp: string | undefined
     const stores = new Set<string>();
     let lastSequence = -1;
     for (const record of records) {
-      if (record?.kind === 'begin') started = record.stamp;
+      if (record?.kind === 'begin') beginStamp = record.stamp;
       if (record?.kind === 'settled') {
         settled.set(record.store, Math.max(record.below, settled.get(record.store) ?? 0));
         nextSequence = Math.max(nextSequence, record.below);
@@ -73,7 +73,7 @@ export async function readJournal(files: JournalFiles, stamp: string | undefined
     nextSequence = Math.max(nextSequence, lastSequence + 1);
     found.push({ name, bytes: bytes.length, lastSequence, stores });
   }
-  const isOutdated = started !== undefined && started !== stamp && !names.includes(OPENING);
+  const isOutdated = beginStamp !== undefined && beginStamp !== stamp && !names.includes(OPENING);
   const puts = new Map<string, FoundPuts[]>();
   for (const { store, found: one } of isOutdated ? [] : all) {
     if (one.sequence < (settled.get(store) ?? 0)) continue;

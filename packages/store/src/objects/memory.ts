@@ -8,15 +8,15 @@ export class MemoryObjects implements ObjectStore {
   failure: string | undefined;
 
   put(name: string, body: Buffer): Promise<void> {
-    return this.#answer(() => void this.objects.set(name, Buffer.from(body)));
+    return this.#respond(() => void this.objects.set(name, Buffer.from(body)));
   }
 
   read(name: string, from: number, to: number): Promise<Buffer | undefined> {
-    return this.#answer(() => this.objects.get(name)?.subarray(from, to));
+    return this.#respond(() => this.objects.get(name)?.subarray(from, to));
   }
 
   list(prefix: string): Promise<readonly StoredObject[]> {
-    return this.#answer(() =>
+    return this.#respond(() =>
       [...this.objects]
         .filter(([name]) => name.startsWith(prefix))
         .map(([name, body]) => ({ name, sizeInBytes: body.length }))
@@ -25,10 +25,10 @@ export class MemoryObjects implements ObjectStore {
   }
 
   delete(name: string): Promise<void> {
-    return this.#answer(() => void this.objects.delete(name));
+    return this.#respond(() => void this.objects.delete(name));
   }
 
-  async #answer<T>(work: () => T): Promise<T> {
+  async #respond<T>(work: () => T): Promise<T> {
     await Promise.resolve();
     if (this.failure !== undefined) throw new ObjectStoreError(this.failure, true);
     return work();

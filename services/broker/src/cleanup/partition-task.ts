@@ -151,7 +151,7 @@ export class PartitionTask {
     const { run, clock, logger, onFault, failure, name } = this.options;
     const before = this.#failures.get(partition);
     const sinceMs = before?.sinceMs ?? clock.monotonic();
-    const location = { topic: partition.topic, partition: partition.partition };
+    const logFields = { topic: partition.topic, partition: partition.partition };
     let outcome: Outcome = 'done';
     try {
       outcome = await run(partition, job);
@@ -161,7 +161,7 @@ export class PartitionTask {
       if (!this.#isOver && partition.log.kind === 'online') {
         const reason = error instanceof Error ? error.message : String(error);
         this.#failures.set(partition, { sinceMs, failures: (before?.failures ?? 0) + 1, reason });
-        logger.warn(failure.message, { action: failure.action, ...location, error });
+        logger.warn(failure.message, { action: failure.action, ...logFields, error });
         return;
       }
     }
@@ -169,7 +169,7 @@ export class PartitionTask {
       const reason = outcome.blockedBy;
       this.#failures.set(partition, { sinceMs, failures: STALL_FAILURES, reason });
       if (before?.reason !== reason)
-        logger.warn(`Log ${name} is blocked for a partition`, { action: reason, ...location });
+        logger.warn(`Log ${name} is blocked for a partition`, { action: reason, ...logFields });
       return;
     }
     this.#failures.delete(partition);

@@ -57,7 +57,7 @@ export type RunningShard<S> =
 /** Maximum number of logs loaded concurrently. More would only contend for the same disk. */
 const MAX_CONCURRENT_LOADS = 4;
 /** Backoff before retrying a log that could not be read. */
-const PAUSE = { minMs: 500, maxMs: 30_000 };
+const BACKOFF = { minMs: 500, maxMs: 30_000 };
 
 interface Shard<S> {
   readonly topicId: string;
@@ -307,7 +307,7 @@ export abstract class Coordinator<S extends Runner> {
     this.#drop(shard, new BarnabasError('NOT_COORDINATOR', cause.message, { partition, leader, leaderEpoch }));
     if (cause.errorName !== 'KAFKA_STORAGE_ERROR' || !this.#isServing) return;
     // Poll, because a partition's only replica recovers from a full disk without any metadata change.
-    this.#retryTimer ??= this.base.timers.after(PAUSE.minMs, () => {
+    this.#retryTimer ??= this.base.timers.after(BACKOFF.minMs, () => {
       this.#retryTimer = undefined;
       if (this.#isServing) this.#follow();
     });
@@ -320,7 +320,7 @@ export abstract class Coordinator<S extends Runner> {
     }
     if (shard.isOver) return;
     shard.attempt += 1;
-    const pauseMs = growingPauseMs(PAUSE, shard.attempt);
+    const pauseMs = growingPauseMs(BACKOFF, shard.attempt);
     const cause = toBarnabasError(error);
     shard.failure = new BarnabasError(
       'COORDINATOR_NOT_AVAILABLE',

@@ -45,10 +45,10 @@ export class InternalTopic {
 
   /** Creates the topic if needed, and resolves once this broker sees it. Rejects with COORDINATOR_NOT_AVAILABLE. */
   async ensure(): Promise<TopicImage> {
-    for (let requested = false; ; requested = true) {
+    for (let hasRequested = false; ; hasRequested = true) {
       const { image } = this;
       if (image !== undefined) return image;
-      if (requested) throw this.#notAvailable("it is not in this broker's metadata yet");
+      if (hasRequested) throw this.#notAvailable("it is not in this broker's metadata yet");
       this.#making ??= this.#make().finally(() => (this.#making = undefined));
       await this.#making;
     }

@@ -66,14 +66,14 @@ export class ReplicaCoordinatorLog implements CoordinatorLog {
  */
 class AppendToken implements ProduceToken {
   #isAppended = false;
-  #refusal: BarnabasError | undefined;
+  #rejection: BarnabasError | undefined;
 
   get isDecided(): boolean {
-    return this.#isAppended || this.#refusal !== undefined;
+    return this.#isAppended || this.#rejection !== undefined;
   }
 
   get refusal(): BarnabasError | undefined {
-    return this.#isAppended ? undefined : this.#refusal;
+    return this.#isAppended ? undefined : this.#rejection;
   }
 
   appended(): void {
@@ -83,7 +83,7 @@ class AppendToken implements ProduceToken {
   written(): void {}
 
   answer(outcome: ProduceOutcome): void {
-    if (outcome.kind === 'refused') this.#refusal = outcome.error;
+    if (outcome.kind === 'refused') this.#rejection = outcome.error;
   }
 }
 

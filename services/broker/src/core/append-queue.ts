@@ -52,7 +52,7 @@ export class AppendQueue<Token> {
       const produce = this.#appends.at(this.#stableSequence);
       if (produce === undefined || produce.endOffset > endOffset) break;
       this.#stableSequence += 1;
-      if (produce.acks === 'leader' && !produce.onResponse) satisfied.push(produce);
+      if (produce.acks === 'leader' && !produce.hasResponded) satisfied.push(produce);
     }
     return satisfied;
   }
@@ -69,7 +69,7 @@ export class AppendQueue<Token> {
       });
       this.#appends.shift();
       this.#committedBytes += produce.sizeInBytes;
-      if (produce.acks === 'all' && !produce.onResponse) satisfied.push(produce);
+      if (produce.acks === 'all' && !produce.hasResponded) satisfied.push(produce);
     }
     return satisfied;
   }
@@ -78,23 +78,23 @@ export class AppendQueue<Token> {
   abandon(): PendingProduce<Token>[] {
     const all = [...this.#appends.drain(), ...this.#duplicates.splice(0)];
     this.#stableSequence = this.#appends.tailSequence;
-    return all.filter((produce) => !produce.onResponse);
+    return all.filter((produce) => !produce.hasResponded);
   }
 
   /** Entries still waiting for a response. Used by checks. */
   *unanswered(): Generator<PendingProduce<Token>> {
     for (let at = this.#appends.headSequence; at < this.#appends.tailSequence; at++) {
       const produce = this.#appends.at(at);
-      if (produce !== undefined && !produce.onResponse) yield produce;
+      if (produce !== undefined && !produce.hasResponded) yield produce;
     }
-    for (const produce of this.#duplicates) if (!produce.onResponse) yield produce;
+    for (const produce of this.#duplicates) if (!produce.hasResponded) yield produce;
   }
 
   #takeDuplicates(acks: 'leader' | 'all', endOffset: number): PendingProduce<Token>[] {
     if (this.#duplicates.length === 0) return [];
     const isSatisfied = (produce: PendingProduce<Token>) => produce.acks === acks && produce.endOffset <= endOffset;
-    const satisfied = this.#duplicates.filter((produce) => isSatisfied(produce) && !produce.onResponse);
-    this.#duplicates = this.#duplicates.filter((produce) => !isSatisfied(produce) && !produce.onResponse);
+    const satisfied = this.#duplicates.filter((produce) => isSatisfied(produce) && !produce.hasResponded);
+    this.#duplicates = this.#duplicates.filter((produce) => !isSatisfied(produce) && !produce.hasResponded);
     return satisfied;
   }
 }

@@ -71,8 +71,8 @@ export type ReplicaEvent<Token> =
       readonly corrupt: boolean;
       /** For a corrupt log, the lost offsets as far as they are known. */
       readonly lost?: LostOffsets;
-      /** The disk was full. The log is usable again once there is free space. */
-      readonly isDiskFull?: boolean;
+      /** The cause is transient, such as a full disk. The log is usable again once the cause is gone. */
+      readonly isTransient?: boolean;
     }
   /** Retry a log that failed because its disk was full. */
   | { readonly type: 'reopen'; readonly partition: Partition<Token> }

@@ -118,9 +118,9 @@ export class LeaderControl<Token> {
     this.options.emit({ type: 'replicasMoved', partition });
   }
 
-  endAll(sinks: readonly FollowSink[], reason: () => BarnabasError): void {
+  endAll(sinks: readonly FollowSink[], makeError: () => BarnabasError): void {
     if (sinks.length === 0) return;
-    const error = reason();
+    const error = makeError();
     for (const sink of sinks) this.options.emit({ type: 'endFollow', sink, error });
   }
 

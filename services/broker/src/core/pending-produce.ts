@@ -77,7 +77,7 @@ export class PendingProduce<Token> implements Deadlined {
   /** The reason why the entry was not appended. It is returned once `endOffset` is committed. */
   conflict: BarnabasError | undefined;
   #batches: Uint8Array | undefined;
-  #onResponse = false;
+  #hasResponded = false;
 
   constructor(
     readonly at: ProducedTo,
@@ -94,8 +94,8 @@ export class PendingProduce<Token> implements Deadlined {
     this.#batches = input.batches;
   }
 
-  get onResponse(): boolean {
-    return this.#onResponse;
+  get hasResponded(): boolean {
+    return this.#hasResponded;
   }
 
   /** Transfers ownership of the batches, so that this entry no longer retains them. May be called only once. */
@@ -118,8 +118,8 @@ export class PendingProduce<Token> implements Deadlined {
   }
 
   markResponded(): void {
-    assert(!this.#onResponse, 'P5: an entry gets only one response', { baseOffset: this.baseOffset });
-    this.#onResponse = true;
+    assert(!this.#hasResponded, 'P5: an entry gets only one response', { baseOffset: this.baseOffset });
+    this.#hasResponded = true;
     this.#batches = undefined;
   }
 }

@@ -47,7 +47,7 @@ export class ProduceControl<Token> {
   /** Appends the entries that were waiting for the log to open. */
   opened(partition: Partition<Token>): void {
     for (const produce of partition.waitingForLog.drain()) {
-      if (produce.onResponse) continue;
+      if (produce.hasResponded) continue;
       const error = wrongOrigin(partition, produce) ?? tooFewReplicas(partition, produce);
       if (error === undefined) this.#append(partition, produce);
       else this.reject(produce, error);
@@ -98,7 +98,7 @@ export class ProduceControl<Token> {
    * get `error`, and the others get `errorForWritten`.
    */
   abandon(partition: Partition<Token>, error: BarnabasError, errorForWritten: () => BarnabasError): void {
-    for (const produce of partition.waitingForLog.drain()) if (!produce.onResponse) this.reject(produce, error);
+    for (const produce of partition.waitingForLog.drain()) if (!produce.hasResponded) this.reject(produce, error);
     const written = partition.appends.abandon();
     if (written.length === 0) return;
     const writtenError = errorForWritten();
@@ -106,7 +106,7 @@ export class ProduceControl<Token> {
   }
 
   reject(produce: PendingProduce<Token>, error: BarnabasError): void {
-    this.#answer(produce, { kind: 'refused', error });
+    this.#respond(produce, { kind: 'refused', error });
   }
 
   expire(now: number): void {
@@ -137,7 +137,7 @@ export class ProduceControl<Token> {
       return;
     }
     const quiet = produce.acks === 'none';
-    this.#answer(produce, {
+    this.#respond(produce, {
       kind: 'appended',
       baseOffset: quiet ? -1 : produce.baseOffset,
       logAppendTimeMs: produce.logAppendTimeMs,
@@ -145,7 +145,7 @@ export class ProduceControl<Token> {
     });
   }
 
-  #answer(produce: PendingProduce<Token>, outcome: ProduceOutcome): void {
+  #respond(produce: PendingProduce<Token>, outcome: ProduceOutcome): void {
     produce.markResponded();
     this.#purgatory.remove(produce);
     this.emit({ type: 'respond', token: produce.token, outcome });

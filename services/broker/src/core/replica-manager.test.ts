@@ -270,8 +270,8 @@ describe('a log that fails', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const partition = harness.online({ replicas: [1], isr: [1] });
-    const isDiskFull = true;
-    harness.send({ type: 'logFailed', partition, reason: 'the disk is full', corrupt: false, isDiskFull });
+    const isTransient = true;
+    harness.send({ type: 'logFailed', partition, reason: 'the disk is full', corrupt: false, isTransient });
     expect(typesOf(harness)).toContain('reopenLater');
     expect(partition.log.kind).toBe('offline');
     harness.send({ type: 'reopen', partition });

@@ -342,7 +342,7 @@ export class ReplicaManager<Token> {
     else this.#following.logStartMoved(partition);
   }
 
-  #failed({ partition, reason, corrupt, lost, isDiskFull = false }: EventOf<Token, 'logFailed'>): void {
+  #failed({ partition, reason, corrupt, lost, isTransient = false }: EventOf<Token, 'logFailed'>): void {
     if (partition.log.kind === 'removed' || partition.log.kind === 'offline') return;
     partition.failed(reason, corrupt ? (lost ?? UNKNOWN_LOSS) : undefined);
     const { following } = partition;
@@ -351,7 +351,7 @@ export class ReplicaManager<Token> {
     if (following !== undefined) this.#following.end(partition, following);
     this.#abandon(partition, error);
     this.#effects.push({ type: 'closeLog', partition });
-    this.#offline.failed(partition, corrupt, isDiskFull);
+    this.#offline.failed(partition, corrupt, isTransient);
   }
 
   /** Fails all waiting clients and entries, because this broker can no longer serve the partition. */

@@ -40,11 +40,11 @@ describe('a leader that has just opened a log of 10 records', () => {
 });
 
 describe('the last of several replicas', () => {
-  function failed(isDiskFull: boolean) {
+  function failed(isTransient: boolean) {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const partition = harness.online();
-    harness.send({ type: 'logFailed', partition, reason: 'EMFILE', corrupt: false, isDiskFull });
+    harness.send({ type: 'logFailed', partition, reason: 'EMFILE', corrupt: false, isTransient });
     harness.send({ type: 'offlineReported', partition, metadataOffset: 3 });
     harness.assign({ leader: -1, leaderEpoch: 1, partitionEpoch: 1 });
     harness.send({ type: 'caughtUp', metadataOffset: 3 });

@@ -20,13 +20,13 @@ export function rackAwareSelector({ nodeId, rackOf }: Racks): ReadReplicaSelecto
     preferred(partition, rack, offset) {
       if (rack === '' || rackOf(nodeId) === rack || partition.leading === undefined) return undefined;
       let best: number | undefined;
-      let max = -1;
+      let maxLogEndOffset = -1;
       for (const { brokerId, logEndOffset } of partition.leading.followers()) {
         // A follower's high watermark trails its log end. The leader's high watermark bounds what it will serve.
-        if (logEndOffset < offset || logEndOffset <= max || !partition.isr.includes(brokerId)) continue;
+        if (logEndOffset < offset || logEndOffset <= maxLogEndOffset || !partition.isr.includes(brokerId)) continue;
         if (rackOf(brokerId) !== rack) continue;
         best = brokerId;
-        max = logEndOffset;
+        maxLogEndOffset = logEndOffset;
       }
       return best;
     },

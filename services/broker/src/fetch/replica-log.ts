@@ -56,7 +56,7 @@ export class ReplicaLog implements LogReads {
     onResult: (index: number, result: v1.ListOffsetsResult) => void,
   ): Promise<void> {
     await Promise.all(
-      entries.map(async (entry, index) => onResult(index, await this.#answer(entry, isolationLevel, rack))),
+      entries.map(async (entry, index) => onResult(index, await this.#respond(entry, isolationLevel, rack))),
     );
   }
 
@@ -87,7 +87,7 @@ export class ReplicaLog implements LogReads {
   /** Does nothing: the batches have already been counted. */
   consumed(): void {}
 
-  async #answer(
+  async #respond(
     entry: v1.ListOffsetsEntry,
     isolationLevel: v1.IsolationLevel,
     rack: string,
@@ -113,8 +113,8 @@ export class ReplicaLog implements LogReads {
       return { ...result, lag };
     } catch (error) {
       if (error instanceof InvariantError) throw error;
-      const rejected = errorToProto(toBarnabasError(error));
-      return { topic, partition, offset: -1, timestampMs: -1, leaderEpoch: -1, error: rejected };
+      const wireError = errorToProto(toBarnabasError(error));
+      return { topic, partition, offset: -1, timestampMs: -1, leaderEpoch: -1, error: wireError };
     }
   }
 }

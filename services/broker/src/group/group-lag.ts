@@ -34,7 +34,7 @@ interface Commit {
 
 const MAX_LAGS = 1_000;
 /** Maximum number of offset lookups in one request to a leader. */
-const MAX_QUESTIONS = 5_000;
+const MAX_OFFSET_QUERIES = 5_000;
 const TIMEOUT_MS = 5_000;
 /** Retention and compaction may remove the record whose time was looked up. */
 const TIMESTAMP_CACHE_MS = 60_000;
@@ -170,9 +170,9 @@ async function ask(
   queries: readonly OffsetQuery[],
 ): Promise<readonly (FoundOffset | BarnabasError)[]> {
   const responses: (FoundOffset | BarnabasError)[] = [];
-  for (let at = 0; at < queries.length; at += MAX_QUESTIONS) {
+  for (let at = 0; at < queries.length; at += MAX_OFFSET_QUERIES) {
     const options = { isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED, timeoutMs: TIMEOUT_MS };
-    responses.push(...(await listEachOffset(router, queries.slice(at, at + MAX_QUESTIONS), options)));
+    responses.push(...(await listEachOffset(router, queries.slice(at, at + MAX_OFFSET_QUERIES), options)));
   }
   return responses;
 }

@@ -71,7 +71,7 @@ export class GroupRunner implements Runner {
   /** Waiting members that may have an update and must be re-evaluated. */
   readonly #due: { readonly groupId: string; readonly memberId: string }[] = [];
   #isNotifying = false;
-  #scheduleNotify: Timer | undefined;
+  #notifyTimer: Timer | undefined;
 
   constructor(private readonly options: GroupRunnerOptions) {
     const { shard, settings, metrics, ...rest } = options;
@@ -146,9 +146,9 @@ export class GroupRunner implements Runner {
         return await this.#runtime.committed(outcome);
       }
       const heldAt = clock.monotonic();
-      const reported = await this.#held.hold({ request, outcome }, longPoll.waitMs, longPoll.signal?.());
+      const heldOutcome = await this.#held.hold({ request, outcome }, longPoll.waitMs, longPoll.signal?.());
       waitedMs = clock.monotonic() - heldAt;
-      return await this.#runtime.committed(reported);
+      return await this.#runtime.committed(heldOutcome);
     } finally {
       metrics.recordHeartbeatTime(clock.monotonic() - startedAt - waitedMs);
     }
@@ -167,12 +167,12 @@ export class GroupRunner implements Runner {
     if (waitMs > 0) this.#pendingRequests.settle(groupId, memberId, { kind: 'failed', error: reevaluated() });
     const isToWait = waitMs > 0 && outcome.kind === 'answer' && outcome.response === undefined;
     // Register the wait before notifying others, because their actions may produce the result.
-    const reported = isToWait
+    const pendingOutcome = isToWait
       ? this.#pendingRequests.hold({ request: { groupId, memberId, ask }, outcome }, waitMs, signal?.())
       : Promise.resolve(outcome);
     this.#notifyWaiting();
     // The cast is safe because the outcome came from `ask`.
-    return (await this.#runtime.committed(await reported)) as R | undefined;
+    return (await this.#runtime.committed(await pendingOutcome)) as R | undefined;
   }
 
   metadataChanged(changes: ImageChanges): void {
@@ -185,7 +185,7 @@ export class GroupRunner implements Runner {
 
   stop(error: BarnabasError): void {
     if (this.#runtime.stopped !== undefined) return;
-    this.#scheduleNotify?.cancel();
+    this.#notifyTimer?.cancel();
     this.#due.length = 0;
     this.#runtime.stop(error);
     this.#held.settleAll({ kind: 'failed', error });
@@ -200,9 +200,9 @@ export class GroupRunner implements Runner {
     this.#held.settle(groupId, memberId, outcome);
   }
 
-  #onWakeups(nudges: readonly Wakeup[]): void {
+  #onWakeups(wakeups: readonly Wakeup[]): void {
     if (this.#held.size + this.#pendingRequests.size === 0) return;
-    for (const { groupId, memberIds } of nudges)
+    for (const { groupId, memberIds } of wakeups)
       for (const memberId of memberIds) this.#onMemberContact(groupId, memberId);
   }
 
@@ -228,7 +228,7 @@ export class GroupRunner implements Runner {
     if (this.#isNotifying || this.#due.length === 0) return;
     this.#isNotifying = true;
     try {
-      for (let reported = 0; reported < NOTIFICATIONS_PER_TURN; reported++) {
+      for (let notified = 0; notified < NOTIFICATIONS_PER_TURN; notified++) {
         const next = this.#due.shift();
         if (next === undefined) return;
         this.#reevaluate(next);
@@ -240,8 +240,8 @@ export class GroupRunner implements Runner {
     } finally {
       this.#isNotifying = false;
     }
-    this.#scheduleNotify ??= this.options.timers.after(0, () => {
-      this.#scheduleNotify = undefined;
+    this.#notifyTimer ??= this.options.timers.after(0, () => {
+      this.#notifyTimer = undefined;
       this.#runtime.guarded(() => this.#notifyWaiting());
     });
   }

@@ -41,10 +41,10 @@ export class GroupPositions {
     if (pairs.length === 0) return [];
     this.#missing.begin();
     const [listed, ours] = await Promise.all([this.source.admin.listGroups(), this.admin.listGroups()]);
-    const source = new Set(listed.map(({ groupId }) => groupId));
-    const groupIds = new Set([...source, ...ours.map(({ groupId }) => groupId)]);
+    const sourceGroupIds = new Set(listed.map(({ groupId }) => groupId));
+    const groupIds = new Set([...sourceGroupIds, ...ours.map(({ groupId }) => groupId)]);
     return syncEachGroup('committed offsets of group', [...groupIds].filter(isFollowed), (groupId) =>
-      this.#syncGroup(groupId, source.has(groupId), pairs),
+      this.#syncGroup(groupId, sourceGroupIds.has(groupId), pairs),
     );
   }
 

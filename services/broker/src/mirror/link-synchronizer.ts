@@ -74,7 +74,7 @@ export class LinkSynchronizer {
   #refresh(): void {
     const { timers, onFault, logger } = this.#parts;
     const problems: string[] = [];
-    this.#look(problems)
+    this.#synchronize(problems)
       .catch((thrown: unknown) => {
         if (thrown instanceof InvariantError) throw thrown;
         problems.push(toBarnabasError(thrown).message);
@@ -92,7 +92,7 @@ export class LinkSynchronizer {
       .catch((fault: unknown) => onFault(fault as Error));
   }
 
-  async #look(problems: string[]): Promise<void> {
+  async #synchronize(problems: string[]): Promise<void> {
     const { source } = this;
     const { clusterId, clock } = this.#parts;
     const { config } = source;
@@ -164,18 +164,18 @@ export class LinkSynchronizer {
     const image = this.#parts.image();
     const topics: v1.NewTopic[] = [];
     for (const { name, topicId, partitions } of wanted) {
-      const local = `${config['topic.prefix']}${name}`;
+      const localName = `${config['topic.prefix']}${name}`;
       const clusters = [...pathOf(source.get(topicId)), this.source.knownClusterId];
       // The topic's records originate in this cluster, so mirroring it would create a cycle.
       if (clusters.includes(this.#parts.clusterId)) continue;
-      const existing = image.topics.named(local);
+      const existing = image.topics.named(localName);
       if (existing !== undefined) {
         if (existing.mirror?.link !== link)
-          problems.push(`Topic ${local} already exists in this cluster and is not a mirror of this link`);
+          problems.push(`Topic ${localName} already exists in this cluster and is not a mirror of this link`);
         continue;
       }
       const mirror = { link, topic: name, topicId, clusters };
-      topics.push({ name: local, partitions: partitions.length, assignments: [], configs: {}, mirror });
+      topics.push({ name: localName, partitions: partitions.length, assignments: [], configs: {}, mirror });
     }
     if (topics.length === 0) return;
     const { results } = await this.#parts.controller.createTopics({ topics, validateOnly: false, timeoutMs: 0 });

@@ -15,10 +15,10 @@ export class MirrorMetrics {
       name: 'barnabas_mirror_fetched_bytes_total',
       help: 'Bytes of record batches that this broker has fetched from other clusters.',
     });
-    const max = (read: (partition: Followed) => number) => () => {
-      let most = 0;
-      for (const partition of followed()) most = Math.max(most, read(partition));
-      return most;
+    const maxOf = (read: (partition: Followed) => number) => () => {
+      let max = 0;
+      for (const partition of followed()) max = Math.max(max, read(partition));
+      return max;
     };
     const count = (matches: (progress: v1.MirrorProgress) => boolean) => () => {
       let matching = 0;
@@ -39,14 +39,14 @@ export class MirrorMetrics {
     );
     metrics.sampled(
       { name: 'barnabas_mirror_max_lag_records', help: 'Maximum lag of a mirror partition, in records.' },
-      max((partition) => partition.progress().lag),
+      maxOf((partition) => partition.progress().lag),
     );
     metrics.sampled(
       {
         name: 'barnabas_mirror_max_lag_seconds',
         help: 'Maximum time since a mirror partition was last caught up with its source.',
       },
-      max(({ behindMs }) => behindMs / 1000),
+      maxOf(({ behindMs }) => behindMs / 1000),
     );
   }
 

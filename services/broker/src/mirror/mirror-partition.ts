@@ -53,7 +53,7 @@ export interface MirrorPartitionParts {
   readonly onFault: (fault: Error) => void;
 }
 
-const PAUSE = { minMs: 100, maxMs: 10_000 };
+const BACKOFF = { minMs: 100, maxMs: 10_000 };
 const APPEND_TIMEOUT_MS = 30_000;
 const FIND_TOPIC_MS = 10_000;
 /** More are never needed. One is enough unless the source has had an unclean election. */
@@ -156,7 +156,7 @@ export class MirrorPartition {
       });
     }
     this.#error = error;
-    this.#timer = timers.after(growingPauseMs(PAUSE, ++this.#attempts), () => this.#begin());
+    this.#timer = timers.after(growingPauseMs(BACKOFF, ++this.#attempts), () => this.#begin());
   }
 
   /** Runs until it fails or is stopped. */

@@ -26,9 +26,9 @@ export class SharePositions {
     if (pairs.length === 0) return [];
     this.#missing.begin();
     const [listed, ours] = await Promise.all([listShareGroups(this.source.admin), listShareGroups(this.admin)]);
-    const source = new Set(listed);
+    const sourceGroupIds = new Set(listed);
     return syncEachGroup('share group', [...new Set([...listed, ...ours])].filter(isFollowed), (groupId) =>
-      this.#syncGroup(groupId, source.has(groupId), pairs),
+      this.#syncGroup(groupId, sourceGroupIds.has(groupId), pairs),
     );
   }
 

@@ -17,8 +17,8 @@ export interface FollowedPartition {
   readonly partition: number;
 }
 
-/** `askedAt` is the time at which the request was sent, in monotonic milliseconds. */
-type EndOffsetListener = (endOffset: number, askedAt: number) => void;
+/** `requestedAt` is the time at which the request was sent, in monotonic milliseconds. */
+type EndOffsetListener = (endOffset: number, requestedAt: number) => void;
 
 const PAUSE_MS = 1_000;
 /** On a slow connection, a response queues behind all the data sent before it. */
@@ -77,12 +77,13 @@ export class SourceEnds {
       currentLeaderEpoch: -1,
     }));
     const request = { entries, isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED };
-    const askedAt = clock.monotonic();
+    const requestedAt = clock.monotonic();
     const client = router.channel(address).client(v1.LogServiceDefinition);
     const { results } = await client.listOffsets(request, { timeoutMs: TIMEOUT_MS });
     for (const [index, followed] of partitions.entries()) {
       const result = results[index];
-      if (result !== undefined && result.error === undefined) this.#followed.get(followed)?.(result.offset, askedAt);
+      if (result !== undefined && result.error === undefined)
+        this.#followed.get(followed)?.(result.offset, requestedAt);
     }
   }
 }

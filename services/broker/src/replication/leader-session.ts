@@ -137,11 +137,11 @@ export class LeaderSession implements ServedPartitionEvents {
     if (served.state !== 'opening' || log === undefined) return;
     const mayContinue = position.kind === 'agreed' && !mayMissTombstones(log, follow);
     if (position.kind === 'diverging' || (mayContinue && !canSkipRemotePart(log, follow))) {
-      this.#answer(served, position);
+      this.#respond(served, position);
       return;
     }
     restartPosition(log, follow, mayContinue).then(
-      (result) => (served.state === 'opening' ? this.#answer(served, result) : undefined),
+      (result) => (served.state === 'opening' ? this.#respond(served, result) : undefined),
       (caught: unknown) => this.failed(served, caught),
     );
   }
@@ -173,7 +173,7 @@ export class LeaderSession implements ServedPartitionEvents {
     return { ...this.follower, leaderEpoch, partitionEpoch, ...log };
   }
 
-  #answer(served: ServedPartition, position: FollowPosition): void {
+  #respond(served: ServedPartition, position: FollowPosition): void {
     if (position.kind === 'agreed') served.state = 'waiting';
     const message = positionToProto(served.handle, position, served.mark);
     // The follower sends a new Follow, under another handle, once it has truncated or emptied its log.

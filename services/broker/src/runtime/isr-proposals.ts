@@ -28,7 +28,7 @@ export interface IsrProposalsOptions {
 }
 
 /** Retry backoff: the initial delay, and the maximum while calls keep failing. */
-const PAUSE = { minMs: 50, maxMs: 1_000 };
+const BACKOFF = { minMs: 50, maxMs: 1_000 };
 const MAX_PARTITIONS = 1_000;
 
 export class IsrProposals {
@@ -64,7 +64,7 @@ export class IsrProposals {
   }
 
   #sendLater(): void {
-    this.#timer ??= this.options.timers.after(growingPauseMs(PAUSE, this.#failures + 1), () => {
+    this.#timer ??= this.options.timers.after(growingPauseMs(BACKOFF, this.#failures + 1), () => {
       this.#timer = undefined;
       this.#send();
     });

@@ -325,8 +325,8 @@ export class ReplicaDriver {
       return typeof value === 'number' ? value : undefined;
     };
     const lost = { fromOffset: offset('lostFrom'), toOffset: offset('lostTo') };
-    const isDiskFull = TRANSIENT_FAILURES.has(error.facts?.['kind']);
-    this.#eventLoop.take({ type: 'logFailed', partition, reason: error.message, corrupt, lost, isDiskFull });
+    const isTransient = TRANSIENT_FAILURES.has(error.facts?.['kind']);
+    this.#eventLoop.take({ type: 'logFailed', partition, reason: error.message, corrupt, lost, isTransient });
   }
 }
 

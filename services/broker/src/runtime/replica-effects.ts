@@ -38,7 +38,7 @@ export interface ReplicaEffectsOptions {
 }
 
 /** Backoff for a follower whose request was rejected. */
-const PAUSE = { minMs: 20, maxMs: 1_000 };
+const FOLLOW_BACKOFF = { minMs: 20, maxMs: 1_000 };
 /** Backoff for a follower whose disk is full. It keeps retrying so that it learns of deletions. */
 const FULL_PAUSE_MS = 5_000;
 /** Backoff for reopening a partition whose disk was full. */
@@ -213,7 +213,8 @@ export class ReplicaEffects {
 
   #pause(partition: ReplicaPartition, handle: number, attempt: number): void {
     const { timers, eventLoop, diskSpace } = this.options;
-    const pauseMs = diskSpace?.refusal(partition, 0) === undefined ? growingPauseMs(PAUSE, attempt) : FULL_PAUSE_MS;
+    const pauseMs =
+      diskSpace?.refusal(partition, 0) === undefined ? growingPauseMs(FOLLOW_BACKOFF, attempt) : FULL_PAUSE_MS;
     timers.afterPause(pauseMs, () => eventLoop.take({ type: 'paused', partition, handle }));
   }
 }

@@ -22,7 +22,7 @@ export interface ReadingPorts {
 const WINDOW_BYTES = 1024 * 1024;
 const MESSAGE_BYTES = 256 * 1024;
 /** Cache size. Records beyond it are reread when they are sent. */
-const MAX_KEPT = 10_000;
+const MAX_CACHED_RECORDS = 10_000;
 
 export const SHARE_FETCH_LIMITS = {
   maxBytes: MESSAGE_BYTES,
@@ -62,7 +62,7 @@ export class PartitionReading {
 
   /** Offers fetched records to the partition while it has capacity. */
   feed(nowMs: number, ordersByKey: boolean): void {
-    if (this.#kept.size >= MAX_KEPT) {
+    if (this.#kept.size >= MAX_CACHED_RECORDS) {
       // Evict records that were accepted late and therefore never resent.
       for (const offset of this.#kept.keys()) {
         if (this.partition.progress.isFinished(offset)) this.#kept.delete(offset);
@@ -80,7 +80,7 @@ export class PartitionReading {
         nowMs,
       );
       for (const record of records) {
-        if (this.#kept.size < MAX_KEPT && this.partition.find(record.offset) !== undefined) {
+        if (this.#kept.size < MAX_CACHED_RECORDS && this.partition.find(record.offset) !== undefined) {
           this.#kept.set(record.offset, record);
         }
       }

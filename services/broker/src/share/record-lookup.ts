@@ -34,7 +34,7 @@ export class RecordLookup {
   }
 
   /** Returns the records by offset. Missing ones have been deleted from the log. Rejects on a read error or `close`. */
-  async find(sharePartition: LookupTarget, offsets: readonly number[]): Promise<Map<number, v1.ConsumedRecord>> {
+  async find(target: LookupTarget, offsets: readonly number[]): Promise<Map<number, v1.ConsumedRecord>> {
     const sorted = [...offsets].sort((one, other) => one - other);
     const runs: number[][] = [];
     for (const offset of sorted) {
@@ -45,7 +45,7 @@ export class RecordLookup {
     const found = new Map<number, v1.ConsumedRecord>();
     const readOn = async (): Promise<void> => {
       for (let run = runs.pop(); run !== undefined; run = runs.pop()) {
-        for (const record of await this.#run(sharePartition, run)) found.set(record.offset, record);
+        for (const record of await this.#run(target, run)) found.set(record.offset, record);
       }
     };
     await Promise.all(Array.from({ length: MAX_CONCURRENT_READS }, readOn));
@@ -57,7 +57,7 @@ export class RecordLookup {
     for (const reject of this.#waiting) reject(error);
   }
 
-  async #run(sharePartition: LookupTarget, offsets: readonly number[]): Promise<v1.ConsumedRecord[]> {
+  async #run(target: LookupTarget, offsets: readonly number[]): Promise<v1.ConsumedRecord[]> {
     const from = offsets[0] as number;
     const last = offsets.at(-1) as number;
     const wanted = new Set(offsets);
@@ -68,11 +68,11 @@ export class RecordLookup {
     let subscription: FetchSubscription | undefined;
     try {
       subscription = this.#session.subscribe(
-        sharePartition,
+        target,
         { offset: from },
         {
           onData: ({ batches, nextOffset, release }) => {
-            const { topic, partition } = sharePartition;
+            const { topic, partition } = target;
             for (const record of decodeBatches({ topic, partition, from, until: last + 1 }, batches)) {
               if (wanted.delete(record.offset)) found.push(record);
             }
@@ -90,7 +90,7 @@ export class RecordLookup {
       await done.promise;
       // The log start may fall within the run, so try each offset separately.
       if (isRemoved && offsets.length > 1) {
-        return (await Promise.all(offsets.map((offset) => this.#run(sharePartition, [offset])))).flat();
+        return (await Promise.all(offsets.map((offset) => this.#run(target, [offset])))).flat();
       }
       return found;
     } finally {

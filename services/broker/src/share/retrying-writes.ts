@@ -26,7 +26,7 @@ export interface RetryingWritesOptions {
   /** Called when all queued writes have succeeded and the log may accept more. */
   readonly onRetried: () => void;
   /** Called when a decision that gives up these records has been appended. */
-  readonly onAbandoned?: (givenUp: readonly AbandonedRecords[]) => void;
+  readonly onAbandoned?: (abandoned: readonly AbandonedRecords[]) => void;
 }
 
 const RETRY_MS = 250;
@@ -66,13 +66,13 @@ export class RetryingWrites {
   decide<T>(decide: Decide<T>): Outcome<T> | undefined {
     const { runtime, log } = this.options;
     const { logEndOffset } = log;
-    let givenUp: readonly AbandonedRecords[] | undefined;
+    let abandoned: readonly AbandonedRecords[] | undefined;
     const outcome = runtime.decide((shard, now, image) => {
       const decision = decide(shard, now, image);
-      givenUp = decision.abandoned;
+      abandoned = decision.abandoned;
       return decision;
     });
-    if (outcome.kind === 'answer' && givenUp !== undefined) this.options.onAbandoned?.(givenUp);
+    if (outcome.kind === 'answer' && abandoned !== undefined) this.options.onAbandoned?.(abandoned);
     // A partially written decision cannot be retried, because the same request would now have a different result.
     const isRejected =
       outcome.kind === 'failed' &&
@@ -88,7 +88,7 @@ export class RetryingWrites {
   retry(): void {
     this.#retry?.cancel();
     this.#retry = undefined;
-    this.#waiting = this.#waiting.filter((hasResponded) => !hasResponded());
+    this.#waiting = this.#waiting.filter((attempt) => !attempt());
     if (!this.isPaused) this.options.onRetried();
   }
 
@@ -96,6 +96,6 @@ export class RetryingWrites {
   stop(): void {
     this.#retry?.cancel();
     this.#retry = undefined;
-    for (const response of this.#waiting.splice(0)) response();
+    for (const attempt of this.#waiting.splice(0)) attempt();
   }
 }

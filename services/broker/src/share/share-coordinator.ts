@@ -36,28 +36,28 @@ export class ShareCoordinator extends Coordinator<ShareRunner> {
     });
   }
 
-  protected async load(log: CoordinatorLog, sharePartition: ShardLocation): Promise<ShareRunner | undefined> {
+  protected async load(log: CoordinatorLog, location: ShardLocation): Promise<ShareRunner | undefined> {
     const { defaults, clock, timers } = this.options;
     const shard = new ShareShard(
       defaults,
       () => this.sum(({ size }) => size),
-      (topicId) => this.#lifeOf(topicId),
+      (topicId) => this.#retentionOf(topicId),
     );
-    if (!(await loadShard(shard, { log, codec: SHARE_RECORDS, clock, timers, isOver: sharePartition.isOver })))
+    if (!(await loadShard(shard, { log, codec: SHARE_RECORDS, clock, timers, isOver: location.isOver })))
       return undefined;
     return new ShareRunner({ ...this.options, shard, log });
   }
 
   protected recordLoadTime(): void {}
 
-  #lifeOf(topicId: string): TopicRetention {
+  #retentionOf(topicId: string): TopicRetention {
     const topic = this.options.image().topics.withId(topicId)?.name;
     if (topic === undefined) return { retentionMs: Infinity, isUncertain: false };
     const { cleanupPolicy, retentionMs, retentionBytes } = this.options.logConfig(topic);
-    const goes = cleanupPolicy.includes('delete');
+    const hasDeletePolicy = cleanupPolicy.includes('delete');
     return {
-      retentionMs: goes && retentionMs !== -1 ? retentionMs : Infinity,
-      isUncertain: cleanupPolicy.includes('compact') || (goes && retentionBytes !== -1),
+      retentionMs: hasDeletePolicy && retentionMs !== -1 ? retentionMs : Infinity,
+      isUncertain: cleanupPolicy.includes('compact') || (hasDeletePolicy && retentionBytes !== -1),
     };
   }
 }

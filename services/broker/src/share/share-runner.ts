@@ -83,7 +83,7 @@ const MAX_DUE_PER_READ = 1_000;
 const PREPARE_MS = 1_000;
 const PREPARE_FOR_MS = 3_000;
 
-type LogPartition = 'earliest' | 'latest' | { readonly timestamp: number };
+type OffsetLookupSpec = 'earliest' | 'latest' | { readonly timestamp: number };
 
 export class ShareRunner implements Runner {
   readonly #runtime: CoordinatorRuntime<ShareShard, ShareRecord>;
@@ -116,7 +116,7 @@ export class ShareRunner implements Runner {
       log,
       timers,
       onRetried: () => this.#scheduleDispatch(),
-      onAbandoned: (givenUp) => reportAbandoned(givenUp, options),
+      onAbandoned: (abandoned) => reportAbandoned(abandoned, options),
     });
     this.#lookup = new RecordLookup(router);
     this.#deadLetters = new DeadLetters({
@@ -218,9 +218,11 @@ export class ShareRunner implements Runner {
   }
 
   async acknowledge(groupId: string, member: ShareMember, request: Acknowledgement): Promise<readonly number[]> {
-    const response = this.#writes.request((shard, now) => shard.acknowledge(groupId, member.memberId, request, now));
+    const pendingWrite = this.#writes.request((shard, now) =>
+      shard.acknowledge(groupId, member.memberId, request, now),
+    );
     this.#scheduleDispatch(request.offsets.length >= member.maxRecords);
-    const rejected = await response;
+    const rejected = await pendingWrite;
     this.options.metrics.acknowledged(request.type, request.offsets.length - rejected.length);
     return rejected;
   }
@@ -366,7 +368,7 @@ export class ShareRunner implements Runner {
   }
 
   /** Like `#endsOf`, but returns the log end if there is no record at or after the timestamp. */
-  async #startsOf(partitions: readonly SharePartition[], spec: LogPartition): Promise<number[]> {
+  async #startsOf(partitions: readonly SharePartition[], spec: OffsetLookupSpec): Promise<number[]> {
     const offsets = await this.#endsOf(partitions, spec);
     const without = partitions.filter((_, index) => (offsets[index] ?? -1) < 0);
     const ends = new Map((await this.#endsOf(without, 'latest')).map((end, index) => [without[index], end]));
@@ -374,7 +376,7 @@ export class ShareRunner implements Runner {
   }
 
   /** Looks up each log's start, end, or first offset for a timestamp. Returns -1 if there is no such offset. */
-  async #endsOf(partitions: readonly SharePartition[], spec: LogPartition): Promise<number[]> {
+  async #endsOf(partitions: readonly SharePartition[], spec: OffsetLookupSpec): Promise<number[]> {
     if (partitions.length === 0) return [];
     const { topics } = this.options.image();
     const queries = partitions.map(({ sharePartition: { topicId, partition } }) => ({

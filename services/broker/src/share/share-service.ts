@@ -40,9 +40,9 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
     describeShareGroups: async ({ groupIds }) => ({
       groups: await Promise.all(groupIds.map((groupId) => describe(groupId, now(), parts.router))),
     }),
-    alterShareGroupOffsets: async (request) => ({ error: await rejection(() => alter(request, now())) }),
+    alterShareGroupOffsets: async (request) => ({ error: await errorFrom(() => alter(request, now())) }),
     alterShareGroupConfig: async ({ groupId, config = v1.ShareGroupSettings.create() }) => ({
-      error: await rejection(async () => {
+      error: await errorFrom(async () => {
         const runner = await now().runnerFor(groupId);
         await runner.request((shard, _now, image) => shard.alterConfig(groupId, config, image));
       }),
@@ -51,7 +51,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
       groups: await Promise.all(
         groupIds.map(async (groupId) => ({
           groupId,
-          error: await rejection(async () => {
+          error: await errorFrom(async () => {
             const runner = await now().runnerFor(groupId);
             await runner.request((shard) => shard.delete(groupId));
           }),
@@ -69,7 +69,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
       }
     },
     writeShareGroupState: async ({ state = v1.ShareGroupState.create() }) => ({
-      error: await rejection(async () => {
+      error: await errorFrom(async () => {
         const coordinator = now();
         const written = stateFromProto(state, coordinator);
         const runner = await coordinator.runnerFor(state.groupId);
@@ -79,7 +79,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
   };
 }
 
-async function rejection(run: () => Promise<void>): Promise<v1.Error | undefined> {
+async function errorFrom(run: () => Promise<void>): Promise<v1.Error | undefined> {
   try {
     await run();
     return undefined;

@@ -69,7 +69,7 @@ export class OpenTransactions {
   async #check(): Promise<void> {
     const { clock, image } = this.options;
     if (!leadersMayCommit(image().features)) return;
-    this.#look();
+    this.#scan();
     const now = clock.monotonic();
     const due = [...this.#open.values()].filter(({ askAtMs: checkAtMs }) => checkAtMs <= now);
     if (due.length === 0) return;
@@ -81,7 +81,7 @@ export class OpenTransactions {
   }
 
   /** Refreshes the set of open transactions from the logs that this broker leads. */
-  #look(): void {
+  #scan(): void {
     const { driver, groups, clock } = this.options;
     const sinceMs = clock.monotonic();
     const open = new Map<string, Open>();

@@ -54,9 +54,9 @@ export interface TransactionRunnerOptions {
 }
 
 /** The shard is called at least this often. */
-const LONGEST_PAUSE_MS = 10_000;
+const MAX_PAUSE_MS = 10_000;
 /** Backoff before retrying participants that have not responded. */
-const PAUSE = { minMs: 50, maxMs: 5_000 };
+const BACKOFF = { minMs: 50, maxMs: 5_000 };
 /** How long EndTransaction waits for the participants, so that a subsequent read sees the transaction's writes. */
 const SETTLE_MS = 1_000;
 
@@ -69,7 +69,7 @@ export class TransactionRunner implements Runner {
     this.#runtime = new CoordinatorRuntime<TransactionShard, TransactionRecord>({
       ...options,
       codec: TRANSACTION_RECORDS,
-      maxPauseMs: LONGEST_PAUSE_MS,
+      maxPauseMs: MAX_PAUSE_MS,
       hooks: { written: (records) => this.#written(records) },
     });
   }
@@ -188,10 +188,10 @@ export class TransactionRunner implements Runner {
     const keptGroups: string[] = [];
     let left: PendingCompletion | undefined = ending;
     for (let attempt = 1; left !== undefined; attempt++) {
-      const reported = await notifyParticipants(left, leaderEpoch);
-      left = reported.left;
-      kept.push(...reported.kept);
-      keptGroups.push(...reported.keptGroups);
+      const result = await notifyParticipants(left, leaderEpoch);
+      left = result.left;
+      kept.push(...result.kept);
+      keptGroups.push(...result.keptGroups);
       if (this.#runtime.stopped !== undefined) throw this.#runtime.stopped;
       if (left !== undefined) await this.#pause(attempt);
     }
@@ -212,7 +212,7 @@ export class TransactionRunner implements Runner {
 
   async #pause(attempt: number): Promise<void> {
     const over = deferred<void>();
-    this.options.timers.after(growingPauseMs(PAUSE, attempt), () => over.resolve());
+    this.options.timers.after(growingPauseMs(BACKOFF, attempt), () => over.resolve());
     await over.promise;
     const { stopped } = this.#runtime;
     if (stopped !== undefined) throw stopped;

@@ -97,13 +97,13 @@ const NO_PRODUCER: ProducerIdentity = { producerId: -1, producerEpoch: -1 };
 
 /** Returns errors in the response body. Invariant violations are rethrown. */
 async function withErrorInResponse<T extends object>(
-  rejected: T,
-  response: () => Promise<T & { readonly error: ErrorMessage | undefined }>,
+  fallback: T,
+  handle: () => Promise<T & { readonly error: ErrorMessage | undefined }>,
 ): Promise<T & { error: ErrorMessage | undefined }> {
   try {
-    return await response();
+    return await handle();
   } catch (error) {
-    return { ...rejected, error: errorOf(error) };
+    return { ...fallback, error: errorOf(error) };
   }
 }
 

@@ -177,7 +177,7 @@ class Transition {
     const running = this.#inSync(assignment);
     const serving = running.filter((id) => brokerStates.serves(id));
     const isr = serving.length >= minIsr ? serving : running;
-    const leader = this.#leaderWithin(replicas, isr, this.#withRoom(serving, minIsr));
+    const leader = this.#leaderWithin(replicas, isr, this.#withFreeSpace(serving, minIsr));
     if (leader !== undefined) return { isr, leader, clean: true };
 
     const canLead = (id: number) => brokerStates.serves(id) && !this.#isOffline(id);
@@ -198,7 +198,7 @@ class Transition {
   }
 
   /** Returns the replicas with free space if there are enough of them to commit records, otherwise all replicas. */
-  #withRoom(serving: readonly number[], minIsr: number): readonly number[] {
+  #withFreeSpace(serving: readonly number[], minIsr: number): readonly number[] {
     const { isFull } = this.context;
     const withFreeSpace = isFull === undefined ? serving : serving.filter((id) => !isFull(id));
     return withFreeSpace.length >= minIsr ? withFreeSpace : serving;

@@ -107,10 +107,10 @@ function domainsOf(
   brokers: readonly PlacementBroker[],
   keyOf: (broker: PlacementBroker) => string,
 ): readonly FailureDomain[] {
-  const homes = new Map<string, FailureDomain>();
+  const domains = new Map<string, FailureDomain>();
   return brokers.map((broker) => {
-    const domain = homes.get(keyOf(broker)) ?? { brokers: 0, replicas: 0 };
-    homes.set(keyOf(broker), domain);
+    const domain = domains.get(keyOf(broker)) ?? { brokers: 0, replicas: 0 };
+    domains.set(keyOf(broker), domain);
     domain.brokers++;
     return domain;
   });

@@ -34,12 +34,12 @@ export class LeaderBalance {
 
   #arm(generation: number): void {
     this.#timer = this.options.timers.after(this.options.intervalMs, () => {
-      this.#look(generation).catch(() => {});
+      this.#check(generation).catch(() => {});
     });
   }
 
   /** Runs steps until no leadership is left to move. */
-  async #look(generation: number): Promise<void> {
+  async #check(generation: number): Promise<void> {
     let moved = 0;
     for (;;) {
       const step = await this.options.rebalance();

@@ -106,9 +106,9 @@ export class MetadataFeeds {
     const { leaderId } = this.options.quorum();
     const names = this.#voterNames();
     for (const feed of this.#feeds) {
-      const isNew = feed.sentLeader !== leaderId || feed.sentVoters !== names;
+      const hasChanged = feed.sentLeader !== leaderId || feed.sentVoters !== names;
       // A blocked follower is updated by the next announcement.
-      if (isNew && !feed.blocked) this.#sendQuorum(feed);
+      if (hasChanged && !feed.blocked) this.#sendQuorum(feed);
     }
   }
 

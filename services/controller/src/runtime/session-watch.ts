@@ -35,7 +35,7 @@ export class SessionWatch {
     if (deadline === undefined) return;
     this.#timer = timers.after(Math.max(0, deadline - now), () => {
       this.#timer = undefined;
-      this.#look(deadline);
+      this.#check(deadline);
     });
   }
 
@@ -44,7 +44,7 @@ export class SessionWatch {
     this.#timer = undefined;
   }
 
-  #look(expectedMs: number): void {
+  #check(expectedMs: number): void {
     const { sessions, image, clock, timeoutMs, expire } = this.options;
     const now = clock.monotonic();
     const isLate = now - expectedMs > timeoutMs / 2;

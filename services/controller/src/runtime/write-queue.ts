@@ -159,10 +159,10 @@ export class WriteQueue {
   async #decideAndCommit(group: readonly Job[], term: number): Promise<void> {
     this.#decidedAtMs = this.options.clock.monotonic();
     const draft: Draft = { image: this.options.timeline.latest, units: [] };
-    const responses = group.map((job) => ({ job, give: this.#decide(job, draft) }));
+    const decisions = group.map((job) => ({ job, give: this.#decide(job, draft) }));
     this.#stage(draft, term);
     const rejection = await this.#commit(term);
-    for (const { job, give } of responses) {
+    for (const { job, give } of decisions) {
       if (rejection === undefined) give();
       else job.refuse(rejection);
     }

@@ -71,13 +71,13 @@ export class GatewaySet {
     const { signal } = this.#ended;
     const request = { ...this.member, incarnationId: this.#incarnationId, leaving };
     try {
-      this.#answered(await this.controller.gatewayHeartbeat(request, { timeoutMs: TIMEOUT_MS, signal }));
+      this.#onHeartbeatResponse(await this.controller.gatewayHeartbeat(request, { timeoutMs: TIMEOUT_MS, signal }));
     } catch (error) {
       if (!signal.aborted) this.#failed(toBarnabasError(error));
     }
   }
 
-  #answered({ alive, leaving, partial }: internal.GatewayHeartbeatResponse): void {
+  #onHeartbeatResponse({ alive, leaving, partial }: internal.GatewayHeartbeatResponse): void {
     this.#lastResponseMs = this.environment.clock.monotonic();
     this.#isDisconnected = false;
     const known = new Map([...(partial ? this.#alive : []), ...alive].map((one) => [formatAddress(one), one]));

@@ -110,7 +110,7 @@ async function ask<T extends ResponseWithError>(
   router: ClusterRouter,
   groupId: string,
   context: Context,
-  rejected: (error: v1.Error) => T,
+  errorResponse: (error: v1.Error) => T,
   send: (client: WholeGroupClient, options: CallOptions) => Promise<T>,
 ): Promise<T> {
   try {
@@ -119,7 +119,7 @@ async function ask<T extends ResponseWithError>(
       optionsOf(context),
     );
   } catch (error) {
-    return rejected(errorToProto(toBarnabasError(error)));
+    return errorResponse(errorToProto(toBarnabasError(error)));
   }
 }
 
@@ -194,23 +194,23 @@ async function listGroups(
         const error = toBarnabasError(thrown);
         // Every broker would reject an invalid request, so fail the whole call.
         if (error.errorName === 'INVALID_REQUEST') throw error;
-        return { groups: [], errors: [errorToProto(unanswered(id, error))] };
+        return { groups: [], errors: [errorToProto(noResponse(id, error))] };
       }
     }),
   );
   const groups = new Map(responses.flatMap((response) => response.groups).map((group) => [group.groupId, group]));
   return {
     groups: [...groups.values()].sort((one, other) => (one.groupId < other.groupId ? -1 : 1)),
-    errors: responses.flatMap(({ errors }) => errors.filter(isNew)),
+    errors: responses.flatMap(({ errors }) => errors.filter(isReportable)),
   };
 }
 
 /** Ignores NOT_COORDINATOR: a shard that has just moved is listed by its new broker. */
-function isNew(error: v1.Error): boolean {
+function isReportable(error: v1.Error): boolean {
   return errorFromProto(error).errorName !== 'NOT_COORDINATOR';
 }
 
-function unanswered(brokerId: number, error: BarnabasError): BarnabasError {
+function noResponse(brokerId: number, error: BarnabasError): BarnabasError {
   return new BarnabasError(
     error.errorName,
     `Cannot list the groups that broker ${brokerId} coordinates: ${error.message}`,

@@ -71,14 +71,14 @@ export async function callPartitionLeaders<Entry extends PartitionEntry, Result 
   timeoutMs: number,
   { check, send }: LeaderCallOf<Entry, Result>,
 ): Promise<(Result | BarnabasError)[]> {
-  const rejections = entries.map((entry) => rejection(view, entry, check));
+  const rejections = entries.map((entry) => entryError(view, entry, check));
   const requested = entries.filter((_, index) => rejections[index] === undefined);
   const call = { entries: requested, send, timeoutMs };
   const responses = (await callLeaders<Entry, Result>(router, call)).values();
-  return rejections.map((rejected) => rejected ?? (responses.next().value as Result | BarnabasError));
+  return rejections.map((error) => error ?? (responses.next().value as Result | BarnabasError));
 }
 
-function rejection<Entry extends PartitionEntry>(
+function entryError<Entry extends PartitionEntry>(
   view: FollowedView,
   entry: Entry,
   check: ((entry: Entry, topic: TopicMetadata) => void) | undefined,

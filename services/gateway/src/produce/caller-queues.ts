@@ -101,11 +101,11 @@ export class CallerQueues {
 
   /**
    * Queues the record. Throws MESSAGE_TOO_LARGE or INVALID_TIMESTAMP if no batch can hold it, and NOT_ENOUGH_REPLICAS
-   * while its partition is blocked. `requested` is the partition that the client specified.
+   * while its partition is blocked. `requestedPartition` is the partition that the client specified.
    */
   append(
     topic: TopicMetadata,
-    requested: number | undefined,
+    requestedPartition: number | undefined,
     record: BatchRecord,
     rules: RecordRules,
     outcomes: RecordOutcomes,
@@ -113,11 +113,11 @@ export class CallerQueues {
   ): void {
     const queues = this.#queuesOf(topic.name);
     const sticky = this.#parts.sticky.of(topic);
-    const isSticky = requested === undefined && record.key === null;
+    const isSticky = requestedPartition === undefined && record.key === null;
     for (;;) {
       const partition = isSticky
         ? sticky.choose(queues.hasOpenBatch)
-        : (requested ?? partitionForKey(record.key as Uint8Array, topic.partitions.length));
+        : (requestedPartition ?? partitionForKey(record.key as Uint8Array, topic.partitions.length));
       const queue = queues.byPartition.get(partition) ?? this.#newQueue(queues, topic.name, partition);
       outcomes.lastRefusal ??= () => lastRefusalOf(queue.lane);
       const { open, refusal } = queue;

@@ -125,7 +125,7 @@ class LeaderWriter implements Writer {
   /** The records of a conditional append get a batch of their own. */
   #appendOnCondition(
     { name: topic, partitions }: TopicMetadata,
-    requested: number | undefined,
+    requestedPartition: number | undefined,
     records: readonly v1.Record[],
     condition: WriteCondition,
     { acks, deadlineMs }: WriteTerms,
@@ -133,11 +133,12 @@ class LeaderWriter implements Writer {
   ): void {
     const { clock, conditional } = this.#parts;
     if (acks !== v1.Acks.ALL) throw new BarnabasError('INVALID_REQUEST', 'A conditional append requires acks ALL');
-    const location = placeOf(condition, records);
-    if (requested === undefined && location === undefined && partitions.length > 1) {
+    const routingKey = placeOf(condition, records);
+    if (requestedPartition === undefined && routingKey === undefined && partitions.length > 1) {
       throw new BarnabasError('INVALID_REQUEST', 'The records of a conditional append must have a partition or a key');
     }
-    const partition = requested ?? (location === undefined ? 0 : partitionForKey(location, partitions.length));
+    const partition =
+      requestedPartition ?? (routingKey === undefined ? 0 : partitionForKey(routingKey, partitions.length));
     conditional
       .append({
         at: { topic, partition },

@@ -14,7 +14,7 @@ interface Part extends WrittenPart {
 
 export class RecordOutcomes {
   readonly #count: number;
-  readonly #recordCount: number;
+  readonly #requestedPartition: number;
   readonly #receipt: Receipt;
   readonly #timer: Timer;
   /** Successes are keyed by partition, and failures by error name. */
@@ -24,10 +24,10 @@ export class RecordOutcomes {
   /** Returns the last error from the first record's leader, which explains a timeout. */
   lastRefusal: (() => BarnabasError | undefined) | undefined;
 
-  /** `requested` is the partition that the entry specifies, or -1. */
+  /** `requestedPartition` is the partition that the entry specifies, or -1. */
   constructor(
     count: number,
-    requested: number,
+    requestedPartition: number,
     receipt: Receipt,
     timers: Timers,
     timeoutMs: number,
@@ -35,7 +35,7 @@ export class RecordOutcomes {
     readonly traceparent: string | undefined,
   ) {
     this.#count = count;
-    this.#recordCount = requested;
+    this.#requestedPartition = requestedPartition;
     this.#receipt = receipt;
     this.#timer = timers.after(Math.max(0, timeoutMs), () => this.#timeOut(timeoutMs));
     // A batch is retried for delivery.timeout.ms, regardless of the response that its client has received.
@@ -71,7 +71,7 @@ export class RecordOutcomes {
     if (known !== undefined) known.recordIndexes.push(index);
     else {
       const outcome = { kind: 'refused', error } as const;
-      this.#parts.set(error.errorName, { partition: this.#recordCount, outcome, recordIndexes: [index] });
+      this.#parts.set(error.errorName, { partition: this.#requestedPartition, outcome, recordIndexes: [index] });
     }
   }
 
@@ -80,7 +80,7 @@ export class RecordOutcomes {
     if (this.#settled < this.#count) return;
     this.#timer.cancel();
     this.#receipt.written();
-    this.#answer();
+    this.#respond();
   }
 
   #timeOut(timeoutMs: number): void {
@@ -92,10 +92,10 @@ export class RecordOutcomes {
       `The records were not acknowledged within ${Math.round(timeoutMs)} ms. They may or may not have been appended.${reason}`,
     );
     for (let index = 0; index < this.#count; index++) if (!settled.has(index)) this.#fail(index, error);
-    this.#answer();
+    this.#respond();
   }
 
-  #answer(): void {
+  #respond(): void {
     if (this.#hasResponded) return;
     this.#hasResponded = true;
     const parts = [...this.#parts.values()];

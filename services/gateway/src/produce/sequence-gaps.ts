@@ -13,7 +13,7 @@ import type { Clock, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 
 const GRACE_MS = 3_000;
-const PAUSE = { minMs: 20, maxMs: 500 };
+const BACKOFF = { minMs: 20, maxMs: 500 };
 
 /** One for each call or stream. */
 export class SequenceGaps {
@@ -44,7 +44,7 @@ export class SequenceGaps {
         // If the predecessor has failed, the producer knows of the gap and closes it.
         if (!isGap(error) || (await predecessor) === false) throw error;
         graceEndMs ??= Math.min(deadlineMs, clock.monotonic() + GRACE_MS);
-        const pauseMs = attempt === 0 ? 0 : growingPauseMs(PAUSE, attempt);
+        const pauseMs = attempt === 0 ? 0 : growingPauseMs(BACKOFF, attempt);
         if (clock.monotonic() + pauseMs >= graceEndMs) throw error;
         if (pauseMs > 0) await new Promise<void>((resolve) => timers.after(pauseMs, resolve));
       }

@@ -23,7 +23,7 @@ export function transactionRequests(
   const ask = async <T extends { error: v1.Error | undefined }>(
     transactionalId: string,
     context: Context,
-    rejected: (error: v1.Error) => T,
+    errorResponse: (error: v1.Error) => T,
     send: (stub: Stub, options: CallOptions) => Promise<T>,
   ): Promise<T> => {
     try {
@@ -31,7 +31,7 @@ export function transactionRequests(
         send(stubOf(channel), options),
       );
     } catch (thrown) {
-      return rejected(errorToProto(toBarnabasError(thrown)));
+      return errorResponse(errorToProto(toBarnabasError(thrown)));
     }
   };
   const describe = async (transactionalId: string, context: Context): Promise<v1.DescribedTransaction> => {

@@ -41,7 +41,7 @@ interface Outstanding {
 const DEFAULT_INTERVAL_MS = 5_000;
 const DEFAULT_SESSION_MS = 45_000;
 /** A long poll takes one interval to complete, and the next one must have time to complete too. */
-const INTERVALS_UNTIL_DOUBT = 3;
+const MEMBERSHIP_LEASE_INTERVALS = 3;
 
 export class Member {
   readonly #settings: MemberSettings;
@@ -127,7 +127,7 @@ export class Member {
    * reassigned. An unreachable coordinator does not cause doubt, because the attempts still complete.
    */
   isInDoubt(nowMs: number): boolean {
-    const limitMs = Math.max(this.#sessionTimeoutMs, INTERVALS_UNTIL_DOUBT * this.#intervalMs);
+    const limitMs = Math.max(this.#sessionTimeoutMs, MEMBERSHIP_LEASE_INTERVALS * this.#intervalMs);
     return this.#phase === 'member' && nowMs - this.#endedSentAtMs >= limitMs;
   }
 
@@ -218,7 +218,7 @@ export class Member {
     this.#unreleasedSinceMs = undefined;
     this.#intervalMs = response.heartbeatIntervalMs > 0 ? response.heartbeatIntervalMs : this.#intervalMs;
     this.#sessionTimeoutMs = response.sessionTimeoutMs > 0 ? response.sessionTimeoutMs : this.#sessionTimeoutMs;
-    const isNew = response.memberEpoch !== this.#epoch || response.assignment !== undefined;
+    const hasUpdate = response.memberEpoch !== this.#epoch || response.assignment !== undefined;
     const hasMoved = response.memberEpoch !== this.#epoch;
     this.#epoch = response.memberEpoch;
     this.#phase = 'member';
@@ -228,7 +228,7 @@ export class Member {
     if (response.assignment !== undefined) this.#apply(response.assignment, nowMs);
     // A coordinator that supports long polls responds after the interval. One that responds early must not receive more
     // frequent heartbeats as a result.
-    const isEmptyLongPoll = request.kind === 'wait' && !isNew;
+    const isEmptyLongPoll = request.kind === 'wait' && !hasUpdate;
     this.#nextHeartbeatMs = isEmptyLongPoll ? Math.max(nowMs, request.sentAtMs + this.#intervalMs) : nowMs;
     this.#pump(nowMs);
   }

@@ -21,7 +21,7 @@ export interface Position {
 export class PartitionProgress {
   /** The group's rewind count when the partition was assigned; undefined if unknown. */
   rewindsBefore: number | undefined;
-  #life = 0;
+  #generation = 0;
   #committedUntil = -1;
   #committed: Position | undefined;
   #committedGeneration = 0;
@@ -29,7 +29,7 @@ export class PartitionProgress {
 
   /** The number of rewinds since the partition was assigned. */
   get life(): number {
-    return this.#life;
+    return this.#generation;
   }
 
   /** The last committed position of the latest life; undefined if there is none. */
@@ -50,7 +50,7 @@ export class PartitionProgress {
 
   /** Records a rewind: later commits replace earlier ones, even with a lower offset. */
   stepBack(): void {
-    this.#life += 1;
+    this.#generation += 1;
     this.#committedUntil = -1;
   }
 
@@ -84,7 +84,7 @@ export class PartitionProgress {
   /** Whether committing the position would change anything. */
   isNews(position: Position): boolean {
     if (position === this.#rejected) return false;
-    if (this.#committed === undefined || this.#committedGeneration < this.#life) return true;
+    if (this.#committed === undefined || this.#committedGeneration < this.#generation) return true;
     if (position.offset !== this.#committed.offset) return position.offset > this.#committed.offset;
     return position.metadata !== this.#committed.metadata;
   }

@@ -201,7 +201,7 @@ export class LeaderProduceStream {
         return;
       }
       this.#stream.cancel();
-      this.#onClose(unanswered(this.#parts.channel.address, this.#parts.answerTimeoutMs));
+      this.#onClose(responseTimeout(this.#parts.channel.address, this.#parts.answerTimeoutMs));
     });
   }
 
@@ -232,7 +232,7 @@ function ended(address: string): BarnabasError {
   });
 }
 
-function unanswered(address: string, timeoutMs: number): BarnabasError {
+function responseTimeout(address: string, timeoutMs: number): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
     `${address} did not respond to a produce request within ${timeoutMs} ms`,

@@ -59,7 +59,7 @@ export interface RequestRoom {
 }
 
 /** A retry fixes corruption in transit. After this many attempts, the batch is assumed to be corrupt at its source. */
-const MAX_DAMAGES = 3;
+const MAX_CORRUPT_ATTEMPTS = 3;
 
 export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   readonly topic: string;
@@ -172,7 +172,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     const index = this.#inFlight.indexOf(batch as B);
     assert(index !== -1, 'only an in-flight batch can be returned', { topic: this.topic, partition: this.partition });
     const own = this.#inFlight[index] as B;
-    if (isFailure(outcome)) this.#rejected(own, index, outcome, leader, pauseUntilMs);
+    if (isFailure(outcome)) this.#onRejected(own, index, outcome, leader, pauseUntilMs);
     else this.#accepted(own, index, outcome);
     this.#onBatchReturned();
   }
@@ -249,7 +249,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     batch.settle(result);
   }
 
-  #rejected(batch: B, index: number, error: BarnabasError, leader: string, pauseUntilMs: number): void {
+  #onRejected(batch: B, index: number, error: BarnabasError, leader: string, pauseUntilMs: number): void {
     const isOldest = this.#isOldest(batch);
     if (mayHaveBeenAppended(error)) batch.isUncertain = true;
     const isAbandoned = batch.isSettled;
@@ -285,7 +285,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     if (error.action !== 'retry-briefly') return false;
     const damages = (this.#corruptionCounts.get(batch) ?? 0) + 1;
     this.#corruptionCounts.set(batch, damages);
-    return damages >= MAX_DAMAGES;
+    return damages >= MAX_CORRUPT_ATTEMPTS;
   }
 
   #isOldest(batch: B): boolean {

@@ -60,7 +60,7 @@ const REPLACED_LEADER_GRACE_MS = 100;
 const RESPONSE_GRACE_MS = 1_000;
 
 /** Interval between warnings about a full disk. */
-const TELL_AGAIN_MS = 30_000;
+const DISK_WARNING_INTERVAL_MS = 30_000;
 
 export class ProduceDispatcher {
   #diskWarnedAtMs = Number.NEGATIVE_INFINITY;
@@ -286,7 +286,7 @@ export class ProduceDispatcher {
 
   /** Batches are retried until they expire, so a warning gives an operator time to act. */
   #warnOfDisk(error: BarnabasError): void {
-    if (this.#now() < this.#diskWarnedAtMs + TELL_AGAIN_MS) return;
+    if (this.#now() < this.#diskWarnedAtMs + DISK_WARNING_INTERVAL_MS) return;
     this.#diskWarnedAtMs = this.#now();
     const action =
       "free space on the broker's disk, or repair it; the records are retried until delivery.timeout.ms expires";

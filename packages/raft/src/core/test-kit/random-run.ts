@@ -40,7 +40,7 @@ const ELECTION_TICKS = 8;
 /** The number of nodes that start as non-voters. */
 const JOINERS = 2;
 /** The minimum duration of a tick, relative to a nominal duration of 1. */
-const SHORTEST_TICK = 0.8;
+const MIN_TICK = 0.8;
 const HEALING_ROUNDS = 400;
 /** The number of final events that a failure report shows. */
 const TRACED_EVENTS = 60;
@@ -178,7 +178,7 @@ class RandomRun {
     this.#now += 1 / this.#nodes.length;
     if (this.#frozen.has(node.id)) return;
     const last = this.#lastTick.get(node.id) ?? Number.NEGATIVE_INFINITY;
-    if (this.#now - last < SHORTEST_TICK) return;
+    if (this.#now - last < MIN_TICK) return;
     this.#lastTick.set(node.id, this.#now);
     node.core.tick();
     this.#pass(node);

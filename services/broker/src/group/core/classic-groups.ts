@@ -137,13 +137,13 @@ export class ClassicGroups {
     if (isTaken) return this.#takeOver(group, holder, member, now);
     group.put(member);
     if (isFirst) this.#gather(group, 'gathering', now);
-    const nudges: Wakeup[] = [];
+    const wakeups: Wakeup[] = [];
     const isNew = known === undefined || !sameProtocols(known.protocols, protocols);
     // The leader rejoins to trigger a rebalance. Other members may just have missed a response, so it is repeated.
     if (group.phase === 'assigning' ? isNew : group.phase === 'stable' && (isNew || group.leaderId === memberId)) {
-      nudges.push(...this.#gather(group, 'joining', now));
+      wakeups.push(...this.#gather(group, 'joining', now));
     }
-    return this.#arrive(group, memberId, now, nudges, known === undefined);
+    return this.#arrive(group, memberId, now, wakeups, known === undefined);
   }
 
   sync(request: ClassicSync, now: Now): Decision<Buffer | undefined> {
@@ -218,7 +218,7 @@ export class ClassicGroups {
     group: ClassicGroup,
     memberId: string,
     now: Now,
-    nudges: readonly Wakeup[],
+    wakeups: readonly Wakeup[],
     isNew: boolean,
   ): Decision<JoinedGroup | undefined> {
     if (group.phase === 'assigning' || group.phase === 'stable') return decided([], joined(group, memberId));
@@ -230,9 +230,9 @@ export class ClassicGroups {
       this.#deadlines.set({ groupId: group.id, memberId: '' }, end);
     }
     const isOver = group.phase === 'gathering' ? initialRebalanceDelayMs === 0 : group.isComplete;
-    if (!isOver) return decided([], undefined, nudges);
+    if (!isOver) return decided([], undefined, wakeups);
     const started = this.#begin(group, now);
-    return decided([], joined(group, memberId), [...nudges, ...started.wakeups]);
+    return decided([], joined(group, memberId), [...wakeups, ...started.wakeups]);
   }
 
   /** Starts the next generation with the members that have joined. */
@@ -272,8 +272,8 @@ export class ClassicGroups {
       ]);
     }
     const isInProgress = group.phase === 'joining' || group.phase === 'gathering';
-    const nudges = isInProgress ? [] : this.#gather(group, 'joining', now);
-    return this.#arrive(group, member.id, now, [wakeup, ...nudges], false);
+    const wakeups = isInProgress ? [] : this.#gather(group, 'joining', now);
+    return this.#arrive(group, member.id, now, [wakeup, ...wakeups], false);
   }
 
   #remove(group: ClassicGroup, memberId: string, now: Now): Decision<void> {
@@ -385,8 +385,8 @@ export class ClassicGroups {
   }
 }
 
-function decided<R>(records: readonly GroupRecord[], response: R, nudges: readonly Wakeup[] = []): Decision<R> {
-  return { records, response, wakeups: nudges.filter(({ memberIds }) => memberIds.length > 0) };
+function decided<R>(records: readonly GroupRecord[], response: R, wakeups: readonly Wakeup[] = []): Decision<R> {
+  return { records, response, wakeups: wakeups.filter(({ memberIds }) => memberIds.length > 0) };
 }
 
 function joined(group: ClassicGroup, memberId: string): JoinedGroup {

@@ -231,7 +231,7 @@ function settle(
   );
   if (freed || group.targetEpoch !== epochBefore) wakeOthers(plan, groupId, memberId);
   const after = plan.group(groupId).members.get(memberId) ?? member;
-  return response(request, after, current !== member, context);
+  return buildResponse(request, after, current !== member, context);
 }
 
 function reconciled(group: GroupImage, member: MemberImage, report: OwnershipReport): ReturnType<typeof reconcile> {
@@ -243,7 +243,7 @@ function reconciled(group: GroupImage, member: MemberImage, report: OwnershipRep
   });
 }
 
-function response(
+function buildResponse(
   request: HeartbeatRequest,
   member: MemberImage,
   hasChanged: boolean,

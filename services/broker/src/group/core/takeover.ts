@@ -31,10 +31,10 @@ export function deferUnreadyMoves(
   const holderOf = holders(group, input);
   const changed = new Map([...assignment].map(([id, keys]) => [id, new Set(keys)]));
   for (const { id } of waiting) {
-    const capable = ready?.memberId === id ? ready.partitions : NOTHING;
+    const readyPartitions = ready?.memberId === id ? ready.partitions : NOTHING;
     for (const keys of byNumber(assignment.get(id) ?? NOTHING)) {
       const holder = holderOf.get(keys[0] ?? '');
-      if (holder === undefined || holder === id || keys.every((key) => capable.has(key))) continue;
+      if (holder === undefined || holder === id || keys.every((key) => readyPartitions.has(key))) continue;
       const held = fromTopicPartitions(group.members.get(holder)?.ready ?? []);
       if (!keys.every((key) => holderOf.get(key) === holder && held.has(key))) continue;
       for (const key of keys) {

@@ -212,8 +212,9 @@ class AssignmentBuilder {
           if (!share.member.topicIds.has(otherTopic)) continue;
           for (const candidate of partitions) {
             if (this.#kept.has(candidate)) continue;
-            const homes = this.#racksOf(candidate);
-            if (homes.has(share.member.rackId) || !homes.has(rack)) return { share: other, key: candidate };
+            const candidateRacks = this.#racksOf(candidate);
+            if (candidateRacks.has(share.member.rackId) || !candidateRacks.has(rack))
+              return { share: other, key: candidate };
           }
         }
       }

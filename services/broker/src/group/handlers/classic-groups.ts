@@ -27,8 +27,8 @@ export async function joinGroup(
   { peer, signal }: CallContext,
 ): Promise<v1.JoinGroupResponse> {
   const { maxWaitMs, clientHost = peerHost(peer), ...join } = request;
-  const response = await requested(request.groupId, coordinator, async (runner) => {
-    const waitMs = longPoll(maxWaitMs, request.sessionTimeoutMs);
+  const response = await withRunner(request.groupId, coordinator, async (runner) => {
+    const waitMs = longPollWaitMs(maxWaitMs, request.sessionTimeoutMs);
     const ask = { ...join, clientHost };
     const joined = await runner.question(request, (shard, now) => shard.joinGroup(ask, now), {
       waitMs,
@@ -44,8 +44,8 @@ export async function syncGroup(
   coordinator: GroupCoordinator,
   { signal }: CallContext,
 ): Promise<v1.SyncGroupResponse> {
-  const response = await requested(request.groupId, coordinator, async (runner) => {
-    const waitMs = longPoll(request.maxWaitMs, Infinity);
+  const response = await withRunner(request.groupId, coordinator, async (runner) => {
+    const waitMs = longPollWaitMs(request.maxWaitMs, Infinity);
     const assignment = await runner.question(request, (shard, now) => shard.syncGroup(request, now), {
       waitMs,
       signal: () => signal,
@@ -59,7 +59,7 @@ export async function classicHeartbeat(
   request: v1.HeartbeatRequest,
   coordinator: GroupCoordinator,
 ): Promise<v1.HeartbeatResponse> {
-  return requested(request.groupId, coordinator, async (runner) => {
+  return withRunner(request.groupId, coordinator, async (runner) => {
     await runner.question(request, (shard, now) => shard.classicHeartbeat(request, now), { waitMs: 0 });
     return { error: undefined };
   });
@@ -69,13 +69,13 @@ export async function leaveGroup(
   request: v1.LeaveGroupRequest,
   coordinator: GroupCoordinator,
 ): Promise<v1.LeaveGroupResponse> {
-  return requested(request.groupId, coordinator, async (runner) => {
+  return withRunner(request.groupId, coordinator, async (runner) => {
     await runner.question(request, (shard, now) => shard.leaveGroup(request, now), { waitMs: 0 });
     return { error: undefined };
   });
 }
 
-async function requested<T>(
+async function withRunner<T>(
   groupId: string,
   coordinator: GroupCoordinator,
   ask: (runner: GroupRunner) => Promise<T>,
@@ -88,7 +88,7 @@ async function requested<T>(
   }
 }
 
-function longPoll(maxWaitMs: number, sessionTimeoutMs: number): number {
+function longPollWaitMs(maxWaitMs: number, sessionTimeoutMs: number): number {
   if (maxWaitMs < 0) throw new BarnabasError('INVALID_REQUEST', 'max_wait_ms must not be negative');
   return Math.min(maxWaitMs, MAX_WAIT_MS, sessionTimeoutMs / 3);
 }

@@ -279,7 +279,7 @@ export class ShareGroup {
   fail(entries: Iterable<Entry>, { final, pauses, reason }: Failure, now: Now): Failed {
     const { settings } = this;
     const { deliveryCountLimit, deadLetterTopic } = settings;
-    const givenUp = new Map<SharePartition, AbandonedRecords>();
+    const abandoned = new Map<SharePartition, AbandonedRecords>();
     const records = this.edited(entries, (edit, entry) => {
       const { offset, deliveries, partition } = entry;
       if (final === undefined && deliveries < deliveryCountLimit) {
@@ -293,7 +293,7 @@ export class ShareGroup {
         return;
       }
       const cause = final ?? 'delivery_limit';
-      const known = givenUp.get(partition) ?? {
+      const known = abandoned.get(partition) ?? {
         sharePartition: partition.sharePartition,
         offsets: [],
         cause,
@@ -301,12 +301,12 @@ export class ShareGroup {
         deadLetterTopic,
       };
       known.offsets.push(offset);
-      givenUp.set(partition, known);
+      abandoned.set(partition, known);
       const deadReason = final === undefined ? `delivered ${deliveries} times, and at last: ${reason}` : reason;
       if (deadLetterTopic === '') edit.finish(offset);
       else edit.try(offset, { deliveries, dueMs: 0, deadReason });
     });
-    return { records, abandoned: [...givenUp.values()] };
+    return { records, abandoned: [...abandoned.values()] };
   }
 
   /** Whether retention may delete the record before its next delivery has ended. */

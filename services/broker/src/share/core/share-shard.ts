@@ -254,17 +254,17 @@ export class ShareShard {
       if (entry !== undefined && mayAcknowledge(entry, member, type, group)) entries.add(entry);
       else rejected.push(offset);
     }
-    const response = (records: ShareRecord[]): ShareDecision<number[]> => ({ records, response: rejected });
+    const decisionOf = (records: ShareRecord[]): ShareDecision<number[]> => ({ records, response: rejected });
     switch (type) {
       case v1.AcknowledgeType.ACCEPT: {
         const [first] = entries;
         if (first !== undefined && member !== undefined) group.noteHold(member, first, now);
-        return response(group.edited(entries, (edit, { offset }) => edit.finish(offset)));
+        return decisionOf(group.edited(entries, (edit, { offset }) => edit.finish(offset)));
       }
       case v1.AcknowledgeType.RENEW: {
         const lockedUntilMs = now.monotonicMs + group.settings.recordLockDurationMs;
         for (const entry of entries) entry.partition.renew(entry, lockedUntilMs);
-        return response([]);
+        return decisionOf([]);
       }
       case v1.AcknowledgeType.RELEASE:
       case v1.AcknowledgeType.REJECT: {

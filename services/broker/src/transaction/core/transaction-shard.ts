@@ -163,11 +163,11 @@ export class TransactionShard {
       if (value === undefined) continue;
       const isOpen = value.state === State.ONGOING;
       const hasParticipants = value.partitions.length + value.groups.length > 0;
-      const isSound =
+      const isValid =
         (isOpen === value.startedMs >= 0 || isPreparing(value)) &&
         (IDLE.has(value.state) ? !hasParticipants : hasParticipants) &&
         value.endedEpoch < value.producerEpoch;
-      if (!isSound)
+      if (!isValid)
         throw new InvariantError("T: a transaction's state is consistent", { transactionalId, state: value.state });
     }
   }

@@ -195,14 +195,14 @@ function describe(plan: Plan, request: StreamsHeartbeat): boolean {
     ...((isJoining || userEndpoint !== undefined) && { userEndpoint }),
     ...(isJoining && { clientTags }),
   };
-  const isNew = (field: keyof internal.StreamsMemberValue): boolean =>
+  const hasChanged = (field: keyof internal.StreamsMemberValue): boolean =>
     field in description && JSON.stringify(description[field]) !== JSON.stringify(known?.[field]);
   const fields = Object.keys(description) as (keyof internal.StreamsMemberValue)[];
-  if (known === undefined || fields.some(isNew)) {
+  if (known === undefined || fields.some(hasChanged)) {
     const value = { ...internal.StreamsMemberValue.create(), ...known, ...description };
     plan.add(streamsMemberRecord(groupId, memberId, value));
   }
-  return known === undefined || isNew('processId') || isNew('topologyEpoch');
+  return known === undefined || hasChanged('processId') || hasChanged('topologyEpoch');
 }
 
 /** Updates the target assignment, and reconciles the member as far as possible. */
