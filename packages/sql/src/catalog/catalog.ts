@@ -8,26 +8,26 @@ export interface CatalogColumn extends NamedType {
 /** A topic, a stream or a table. */
 export interface CatalogTable {
   readonly name: string;
-  /** Empty where they are not asked for. */
+  /** Empty unless the columns were requested. */
   readonly columns: readonly CatalogColumn[];
-  /** Whether its key columns have one row for each value: it is a table, and no stream. */
+  /** Whether its key is unique, as in a table but not a stream. */
   readonly isKeyed?: boolean;
 }
 
-/** The primary key of a table, as the index that other databases have for it. */
+/** A table's primary key, presented as the index that other databases would have. */
 interface PrimaryKey {
   readonly oid: number;
   readonly name: string;
   readonly table: string;
   readonly columns: readonly string[];
-  /** Their numbers, from 1. */
+  /** The one-based column numbers. */
   readonly places: readonly number[];
 }
 
 const FIRST_OID = 16_384;
 const OIDS = 2 ** 30;
 
-/** The same at each gateway, and after a restart: by the name alone, unless two share one. */
+/** OIDs depend only on the name, unless two collide, so they are the same on every gateway and after restarts. */
 export function oidsOf(names: readonly string[]): ReadonlyMap<string, number> {
   const taken = new Set<number>();
   return new Map(
@@ -47,11 +47,13 @@ export interface CatalogParts {
   readonly user: string;
   readonly database: string;
   readonly settings: readonly (readonly [string, string])[];
-  /** False where a query reads none of the catalog's tables. Programs write those for many databases. Default true. */
+  /**
+   * False if the query reads no catalog tables. Client programs write catalog queries for many databases. Default true.
+   */
   readonly isAsked?: boolean;
 }
 
-/** No topic has such a name. */
+/** A name that no topic can have. */
 const ofKey = (table: string): string => `${table}\0`;
 
 export class Catalog {

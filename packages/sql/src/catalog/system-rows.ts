@@ -9,14 +9,14 @@ export class StoredRows extends ListedRows {
   constructor(
     columns: readonly Column[],
     rows: readonly Row[],
-    /** It never has rows, and has any column. */
+    /** Whether it is always empty, and therefore accepts any column name. */
     readonly isOpen: boolean,
   ) {
     super(columns, rows);
   }
 }
 
-/** Undefined for what is no table of the catalog. */
+/** Returns undefined if the name is not a catalog table. */
 export function systemRows(
   schema: string | undefined,
   name: string,

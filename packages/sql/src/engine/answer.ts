@@ -5,9 +5,9 @@ import type { NamedType } from '../values/types.js';
 
 export type Answer =
   | { readonly kind: 'columns'; readonly columns: readonly NamedType[] }
-  /** `isGone`: the row with this key is no part of the table any more; other columns are null. */
+  /** `isGone` means that the row with this key was deleted from the table. Its other columns are null. */
   | { readonly kind: 'row'; readonly row: Row; readonly isGone: boolean }
-  /** `written`: how many records, where the statement has written some. */
+  /** `written` is the number of records that the statement wrote, if any. */
   | { readonly kind: 'message'; readonly text: string; readonly written?: number };
 
 export const message = (text: string, written?: number): Answer => ({
@@ -16,7 +16,7 @@ export const message = (text: string, written?: number): Answer => ({
   ...(written !== undefined && { written }),
 });
 
-/** A list for people: texts and whole numbers. */
+/** Builds a result for display, with string and integer columns. */
 export function* tableOf(names: readonly string[], rows: readonly Row[]): Generator<Answer, void> {
   const type = (at: number) => (rows.length > 0 && rows.every((row) => typeof row[at] === 'number') ? BIGINT : VARCHAR);
   yield { kind: 'columns', columns: names.map((name, at) => ({ name, type: type(at) })) };

@@ -5,11 +5,14 @@ import type { ServiceClient } from '@barnabas/rpc';
 
 export interface Caller {
   readonly principal: string;
-  /** Calls the cluster as the caller, with its rights. */
+  /** A client that acts with the caller's permissions. */
   readonly client: BarnabasClient;
   readonly log: ServiceClient<v1.LogServiceDefinition>;
-  /** Throws TOPIC_AUTHORIZATION_FAILED where the caller may not do this: for what a query will do in its name. */
+  /**
+   * Checks an operation that a query will perform on the caller's behalf. Throws TOPIC_AUTHORIZATION_FAILED if it is
+   * not allowed.
+   */
   require(operation: 'READ' | 'WRITE', topic: string): void;
-  /** Aborted when the caller does not wait any more. */
+  /** Aborted when the caller stops waiting. */
   readonly signal: AbortSignal;
 }

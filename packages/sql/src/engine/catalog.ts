@@ -10,7 +10,10 @@ import { keyOf } from './definitions.js';
 import type { Definition } from './definitions.js';
 import { sampleColumns } from './sampling.js';
 
-/** The streams and tables that a query names; a topic that is neither is read by what its newest records are. */
+/**
+ * Resolves the streams and tables that a query names. For a plain topic, the columns are inferred from its latest
+ * records.
+ */
 export async function catalogOf(
   of: Query | { readonly name: string },
   definitions: readonly Definition[],

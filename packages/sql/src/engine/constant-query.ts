@@ -22,7 +22,7 @@ export interface ConstantQuery {
   rows(): AsyncGenerator<Row, void>;
 }
 
-/** Undefined for all other statements, and for those that cannot be read. */
+/** Returns undefined for any other statement, and for one that cannot be parsed. */
 export function constantQuery(
   text: string,
   { parameters, info, nowMs }: ConstantQueryParts,

@@ -15,7 +15,7 @@ const OF_INSERT: Readonly<Record<string, string>> = {
   query_id: 'the query name for PAUSE and TERMINATE',
   from: 'where the query starts: earliest or latest',
 };
-/** As ksqlDB calls them. */
+/** The names that ksqlDB uses. */
 const ALIASES: Readonly<Record<string, string>> = { kafka_topic: 'topic', value_format: 'format' };
 
 export class WithProperties {

@@ -11,7 +11,7 @@ import type { SqlType } from '../values/types.js';
 
 const subjectOf = ({ topic }: Relation): string => `${topic}-value`;
 
-/** undefined where the topic has no schema yet. */
+/** Returns undefined if the topic has no schema yet. */
 async function latest(relation: Relation, client: BarnabasClient): Promise<RegisteredSchema | undefined> {
   try {
     return await client.admin().schemas().version(subjectOf(relation));
@@ -21,7 +21,10 @@ async function latest(relation: Relation, client: BarnabasClient): Promise<Regis
   }
 }
 
-/** The schema of the columns. Rejects with INCOMPATIBLE_SCHEMA where it cannot follow the one that the topic has. */
+/**
+ * Derives a schema from the columns. Rejects with INCOMPATIBLE_SCHEMA if it is incompatible with the topic's current
+ * schema.
+ */
 export async function derivedSchema(relation: Relation, client: BarnabasClient, at: number): Promise<NewSchema> {
   const before = await latest(relation, client);
   // A record keeps its name from version to version.
@@ -38,14 +41,14 @@ export async function derivedSchema(relation: Relation, client: BarnabasClient, 
 export const register = async (relation: Relation, schema: NewSchema, client: BarnabasClient): Promise<number> =>
   (await client.admin().schemas().register(subjectOf(relation), schema)).version;
 
-/** By which version records are added to a topic: the latest one, or that of the columns where there is none. */
+/** Returns the schema version to write with: the latest, or one derived from the columns if there is none. */
 export async function versionFor(relation: Relation, client: BarnabasClient, at: number): Promise<number | undefined> {
   if (relation.valueFormat !== 'schema' || relation.schemaVersion !== undefined) return relation.schemaVersion;
   const known = await latest(relation, client);
   return known?.version ?? register(relation, await derivedSchema(relation, client, at), client);
 }
 
-/** undefined where the relation has another format. */
+/** Returns undefined if the relation uses a different format. */
 export async function encoderOf(relation: Relation, client: BarnabasClient): Promise<RowEncoder | undefined> {
   const { valueFormat, schemaVersion, columns } = relation;
   if (valueFormat !== 'schema') return undefined;
@@ -55,7 +58,7 @@ export async function encoderOf(relation: Relation, client: BarnabasClient): Pro
   const fields = avroRecord(schema)?.fields;
   const names = columns.map(({ name, isKey }) => {
     const field = fields?.find((one) => one.toLowerCase() === name.toLowerCase());
-    // Others need not repeat the key in the value.
+    // A schema from another source need not repeat the key in the value.
     return field ?? (isKey ? undefined : name);
   });
   return (row: Row) => {
@@ -79,7 +82,7 @@ function avroRecord({
   return { name: isFull ? name : `${namespace}.${name}`, fields: fields.map((field) => field.name) };
 }
 
-/** Times as such: the schema says how they are counted. */
+/** Timestamps are passed as dates, because the schema determines their unit. */
 function toValue(value: unknown, type: SqlType): unknown {
   if (value === null || value === undefined) return null;
   switch (type.kind) {

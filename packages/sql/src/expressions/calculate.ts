@@ -28,7 +28,7 @@ export function negative(compiled: Compiled, at: number): Compiled {
   };
 }
 
-/** A number; JSON becomes DOUBLE, or BIGINT where it has no fraction. */
+/** Coerces an operand to a number. JSON becomes DOUBLE, or BIGINT if it has no fraction. */
 function number(compiled: Compiled, at: number): Compiled {
   if (isNumeric(compiled.type)) return compiled;
   if (compiled.type.kind === 'JSON' || compiled.type.kind === 'NULL') return as(compiled, DOUBLE, at);
@@ -58,7 +58,7 @@ export function calculate(operator: BinaryOperator, left: Compiled, right: Compi
   );
 }
 
-/** A parameter without a type beside a number is one of the same type. */
+/** An untyped parameter takes the type of the other numeric operand. */
 const beside = (one: Compiled, other: Compiled, at: number): Compiled =>
   isNumeric(other.type) ? placed(one, other.type, at) : one;
 
@@ -66,7 +66,7 @@ const DAY_MS = 86_400_000;
 const isDate = ({ type }: Compiled): boolean => variantOf(type) === 'date';
 const isInterval = ({ type }: Compiled): boolean => variantOf(type) === 'interval';
 
-/** Differences of times are milliseconds, and milliseconds may be added. Of dates both are days, as in PostgreSQL. */
+/** Timestamp differences and offsets are in milliseconds. For dates they are in days, as in PostgreSQL. */
 function calculateTime(operator: BinaryOperator, left: Compiled, right: Compiled, at: number): Compiled {
   if (operator === '-' && right.type.kind === 'TIMESTAMP') {
     const areDays = isDate(left) && isDate(right);
@@ -92,7 +92,7 @@ const DOUBLES: Partial<Record<BinaryOperator, (a: number, b: number) => number>>
   '%': (a, b) => a % b,
 };
 
-/** Whole numbers are divided as databases do it: 7 / 2 is 3. */
+/** Integer division truncates, as in other databases: 7 / 2 is 3. */
 function wholeResult(operator: BinaryOperator, a: number | bigint, b: number | bigint): number | bigint | undefined {
   if ((operator === '/' || operator === '%') && (b === 0 || b === 0n)) return undefined;
   if (typeof a === 'number' && typeof b === 'number') {

@@ -37,7 +37,7 @@ function registersOf(hashes: Buffer): Buffer {
   return hashesOf(hashes).reduce((registers, hash) => raised(registers, hash), Buffer.alloc(REGISTERS));
 }
 
-/** The first bits choose the register, which keeps the longest run of zeros that followed. */
+/** The first bits select the register, which keeps the longest run of zeros seen after them. */
 function raised(registers: Buffer, hash: Buffer): Buffer {
   const bits = hash.readBigUInt64BE();
   const register = Number(bits >> (64n - REGISTER_BITS));

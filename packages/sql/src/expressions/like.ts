@@ -3,7 +3,7 @@
  * Takes at most text length × pattern length steps.
  */
 export function compileLike(pattern: string, escape = '\\'): (text: string) => boolean {
-  /** null: any one character. */
+  /** null matches any single character. */
   const parts: (string | null)[][] = [[]];
   const characters = [...pattern];
   for (let at = 0; at < characters.length; at++) {

@@ -5,7 +5,7 @@ import { commonType, JSON_TYPE, NULL, typeText, VARCHAR } from '../values/types.
 import type { SqlType } from '../values/types.js';
 import type { Compiled, Row } from './scope.js';
 
-/** The value in another type, where that loses nothing; JSON is taken as what it turns out to be. */
+/** Coerces a value to another type if that is lossless. JSON is converted according to its runtime value. */
 export function as(given: Compiled, type: SqlType, at: number): Compiled {
   if (given.isSet === true && typeText(given.type) !== typeText(type)) {
     const element = { value: null as unknown };
@@ -31,7 +31,7 @@ export function as(given: Compiled, type: SqlType, at: number): Compiled {
   return { type, evaluate: (row) => convert(evaluate(row), type) ?? null };
 }
 
-/** A parameter without a type has that of its place. */
+/** An untyped parameter takes the type that its context requires. */
 export function placed(compiled: Compiled, type: SqlType, at: number): Compiled {
   const { untyped } = compiled;
   if (untyped === undefined || type.kind === 'NULL') return compiled;
@@ -44,7 +44,9 @@ export function placed(compiled: Compiled, type: SqlType, at: number): Compiled 
   return { type, evaluate: () => value };
 }
 
-/** NULL where an operand is NULL, or where there is no result. What is computed of several values are as many. */
+/**
+ * Returns NULL if any operand is NULL or the result is undefined. A set-valued operand yields one result per element.
+ */
 export function strict(
   given: readonly Compiled[],
   type: SqlType,
@@ -81,13 +83,13 @@ export function strict(
   };
 }
 
-/** Below 0, 0 or above it; undefined for values without an order, such as NaN. */
+/** Returns a negative number, 0 or a positive number, or undefined for unordered values such as NaN. */
 export function orderOf(a: unknown, b: unknown): number | undefined {
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b);
   if (Array.isArray(a) && Array.isArray(b)) {
     for (let at = 0; at < Math.min(a.length, b.length); at++) {
       const [one, other] = [a[at] as unknown, b[at] as unknown];
-      // Inside of arrays NULL equals NULL, and is above everything.
+      // Within arrays, NULL equals NULL and sorts after all other values.
       const order =
         one === null || other === null ? Number(one === null) - Number(other === null) : orderOf(one, other);
       if (order !== 0) return order;
@@ -103,7 +105,7 @@ export function orderOf(a: unknown, b: unknown): number | undefined {
   return one <= other ? 0 : undefined;
 }
 
-/** A text that two values of one type share where they are equal. */
+/** Returns a string that is the same for equal values of one type. */
 export function keyOfValue(value: unknown): string {
   if (typeof value === 'string') return `s${value}`;
   // -0 is 0.
@@ -120,7 +122,7 @@ function sorted(value: unknown): unknown {
   return Object.fromEntries(names.map((name) => [name, sorted(value[name])]));
 }
 
-/** All in the type that holds all. */
+/** Coerces all operands to their common type. */
 export function unified(given: readonly Compiled[], at: number): readonly Compiled[] {
   const type = given.reduce<SqlType>((common, { type: one }) => {
     const both = commonType(common, one);

@@ -7,7 +7,7 @@ import { alike, compare } from './compare.js';
 import { keyOfValue, placed } from './operands.js';
 import type { Compiled, InnerQuery, Row } from './scope.js';
 
-/** One value after the other in the place of an expression. */
+/** A placeholder expression that takes each value in turn. */
 class Current {
   value: unknown = null;
 
@@ -18,7 +18,7 @@ class Current {
   }
 }
 
-/** NULL where no value decides, and one comparison is unknown. */
+/** Returns NULL if no value is decisive and any comparison is unknown. */
 function decided(values: Iterable<unknown>, isAll: boolean, holds: (value: unknown) => unknown): boolean | null {
   let isUnknown = false;
   for (const value of values) {
@@ -55,7 +55,7 @@ export function amongElements(
   };
 }
 
-/** `width`: how many columns the query has to have; the value is a row of as many if they are more than one. */
+/** `width` is the required number of query columns. If it is more than one, the value is a row of that width. */
 export function amongRows(
   operator: Comparison,
   isAll: boolean,
@@ -95,7 +95,7 @@ interface Values {
   readonly hasNull: boolean;
 }
 
-/** Whether a value is among the rows, of which an index is made once as long as they are the same. */
+/** Tests whether a value is among the rows. Their index is reused as long as the rows are the same. */
 function lookUp(of: Compiled, type: SqlType, at: number): (row: Row, rows: readonly Row[]) => boolean | null {
   const current = new Current(type);
   const [one, other] = alike(of, current.compiled, at);

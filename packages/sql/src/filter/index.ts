@@ -121,7 +121,7 @@ class FilterCompiler {
     else if (isNumber && !(isLong && sign === '='))
       sql = `item ${sign} ${isLong ? Number(value).toExponential() : value}`;
     else if (sign !== '=' && NUMBER.test(value)) sql = `item ${sign} ${Number(value).toExponential()}`;
-    // A number is neither above nor below a text.
+    // Numbers and strings are not ordered relative to each other.
     const accepts = (item: unknown) => sign === '=' || sign === '~' || NUMBER.test(value) || typeof item === 'string';
     const literal = this.#forAnyItem(path, this.#parse(sql), (one) => one.name === 'item', accepts).evaluate;
     const computed = quotes === 'none' && !isNumber && sign !== '~' ? this.#asSql(path, sign, value, at) : undefined;

@@ -5,7 +5,7 @@ import { readExpression, readType } from './expressions.js';
 import { readQuery } from './queries.js';
 import { TokenReader } from './token-reader.js';
 
-/** Each statement ends with a semicolon; the last one may do without. */
+/** Each statement ends with a semicolon, which is optional for the last one. */
 export function parseStatements(
   sql: string,
   parameters: readonly Parameter[] = [],

@@ -14,7 +14,7 @@ const PRIMITIVES: Partial<Record<SqlType['kind'], unknown>> = {
   TIMESTAMP: { type: 'long', logicalType: 'timestamp-millis' },
 };
 
-/** `name`: that of the record, with its namespace. `at`: where the statement begins. */
+/** `name` is the record's full name. `at` is the statement's start position. */
 export function avroSchemaOf(columns: readonly NamedType[], name: string, at: number): object {
   const fields = columns.map((column) => {
     if (!NAME.test(column.name))
@@ -27,7 +27,7 @@ export function avroSchemaOf(columns: readonly NamedType[], name: string, at: nu
   return { type: 'record', name, fields };
 }
 
-/** A topic's name, as far as a record of Avro can have it. */
+/** Converts a topic name to a valid Avro record name. */
 export const recordNameOf = (topic: string): string => topic.replace(/[^A-Za-z0-9_]/g, '_').replace(/^(?=\d)/, '_');
 
 function typeOf({ name, type }: NamedType, recordName: string, at: number): unknown {

@@ -14,8 +14,8 @@ import { RowBatches, batchesOfRows } from './row-batches.js';
 import type { Batches } from './row-batches.js';
 
 /**
- * The groups as a table whose state is kept in stores. `isKept`: its rows go to a topic by their key, where those whose
- * whole key is NULL have no place. `isBatched`: rows of a stream are put together on their way to their group.
+ * Builds a table of groups backed by state stores. With `isKept`, rows are written to a topic by key, so the key must
+ * not be entirely NULL. With `isBatched`, a stream's rows are batched before they are repartitioned.
  */
 export function tableOfGroups(
   flow: Flow,
@@ -33,7 +33,7 @@ export function tableOfGroups(
     !isKept || keyLength === 0 || given.slice(0, keyLength).some((value) => value !== null);
   let table: KTable<unknown, Row>;
   if (flow.kind === 'TABLE') {
-    // Rows of tables come and go, and groups with them.
+    // A table's rows can be deleted, which may empty their groups.
     const remove = (_key: KeyValues, row: Row, before: Row): Row => {
       const left = changed(calls, keyLength, 'remove', row, before);
       return left[calls.length] === 0 ? (null as never) : left;
@@ -51,12 +51,12 @@ export function tableOfGroups(
       .mapValues((row) => {
         const given = toInputs(row);
         if (hasKey(given)) return given;
-        // The query counts what it leaves out, and says why.
+        // The query counts the rows that it skips and reports the reason.
         throw new Error(
           `the grouping key (${names.join(', ')}) is NULL, but the rows of a persistent table require a key; use COALESCE to supply a default`,
         );
       })
-      // Nothing is left to take out, but states on disk are called by the numbers of steps.
+      // This filter removes nothing, but it must stay because on-disk stores are named by step number.
       .filter((_key, row) => hasKey(row));
     const batches = isBatched ? batchesOf(grouping, select) : undefined;
     const grouped =
@@ -79,7 +79,7 @@ export function tableOfGroups(
   ) as KTable<KeyValues | Windowed<KeyValues>, Row>;
 }
 
-/** Undefined where each row counts by itself: sessions and final results depend on the order of all rows. */
+/** Returns undefined if rows cannot be batched. Sessions and final results depend on the order of all rows. */
 function batchesOf(grouping: Grouping, select: Select): Batches | undefined {
   const { window, emit } = select;
   if (window?.kind === 'SESSION' || emit === 'FINAL') return undefined;

@@ -12,7 +12,7 @@ import { UnionRows } from './union-rows.js';
 
 export interface FiniteQueryParts extends Pick<QueryContext, 'catalog' | 'schemas' | 'records'> {
   readonly maxBytes: number;
-  /** Default: each column has a name of its own. */
+  /** Default: each column gets a unique name. */
   readonly naming?: QueryContext['naming'];
   readonly connection?: Connection | undefined;
   readonly signal?: AbortSignal;
@@ -24,7 +24,7 @@ export class FiniteQuery {
   #skipped = 0;
   #firstFailure = '';
 
-  /** Throws for what is wrong with the query; reads nothing. */
+  /** Throws if the query is invalid. Reads no data. */
   constructor(query: Query, { maxBytes, naming = 'unique', connection, signal, ...parts }: FiniteQueryParts) {
     const context: QueryContext = {
       ...parts,
@@ -44,12 +44,15 @@ export class FiniteQuery {
     this.columns = this.#rows.columns.map(({ name, type }) => ({ name, type: type.kind === 'NULL' ? VARCHAR : type }));
   }
 
-  /** Once. Rows come as they are found, unless others could come before them: then the whole result is in memory first. */
+  /**
+   * May be called only once. Rows are streamed unless later ones could precede them, in which case the whole result is
+   * buffered first.
+   */
   rows(): AsyncGenerator<Row, void> {
     return this.#rows.stream();
   }
 
-  /** After the rows: what is missing from them. */
+  /** Describes any skipped records. Read it after the rows. */
   get skipped(): string | undefined {
     if (this.#skipped === 0) return undefined;
     return `skipped ${this.#skipped} ${this.#skipped === 1 ? 'record' : 'records'} that could not be read: ${this.#firstFailure}`;

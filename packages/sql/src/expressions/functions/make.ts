@@ -35,7 +35,7 @@ export function checkCount(given: readonly unknown[], least: number, most: numbe
   throw new SqlError(`wrong number of function arguments: expected ${wanted}, got ${given.length}`, at);
 }
 
-/** BIGINT for whole numbers, and DOUBLE for others. `ofBig`: of numbers that only a bigint holds. */
+/** Returns BIGINT for integers and DOUBLE otherwise. `ofBig` handles integers that need a bigint. */
 export const numeric =
   (compute: (value: number) => number, ofBig: (value: bigint) => bigint = (value) => value): Make =>
   (given, at) => {
@@ -63,10 +63,10 @@ export const define = (name: string, parameters: string, text: string, make: Mak
   make,
 });
 
-/** A text grows by each call that is inside of another one. */
+/** Limits string length, which can grow with each nested call. */
 const MOST_CHARACTERS = 10_000_000;
 
-/** Throws where a text would have too many characters, before it is made. */
+/** Throws if a string would be too long. Call it before building the string. */
 export function checkLength(characters: number): void {
   if (characters <= MOST_CHARACTERS) return;
   throw new BarnabasError(
