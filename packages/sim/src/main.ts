@@ -16,7 +16,7 @@ const PROGRESS_EVERY_MS = 2000;
 interface Options {
   readonly seed: number;
   readonly seeds?: number;
-  /** Undefined: as many as the scenario is used to. */
+  /** If undefined, the scenario's default. */
   readonly events?: number;
   readonly scenario?: string;
   readonly plant?: string;
@@ -62,7 +62,7 @@ function chosen(options: Options): readonly Scenario[] {
   return byPlant;
 }
 
-/** True if all is as it should be. */
+/** Returns whether the outcome was as expected. */
 async function runScenario(scenario: Scenario, options: Options, range: SeedRange): Promise<boolean> {
   let printedAt = performance.now();
   const summary = await runSeeds(scenario, range, (soFar) => {

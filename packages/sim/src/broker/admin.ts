@@ -40,7 +40,7 @@ export class Admin {
     const [result] = results;
     trace.note(`  answered ${result?.logStartOffset} for ${partition.topicPartition} before ${beforeOffset}`);
     if (result === undefined || result.error !== undefined || !broker.isAlive) return;
-    // A topic made again meanwhile is another, and this was promised of it or of none.
+    // A topic that was recreated in the meantime is a different topic, and the response may apply to it instead.
     if (history.partition(partition.topicId, partition.partition) === undefined) return;
     tally.count('deletions of records');
     if (result.logStartOffset < beforeOffset) {
@@ -69,7 +69,7 @@ export class Admin {
     if (result === undefined || result.error !== undefined || !broker.isAlive) return;
     tally.count(`offsets listed by ${spec.$case}`);
     const replica = broker.node?.driver.find(partition.plan.name, partition.partition);
-    // A topic made again meanwhile is another.
+    // A topic that was recreated in the meantime is a different topic.
     if (replica?.topicId !== topicId) return;
     const isTooLate = spec.$case === 'timestampMs' && result.offset !== -1 && result.timestampMs < timestampMs;
     if (result.offset > replica.highWatermark || isTooLate) {

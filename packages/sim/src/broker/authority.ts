@@ -29,7 +29,7 @@ export class Authority {
     return this.#image;
   }
 
-  /** A block of one: the run stays the same whatever a broker does with its blocks. */
+  /** Allocates one id at a time, so that the run does not depend on how a broker uses its blocks. */
   producerId(): number {
     this.#nextProducerId += 1;
     return this.#nextProducerId;
@@ -51,12 +51,12 @@ export class Authority {
     return topicId;
   }
 
-  /** Sets a key of a topic that exists. */
+  /** Sets a configuration key of an existing topic. */
   configure(name: string, key: string, value: string): void {
     if (this.topicId(name) !== undefined) this.#commit([configRecord(name, key, value)]);
   }
 
-  /** Returns the id that is gone. */
+  /** Returns the deleted topic's id. */
   remove(name: string): string | undefined {
     const topicId = this.topicId(name);
     if (topicId === undefined) return undefined;
@@ -64,7 +64,7 @@ export class Authority {
     return topicId;
   }
 
-  /** The broker has registered again: every partition gets a leader again, in a new epoch. */
+  /** Gives every partition a leader in a new epoch, as when the broker has registered again. */
   elect(): void {
     this.#leadAll(NODE_ID);
   }

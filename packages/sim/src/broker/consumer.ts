@@ -10,7 +10,7 @@ import { Link } from './link.js';
 import type { TopicPlan } from './topics.js';
 import type { World } from './world.js';
 
-/** One partition's place, kept over connections. */
+/** One partition's position, kept across connections. */
 interface Reading {
   readonly topic: TopicPlan;
   readonly partition: number;
@@ -63,7 +63,7 @@ export class SimulatedConsumer {
     this.#mood();
   }
 
-  /** Everything that may be read has been. */
+  /** Whether all readable records have been read. */
   get isDone(): boolean {
     return this.#readings.every((reading) => this.#isAtEnd(reading));
   }
@@ -82,7 +82,7 @@ export class SimulatedConsumer {
     return topicId === current && position === replica.highWatermark;
   }
 
-  // --- moods ---
+  // --- random behaviour changes ---
 
   #mood(): void {
     const { scheduler, dice } = this.world;
@@ -187,7 +187,7 @@ export class SimulatedConsumer {
       return;
     }
     reading.position = message.nextOffset;
-    // The name may have come to mean another topic on the way to the broker.
+    // The topic may have been recreated while the request was in flight.
     reading.topicId = served.get(message.subscriptionId)?.topicId;
     if (message.batches.length > 0) this.#grant(connection, message.batches.length);
   }
@@ -207,7 +207,7 @@ export class SimulatedConsumer {
     });
   }
 
-  /** The place is gone; whether it may be is for the checks of the log start. Goes to where the log begins. */
+  /** Resets to the log start. The log-start checks decide whether the position was allowed to be out of range. */
   #outOfRange(reading: Reading): void {
     const { broker, history } = this.world;
     const partition = history.partition(reading.topicId ?? '', reading.partition);

@@ -15,7 +15,7 @@ import { BROKER_PLANTS, NO_PLANT } from './plants/index.js';
 import { SimulatedProducer } from './producer.js';
 import { World } from './world.js';
 
-/** How often an operator may have something to put right after everything was healed. */
+/** The maximum number of operator interventions after all faults are healed. */
 const MAX_ENDINGS = 20;
 
 export const brokerScenario: Scenario = {
@@ -80,7 +80,7 @@ class BrokerRun implements Play {
     }
   }
 
-  /** False if something was still to come that the operator has to put right. */
+  /** Returns false if a late failure still needs the operator's intervention. */
   async #endsWell(events: Events): Promise<boolean> {
     const { stage } = this;
     await events.until(
@@ -92,7 +92,7 @@ class BrokerRun implements Play {
     if (broker === undefined) return false;
     const isGone = (): boolean => stage.broker !== broker || !broker.isSettled;
     const failure = await events.of('every log can be read', audit(stage, broker), isGone);
-    // A write that failed before everything was healed may only now have said so.
+    // A write that failed before the faults were healed may only now have reported its error.
     if (isGone() || !this.#isDone()) return false;
     if (failure !== undefined) throw failure;
     return true;

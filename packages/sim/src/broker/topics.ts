@@ -4,11 +4,11 @@ import type { Dice } from '../kernel/dice.js';
 export interface TopicPlan {
   readonly name: string;
   readonly partitions: number;
-  /** Synced by number and time as Kafka does it: what was acknowledged may be lost with the power. */
+  /** Synced by count and time, as in Kafka, so acknowledged records may be lost in a power failure. */
   readonly isRelaxed: boolean;
-  /** Old records may go. */
+  /** Old records may be deleted. */
   readonly hasRetention: boolean;
-  /** May be deleted and made again. */
+  /** May be deleted and recreated. */
   readonly isMortal: boolean;
   readonly config: Readonly<Record<string, string>>;
 }
@@ -17,7 +17,7 @@ type Freedoms = Pick<TopicPlan, 'isRelaxed' | 'hasRetention' | 'isMortal'>;
 
 export function planTopics(dice: Dice, wanted: Partial<Freedoms>): readonly TopicPlan[] {
   return [
-    // One at least of which everything is expected.
+    // At least one topic has all the guarantees.
     topic('strict', dice.between(1, 2), dice, NO_FREEDOM),
     topic('other', dice.between(1, 2), dice, {
       isRelaxed: dice.chance(0.4) || wanted.isRelaxed === true,
@@ -27,7 +27,7 @@ export function planTopics(dice: Dice, wanted: Partial<Freedoms>): readonly Topi
   ];
 }
 
-/** A setting that may change while the topic lives, without anything else being expected of it. */
+/** Picks a setting that can change on a live topic without affecting its guarantees. */
 export function newSetting({ isRelaxed, hasRetention }: TopicPlan, dice: Dice): readonly [key: string, value: string] {
   const settings: [string, string][] = [['segment.ms', String(dice.between(20, 2000))]];
   if (isRelaxed) settings.push(['flush.messages', String(dice.between(1, 200))]);

@@ -44,21 +44,21 @@ export const CLUSTER_FAULTS = [
 ] as const;
 export type ClusterFault = (typeof CLUSTER_FAULTS)[number];
 
-/** `acksOne`: producers are content with what a leader alone says, and send nothing again to its successor. */
+/** With `acksOne`, producers accept the leader's acknowledgement alone, and resend nothing to its successor. */
 export type Need = ClusterFault | TopicNeed | 'acksOne';
 
 export interface ClusterPlan {
   readonly controllers: number;
   readonly brokers: number;
   readonly producers: number;
-  /** All of them are content with acks=1; else a few are. */
+  /** Whether all producers use acks=1. Otherwise only a few do. */
   readonly isAcksOne: boolean;
   readonly consumers: number;
   readonly topics: readonly TopicPlan[];
   readonly faults: readonly ClusterFault[];
   readonly faultEveryMs: number;
   readonly latency: DiskLatency;
-  /** By how much a machine's clock may run fast or slow, as a part of one. */
+  /** The maximum drift of a machine's clock, as a fraction. */
   readonly maxDrift: number;
   readonly network: NetworkPlan;
   readonly idleCloseMs: number;
@@ -97,7 +97,7 @@ export function planCluster(dice: Dice, needs: readonly Need[]): ClusterPlan {
   };
 }
 
-/** Some, or few: then each of them goes deeper. */
+/** Picks some faults, or only a few so that each is exercised more deeply. */
 function faultsOf(dice: Dice, needs: readonly Need[]): readonly ClusterFault[] {
   const needed = CLUSTER_FAULTS.filter((one) => needs.includes(one));
   if (needed.length > 0 && dice.chance(0.8)) return needed;
@@ -139,7 +139,7 @@ function configs(dice: Dice, controllers: number) {
   };
 }
 
-/** Keys that this broker has. */
+/** Keeps only the keys that this broker supports. */
 function known(entries: Readonly<Record<string, string | number>>): Readonly<Record<string, string | number>> {
   return Object.fromEntries(Object.entries(entries).filter(([key]) => brokerConfig.names.has(key)));
 }

@@ -16,7 +16,7 @@ import { ReplicaLog } from './truth/replica-log.js';
 const RETRY_MS = 300;
 
 export class Restores {
-  /** Nodes that wait to be restored. */
+  /** Nodes waiting to be restored. */
   readonly #pending = new Set<string>();
 
   constructor(private readonly cluster: Cluster) {}

@@ -106,7 +106,10 @@ class ClusterRun implements Play {
     await this.#audit(events);
   }
 
-  /** Reads every log. That also finds rotten replicas: each is emptied, copied from its leader, and read again. */
+  /**
+   * Reads every log. This also finds corrupted replicas, which are emptied, refetched from their leader, and read
+   * again.
+   */
   async #audit(events: Events): Promise<void> {
     const { stage } = this;
     for (;;) {

@@ -38,10 +38,10 @@ export function unsteadyFollower(cluster: Cluster, outages: Outages): void {
   else onceAdmitted(cluster, pair, dice.pick([1, 2]), loses);
 }
 
-/** The follower is back: what its leader asks for next arrives when it may not be true any more. */
+/** Once the follower is back, delays its leader's next request so that it may be stale on arrival. */
 function admitLate(cluster: Cluster, outages: Outages, { leader, follower }: Pair): void {
   const { dice, network, controllers, plan } = cluster;
-  // After as long the leader gives the request up, and sends it again.
+  // After this timeout, the leader abandons the request and resends it.
   const patienceMs = plan.brokerConfig['request.timeout.ms'];
   const extraMs = dice.between(patienceMs / 2, 3 * patienceMs);
   const goesMeanwhile = dice.chance(0.5);

@@ -96,7 +96,10 @@ export class MountedValueFiles implements ValueFiles {
   }
 }
 
-/** Which machines have them: some keep all batches in their databases, as before storage.version 1. */
+/**
+ * Selects the machines that use value files. The others keep all batches in their databases, as before storage.version
+ * 1.
+ */
 export const hasValueFiles = (idleCloseMs: number): boolean => (idleCloseMs % 7) % 2 === 1;
 
 export const withoutValueFiles = (files: StoreFactory): StoreFactory =>

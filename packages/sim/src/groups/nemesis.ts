@@ -48,7 +48,7 @@ export class GroupNemesis {
     else this.#outages.separate([broker], controllers, ms);
   }
 
-  // --- a group sleeps ---
+  // --- idle groups ---
 
   #siestaLater(): void {
     const { scheduler, dice } = this.world;
@@ -72,7 +72,7 @@ export class GroupNemesis {
     scheduler.after(ms, `${groupId} wakes up`, () => slots.forEach((slot) => (slot.isAway = false)));
   }
 
-  /** Again and again, while there are members yet. */
+  /** Retries while the group still has members. */
   #resetBefore(endsAtMs: number, groupId: string): void {
     const { scheduler, dice, tally } = this.world;
     this.#reset(groupId).catch((error: unknown) => {
@@ -83,7 +83,7 @@ export class GroupNemesis {
     });
   }
 
-  /** Back to somewhere; never forward, which would skip records. */
+  /** Resets to a random earlier offset. Moving forward would skip records. */
   async #reset(groupId: string): Promise<void> {
     const { world } = this;
     const { router } = this.#admin.client;

@@ -31,7 +31,7 @@ export function whatIsMissingOf(world: GroupsWorld, groupId: string, slots: read
   });
 }
 
-/** How many partitions each has, where all subscribe to the same. */
+/** The difference between the largest and smallest assignment, for members with identical subscriptions. */
 export function spreadOf(world: GroupsWorld, groupId: string): number {
   const loads = [...world.history.image(groupId).members.values()].map(({ assigned }) => assigned.size);
   return loads.length === 0 ? 0 : Math.max(...loads) - Math.min(...loads);

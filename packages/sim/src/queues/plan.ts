@@ -25,20 +25,20 @@ export interface QueueGroupPlan {
 
 export interface QueuesPlan {
   readonly groups: readonly QueueGroupPlan[];
-  /** Between two records, on average. */
+  /** The average interval between records. */
   readonly sendEveryMs: number;
   readonly keys: number;
-  /** Between two faults of a coordinator. */
+  /** The interval between coordinator faults. */
   readonly coordinatorEveryMs: number;
 }
 
-/** Left out: deleted records are never delivered, and a clock that is set back holds up records that wait for a time. */
+/** Excluded faults. Deleted records are never delivered, and a clock that is set back stalls delayed records. */
 const UNFIT = ['deletedRecords', 'rot', 'olderDisk', 'deletedTopic', 'clockStep'];
 
-/** A small cluster whose faults leave workers time to do something between them. */
+/** A small cluster, with enough time between faults for workers to make progress. */
 export function planClusterOfQueues(dice: Dice, needs: readonly Need[]): ClusterPlan {
   const base = planCluster(dice, needs);
-  // A quorum takes most of a run's events, and the cluster scenario has looked at it.
+  // A quorum uses most of a run's events, and the cluster scenario already covers it.
   const voters = { 'controller.quorum.voters': base.controllerConfig['controller.quorum.voters']?.slice(0, 1) ?? [] };
   const topic = (name: string, partitions: number) => ({
     name,

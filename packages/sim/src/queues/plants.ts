@@ -5,7 +5,7 @@ import type { ClusterPlant, PlantSite } from '../cluster/plants/plant.js';
 import { withOverrides } from '../kernel/overrides.js';
 
 export interface QueuePlant extends ClusterPlant {
-  /** A coordinator's shard, once, when it has been loaded. */
+  /** Called once for each coordinator shard, after it is loaded. */
   shard?(shard: ShareShard, site: PlantSite): void;
 }
 
@@ -18,7 +18,7 @@ function changeAcknowledge(shard: ShareShard, change: (real: Acknowledge) => Ack
   shard.acknowledge = change((...request) => acknowledge.apply(shard, request));
 }
 
-/** A group as its coordinator sees it when it reads and gives out. */
+/** Alters the coordinator's view of a group when it reads and dispatches records. */
 function changeGroup(shard: ShareShard, change: (group: ShareGroup) => ShareGroup): void {
   const { group } = shard;
   shard.group = (groupId) => {

@@ -56,7 +56,7 @@ export class WorkerSlot {
     }
   }
 
-  /** With a handler, whose records are acknowledged for it. */
+  /** Consumes with a handler, whose records are acknowledged automatically. */
   async #handle(process: ClientProcess, queue: Queue): Promise<void> {
     const { dice, ledger } = this.world;
     const worker = queue.process(

@@ -32,7 +32,7 @@ export class QueuesWorld extends Cluster {
     this.#coordinatorGoesLater();
   }
 
-  /** The topics are there. */
+  /** Whether the topics exist. */
   get isReady(): boolean {
     return this.plan.topics.every(({ name }) => this.image?.topics.named(name) !== undefined);
   }
@@ -56,7 +56,7 @@ export class QueuesWorld extends Cluster {
     }
   }
 
-  /** Groups that are not done with everything. */
+  /** Lists the groups that have not finished all records. */
   unfinished(): string[] {
     const topicId = this.image?.topics.named(QUEUE)?.id ?? '';
     return this.queues.groups.flatMap(({ groupId }) =>

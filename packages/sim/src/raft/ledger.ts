@@ -7,7 +7,7 @@ import type { AppliedEntry, StateMachine, StoredSnapshot } from '@barnabas/raft'
 
 /** The events of a ledger, for the checks of the run. */
 export interface LedgerListener {
-  /** Entry `index`, from 1, is this: `<term> <command>`. */
+  /** Reports the entry at the one-based `index`, as `<term> <command>`. */
   onEntry(index: number, line: string): void;
   onLeadership(term: number | undefined, appliedIndex: number): void;
   onRestored(appliedIndex: number, before: number): void;
@@ -23,7 +23,7 @@ export class Ledger implements StateMachine {
     return this.#lines.length;
   }
 
-  /** Undefined: nothing has been written. */
+  /** Returns undefined if nothing has been written. */
   valueOf(register: string): string | undefined {
     return this.#registers.get(register);
   }

@@ -26,7 +26,7 @@ const endpointOf = (id: number): string => `node-${id}:7800`;
 const membersUpTo = (last: number) =>
   Array.from({ length: last }, (_, at) => ({ id: at + 1, endpoint: endpointOf(at + 1) }));
 
-/** From the start of its process to the end. */
+/** One process of the node. */
 export interface Life {
   readonly scope: Scope;
   readonly ledger: Ledger;
@@ -37,7 +37,7 @@ export interface Life {
 export class QuorumNode {
   readonly id: number;
   #disk: SimulatedDisk;
-  /** Its disk was formatted as that of one of the first voters. */
+  /** Whether its disk was formatted as an initial voter's. */
   #isFirstVoter: boolean;
   #life: Life | undefined;
   #lives = 0;
@@ -62,7 +62,7 @@ export class QuorumNode {
     return this.#life;
   }
 
-  /** Entries that its state machine has now. */
+  /** The number of entries that its state machine has applied. */
   get applied(): number {
     return this.#life?.ledger.length ?? 0;
   }
@@ -77,7 +77,7 @@ export class QuorumNode {
     this.#startRaft(life).catch((error: unknown) => this.#ended(life, error));
   }
 
-  /** Stands still and hears nothing, as under SIGSTOP. */
+  /** Suspends the process, as SIGSTOP does. */
   freeze(ms: number): void {
     this.#life?.scope.standStill(ms);
   }
@@ -94,7 +94,7 @@ export class QuorumNode {
     this.disk.losePower(holes);
   }
 
-  /** The machine burns, and another one with an empty disk takes its place. */
+  /** Replaces the machine with one that has an empty disk. */
   loseDisk(): void {
     const { stage, plan } = this.options;
     this.losePower(false);
@@ -128,7 +128,7 @@ export class QuorumNode {
     life.raft = plant.node?.(raft, stage) ?? raft;
   }
 
-  /** A disk that fails ends the process; anything else is a fault of what is under test. */
+  /** A disk failure ends the process. Any other error is a bug in the code under test. */
   #ended(life: Life, error: unknown): void {
     const { stage } = this.options;
     stage.trace.note(`  node ${this.id} ended: ${String(error)}`);

@@ -45,7 +45,7 @@ export class CommittedReader {
     }
   }
 
-  /** Everything that there is, up to the ends that the partitions have now. */
+  /** Reads all records up to the partitions' current end offsets. */
   async readAll(): Promise<ReadonlyMap<string, readonly Place[]>> {
     await this.#consumer?.close();
     const found = new Map<string, Place[]>();

@@ -27,7 +27,7 @@ export const acknowledgeBeforeSync: Plant = {
     const stores = wrapEachStore(files, (store, location) =>
       isCheckpoints(location) ? store : unsynced(store, () => true),
     );
-    // A journal would have what the stores lose.
+    // A journal would preserve the data that the stores lose.
     return withOverrides(stores, { journalFiles: () => undefined });
   },
 };
@@ -51,7 +51,7 @@ export const endFileBeforeEntries: Plant = {
 export const retryFailedSyncs: Plant = {
   name: 'retry-failed-syncs',
   says: 'a failed sync is repeated, and the second one is trusted',
-  // A log with a hole does not open again, which the check of progress finds.
+  // A log with a hole cannot be reopened, which the progress check detects.
   caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset', 'dense', 'progress'],
   needs: ['failedSync', 'powerLoss'],
   files: (files, { dice, disk }) => {

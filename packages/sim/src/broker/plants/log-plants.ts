@@ -21,7 +21,7 @@ export const acknowledgeOnAppend: Plant = {
     ),
 };
 
-/** A copy of the batches that says nothing of their producer. */
+/** Returns a copy of the batches without their producer information. */
 function anonymous(batches: Buffer): Buffer {
   const copy = Buffer.from(batches);
   for (let at = 0; at < copy.length; at += readBatchHeader(copy, at).sizeInBytes)

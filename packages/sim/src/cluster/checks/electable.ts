@@ -14,9 +14,9 @@ import type { Truth } from '../truth/truth.js';
 interface Member {
   readonly id: number;
   readonly log: ReplicaLog;
-  /** How often the log had lost something when it was looked at. */
+  /** The log's truncation count when it was last checked. */
   cuts: number;
-  /** Up to where it has been compared since. */
+  /** The offset up to which it has been compared since. */
   upTo: number;
 }
 
@@ -28,7 +28,7 @@ interface Looked {
 
 export interface ElectableParts {
   readonly truth: Truth;
-  /** The power has taken some of it, and the broker has not registered since, or was the last one. */
+  /** Whether a power loss removed records, and the broker has not registered since or was the last replica. */
   readonly mayLack: (brokerId: number, topicId: string, partition: number) => boolean;
 }
 
@@ -69,14 +69,14 @@ export class ElectableChecks {
     const from = member.cuts === log.cuts ? Math.min(member.upTo, endOffset) : 0;
     member.cuts = log.cuts;
     member.upTo = endOffset;
-    // A rotten log differs from what was written, and the cluster cannot know that before the damaged bytes are read.
+    // A corrupted log differs from what was written, which the cluster cannot know until the damaged bytes are read.
     if (truth.mayHaveLost || log.isRotten) return;
     // Nor can it know of a restore before the broker registers. A replica marked as lost is not elected cleanly.
     if (log.isRestored || partition.lostReplicas?.some(({ brokerId }) => brokerId === id) === true) return;
     const lacking = truth.firstLacking(log, from);
     if (lacking === undefined) return;
     if (log.wasTaken(lacking) && this.parts.mayLack(id, topicId, number)) {
-      // Until it has registered: then it is to be looked at again.
+      // Check it again once the broker has registered.
       member.cuts = -1;
       return;
     }

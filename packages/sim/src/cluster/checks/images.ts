@@ -26,7 +26,7 @@ export class ImageChecks {
     private readonly onNewest: (image: MetadataImage) => void,
   ) {}
 
-  /** `who` is one life of a node. */
+  /** `who` identifies one process of a node. */
   look(who: object, name: string, image: MetadataImage): void {
     if (this.#seen.get(who) === image) return;
     this.#seen.set(who, image);
@@ -63,9 +63,10 @@ export class ImageChecks {
       const isElected = leader !== NO_LEADER && partition.leaderEpoch > old.leaderEpoch;
       const isNext = partition.partitionEpoch === old.partitionEpoch + 1;
       const known = [...old.isr, ...old.eligibleLeaderReplicas, ...old.addingReplicas];
-      // A leader that leaves admits its successor and is gone, in one change. That it leaves may be as new as that.
+      // A departing leader admits its successor and steps down in one change. Its shutdown may also first appear in
+      // that change.
       const hasLeft = [this.#newest, image].some((at) => at?.brokers.get(old.leader)?.inControlledShutdown === true);
-      // The admission that completes a reassignment takes away who asked for it, in one change.
+      // The admission that completes a reassignment also removes the leader that requested it, in one change.
       const isReplaced = old.removingReplicas.includes(old.leader) && !partition.replicas.includes(old.leader);
       const isClean = hasLeft || isReplaced || partition.isr.some((id) => known.includes(id));
       if (isNext && isElected && !isClean && !this.mayElectUncleanly(topic, number)) {

@@ -16,7 +16,7 @@ import { Violation } from '../../kernel/violation.js';
 import type { PartitionTruth } from '../truth/partition-truth.js';
 import type { Truth } from '../truth/truth.js';
 
-/** A life of a broker. */
+/** One broker process. */
 export interface LookedAt {
   readonly id: number;
   readonly node: ReplicaNode;
@@ -27,7 +27,7 @@ interface Seen {
   highWatermark: number;
   isLeader: boolean;
   logStartOffset: number;
-  /** Below it, its log has been compared with what is committed. */
+  /** The offset below which its log has been compared with the committed records. */
   compared: number;
 }
 

@@ -15,7 +15,7 @@ export class ClusterAdmin {
     this.#act();
   }
 
-  /** Every topic of the run is there. */
+  /** Whether all of the run's topics exist. */
   get isDone(): boolean {
     return this.around.plan.topics.every(({ name }) => this.#exists(name));
   }
@@ -26,7 +26,9 @@ export class ClusterAdmin {
     this.#try('deletion', this.#admin.deleteTopics([this.around.dice.pick(mortal).name]));
   }
 
-  /** Other replicas for a partition, as many as it has or another number; now and then back to those it had. */
+  /**
+   * Reassigns a partition, possibly changing its replication factor, and occasionally reverts to its previous replicas.
+   */
   reassignSome(): void {
     const { dice, plan, image } = this.around;
     const { topic, partition } = dice.pick(this.around.partitions());
@@ -47,13 +49,16 @@ export class ClusterAdmin {
     this.#try('more partitions', this.#admin.createPartitions([{ name, totalCount: count + 1 }]));
   }
 
-  /** Has a leader elected that may lack committed records: the operator's way out where no complete replica is left. */
+  /**
+   * Elects a leader that may lack committed records, which is the operator's last resort if no complete replica is
+   * left.
+   */
   electUncleanly({ topic, partition }: TopicPartition): void {
     const election = this.#admin.electLeaders('unclean', { topics: [{ topic, partitions: [partition] }] });
     this.#try('unclean election', election);
   }
 
-  /** Everything of a partition below some committed record goes; now and then everything that is committed. */
+  /** Deletes a partition's records below a random committed record, and occasionally all committed records. */
   deleteRecordsSomewhere(): void {
     const { dice, truth, image } = this.around;
     const { topic, partition } = dice.pick(this.around.partitions());
@@ -68,7 +73,7 @@ export class ClusterAdmin {
     this.#try('election', this.#admin.electLeaders('preferred'));
   }
 
-  /** The preferred leader of one partition is to lead it; or, if a broker is given, that one is made it first. */
+  /** Elects a partition's preferred leader. If `broker` is given, it is first made the preferred leader. */
   lead({ topic, partition }: TopicPartition, broker: number | undefined): void {
     this.#try('election', this.#lead({ topic, partition }, broker));
   }

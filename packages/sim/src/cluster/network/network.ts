@@ -19,7 +19,7 @@ import { Links } from './links.js';
 import type { LinkPlan } from './links.js';
 
 export interface NetworkPlan extends LinkPlan {
-  /** How long a side takes at least, and at most, to find out that nothing gets through any more. */
+  /** The minimum and maximum time for a side to detect that its peer is unreachable. */
   readonly keepaliveMs: readonly [least: number, most: number];
   readonly fullAtBytes: number;
 }
@@ -49,12 +49,12 @@ export class Network {
     host.isOff = false;
   }
 
-  /** A process's way to all other processes: what its connector is given. */
+  /** The transports from one process to all others, for its connector. */
   from(host: Host, scope: Scope): TransportFinder {
     return { find: (address) => this.#transport(host, scope, address) };
   }
 
-  /** Nothing of the process runs any more. */
+  /** Called when a process has died. */
   died(host: Host, scope: Scope, death: Death): void {
     if (host.listener?.scope === scope) host.listener = undefined;
     host.isOff = death === 'power';
@@ -77,13 +77,13 @@ export class Network {
     this.links.join();
   }
 
-  /** Some connection breaks, while both its processes and the network are well. */
+  /** Resets a random connection, although both processes and the network are healthy. */
   reset(): void {
     const usable = this.#connections.filter(({ isUsable }) => isUsable);
     if (usable.length > 0) this.#reset(this.stage.dice.pick(usable));
   }
 
-  /** The same, of what the one has opened to the other. */
+  /** Like `reset`, for connections from `client` to `server`. */
   resetBetween(client: string, server: string): void {
     const isMeant = ({ client: { host }, serverHost }: Connection) =>
       host.name === client && serverHost.name === server;
@@ -139,7 +139,7 @@ export class Network {
     this.#watch(connection, 'server');
   }
 
-  /** In a while this side notices that nothing gets through, if that is still so. */
+  /** After the keepalive timeout, this side detects that its peer is unreachable, if that is still the case. */
   #watch(connection: Connection, side: Side): void {
     if (connection.isBroken(side) || !this.#isSilent(connection, side)) return;
     const { scheduler, dice } = this.stage;

@@ -24,7 +24,7 @@ export class BrokerNode extends RoleNode {
     super('broker', id, around);
   }
 
-  /** From the opening of its logs on. */
+  /** Defined once its logs are open. */
   get node(): ReplicaNode | undefined {
     return this.#node;
   }
@@ -63,7 +63,7 @@ export class BrokerNode extends RoleNode {
   async #openLogs(options: LogManagerOptions, factory: StoreFactory): Promise<LogManager> {
     const { plan, plant, truth } = this.around;
     const { idleCloseMs } = plan;
-    // In some clusters logs turn between the journal and syncs of their own.
+    // In some clusters, logs alternate between the journal and their own syncs.
     const minJournaledWrites = 1 + (idleCloseMs % 3);
     const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minValueFileBytes: 300 };
     const stores = hasValueFiles(idleCloseMs) ? factory : withoutValueFiles(factory);

@@ -23,12 +23,12 @@ export class MachineClock implements Clock {
     return this.scheduler.elapsedMs * this.rate;
   }
 
-  /** Steps the clock: from now on it is so much ahead of the true time. */
+  /** Steps the clock to `aheadMs` ahead of true time. */
   set(aheadMs: number): void {
     this.#aheadMs = aheadMs;
   }
 
-  /** The timers of a process: they die with it. */
+  /** The timers of a process, which are cancelled when it dies. */
   timers(scope: Scope): Timers {
     return { after: (delayMs: number, callback: () => void): Timer => scope.after(delayMs / this.rate, callback) };
   }

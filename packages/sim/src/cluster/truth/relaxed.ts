@@ -17,7 +17,7 @@ export class RelaxedTopics {
   readonly #registrations = new Map<number, number>();
   /** `<broker>/<topic id>-<partition>` where the broker was alone in ISR and eligible replicas when it last registered. */
   readonly #lastOnes = new Set<string>();
-  /** Brokers whose machines have lost their power, and that have not registered since. */
+  /** Brokers that have lost power and have not registered since. */
   readonly #silent = new Set<number>();
 
   constructor(private readonly isRelaxed: (topic: string) => boolean) {}
@@ -38,7 +38,7 @@ export class RelaxedTopics {
     return this.#silent.has(brokerId) || this.isExcused(brokerId, topicId, partition);
   }
 
-  /** Metadata has changed: looks for brokers that have registered again. */
+  /** Called after a metadata change, to find brokers that have registered again. */
   changed(image: MetadataImage): void {
     for (const { id, epoch } of image.brokers.values()) {
       if (this.#registrations.get(id) === epoch) continue;

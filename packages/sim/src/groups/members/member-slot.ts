@@ -21,14 +21,14 @@ interface Process {
 const LEAVE_TIMEOUT_MS = 5000;
 
 export class MemberSlot {
-  /** The one that counts, and others that should not be there any more. */
+  /** The current process, and zombie processes that should have exited. */
   #current: Process | undefined;
   readonly #ghosts: Process[] = [];
   #lives = 0;
   #attempts = 0;
   #isHealed = false;
   #isLeaving = false;
-  /** Stays away. */
+  /** Whether the member stays out of the group. */
   isAway = false;
 
   constructor(
@@ -44,7 +44,7 @@ export class MemberSlot {
     return this.#current !== undefined && !this.#isLeaving;
   }
 
-  /** From here on the member plays no more tricks: its earlier lives end, and it stays in the group. */
+  /** Stops the member's misbehaviour. Its earlier processes exit, and it stays in the group. */
   heal(): void {
     this.#isHealed = true;
     this.isAway = false;
@@ -166,7 +166,7 @@ export class MemberSlot {
     }
   }
 
-  /** The client goes to another node; the one that it was at has not noticed, and speaks on for it. */
+  /** Moves the client to another node. The previous node has not noticed, and keeps sending heartbeats for it. */
   #resume(current: Process): void {
     if (!(current.life instanceof FetchingLife)) return;
     this.#attempts += 1;
@@ -176,7 +176,7 @@ export class MemberSlot {
     this.#begin(resumption);
   }
 
-  /** The same program is started once more, as by an operator who believes that it is dead. */
+  /** Starts a second copy of the program, as an operator would who believes that it is dead. */
   #twin(current: Process): void {
     if (this.plan.instanceId === '') return;
     this.#becomeGhost(current);
@@ -195,7 +195,7 @@ export class MemberSlot {
     });
   }
 
-  /** It reaches none of the brokers, or not the one that coordinates. */
+  /** Cuts the member off from all brokers, or only from the coordinator. */
   #cutOff(name: string, ms: number): void {
     const { dice, brokers, network, scheduler } = this.world;
     const coordinators = this.world.coordinators();

@@ -12,7 +12,7 @@ export function placeOf(
   { groupId, memberId }: { readonly groupId: string; readonly memberId: string },
   { topic, partition }: TopicPartition,
 ): Place {
-  // It may have been taken back already: the application hears of that later.
+  // The partition may already be revoked, which the application learns later.
   for (const key of world.history.ownedBy(groupId, memberId)) {
     const { topicId, partition: owned } = parsePartitionKey(key);
     if (owned === partition && world.topicName(topicId) === topic) return { topic, partition, topicId };

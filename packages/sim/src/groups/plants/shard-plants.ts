@@ -3,19 +3,19 @@ import { emptyGroup, partitionKey } from '@barnabas/broker/parts';
 import type { CommitRequest, GroupShard, HeartbeatRequest } from '@barnabas/broker/parts';
 import type { GroupPlant } from './plant.js';
 
-/** Every heartbeat is changed before it is decided. */
+/** Alters every heartbeat before the shard handles it. */
 function changeHeartbeats(shard: GroupShard, change: (request: HeartbeatRequest) => HeartbeatRequest): void {
   const { heartbeat } = shard;
   shard.heartbeat = (request, now, image) => heartbeat.call(shard, change(request), now, image);
 }
 
-/** Every commit is. */
+/** Alters every commit before the shard handles it. */
 function changeCommits(shard: GroupShard, change: (request: CommitRequest) => CommitRequest): void {
   const { commitOffsets } = shard;
   shard.commitOffsets = (request, now, image) => commitOffsets.call(shard, change(request), now, image);
 }
 
-/** Every commit of a member counts what `count` says of what it counts itself and of what is committed. */
+/** Replaces the rewind count of each member's commit with `count` of the requested and committed counts. */
 function changeOffsets(shard: GroupShard, count: (asked: number, before: number) => number): void {
   changeCommits(shard, (request) => {
     if (request.memberId === '') return request;

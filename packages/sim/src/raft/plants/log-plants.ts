@@ -10,8 +10,8 @@ import type { QuorumPlant } from './plant.js';
 const DIVERGED = ['state-machine', 'leader-completeness', 'acknowledged', 'log-matching', 'commits'] as const;
 
 /**
- * Figure 8 of the Raft paper again and again: leaders are deposed one after another, with entries that
- * no other node has yet, and entries go one by one, so that those of an old term arrive without the next.
+ * Repeats Figure 8 of the Raft paper. Leaders are deposed in quick succession while they hold unreplicated entries, and
+ * entries are sent one at a time, so that an old term's entries arrive without their successors.
  */
 const shortReigns = (plan: QuorumPlan): QuorumPlan => ({
   ...plan,

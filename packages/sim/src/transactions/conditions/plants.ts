@@ -5,7 +5,7 @@ import { wrapEachLog } from '../../cluster/plants/log-plants.js';
 import type { ClusterPlant } from '../../cluster/plants/plant.js';
 import { withOverrides } from '../../kernel/overrides.js';
 
-/** Leaders judge what is left of each condition. */
+/** Makes leaders check an altered version of each condition. */
 const judging = (what: (condition: AppendCondition) => AppendCondition): NonNullable<ClusterPlant['logs']> => {
   return (logs) =>
     wrapEachLog(logs, (log) =>
