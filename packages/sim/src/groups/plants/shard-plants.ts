@@ -15,7 +15,7 @@ function changeCommits(shard: GroupShard, change: (request: CommitRequest) => Co
   shard.commitOffsets = (request, now, image) => commitOffsets.call(shard, change(request), now, image);
 }
 
-/** Replaces the rewind count of each member's commit with `count` of the requested and committed counts. */
+/** Sets the rewind count of a member's backward commit to `count` of the requested and committed counts. */
 function changeOffsets(shard: GroupShard, count: (asked: number, before: number) => number): void {
   changeCommits(shard, (request) => {
     if (request.memberId === '') return request;
