@@ -232,3 +232,44 @@ func TestAdminRetriesShareARequestID(t *testing.T) {
 	}
 	equal(t, []bool{ids[0] == ids[1], ids[1] == ids[2]}, []bool{true, false})
 }
+
+// brokenQueue reports the name of each call, and fails every ShareConsume stream with a retriable error.
+type brokenQueue struct {
+	pb.UnimplementedMetadataServiceServer
+	pb.UnimplementedShareServiceServer
+	calls chan string
+}
+
+func (b *brokenQueue) GetMetadata(context.Context, *pb.GetMetadataRequest) (*pb.GetMetadataResponse, error) {
+	b.calls <- "GetMetadata"
+	return &pb.GetMetadataResponse{}, nil
+}
+
+func (b *brokenQueue) ShareConsume(pb.ShareService_ShareConsumeServer) error {
+	b.calls <- "ShareConsume"
+	return status.Error(codes.Unavailable, "reset by a proxy")
+}
+
+// With two calls for each retry, a round-robin proxy would send every stream to the same one of two gateways.
+func TestAWorkerRetriesWithASingleCall(t *testing.T) {
+	gateway := &brokenQueue{calls: make(chan string, 100)}
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	server := grpc.NewServer()
+	pb.RegisterMetadataServiceServer(server, gateway)
+	pb.RegisterShareServiceServer(server, gateway)
+	go server.Serve(listener)
+	t.Cleanup(server.Stop)
+	client := must(barnabas.Connect(listener.Addr().String()))
+	t.Cleanup(func() { client.Close() })
+
+	ctx, stop := context.WithCancel(t.Context())
+	done := make(chan error)
+	go func() {
+		done <- client.Work(ctx, barnabas.QueueConfig{Topics: []string{"t"}}, func(context.Context, *barnabas.Record) error { return nil })
+	}()
+	for _, want := range []string{"GetMetadata", "ShareConsume", "ShareConsume", "ShareConsume"} {
+		equal(t, <-gateway.calls, want)
+	}
+	stop()
+	<-done
+}

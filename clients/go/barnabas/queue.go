@@ -177,11 +177,13 @@ func (w *worker) run() error {
 			if err = w.ensureTopics(); w.stop.Err() != nil {
 				return nil
 			}
+			topicsExist = err == nil
 		}
 		if err == nil {
 			err = w.consume()
 		}
-		topicsExist = err == nil || (topicsExist && !errors.Is(err, ErrNotFound))
+		// A retry must be a single call. Otherwise a round-robin proxy can send every stream to a frozen gateway.
+		topicsExist = topicsExist && !errors.Is(err, ErrNotFound)
 		if err != nil && w.ctx.Err() == nil {
 			if !isRetriable(err) {
 				return err
