@@ -63,6 +63,10 @@ export class OpenStores {
     return this.#open.size;
   }
 
+  get isFull(): boolean {
+    return this.#open.size >= this.options.maxOpen;
+  }
+
   handle(location: string): StoreHandle {
     return { use: (work) => this.use(location, work) };
   }

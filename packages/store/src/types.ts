@@ -117,6 +117,11 @@ export interface OpenOptions {
 export interface StoreFactory {
   /** Rejects with a StoreError of kind 'corrupt' if the store has lost writes, other than unsynced ones in a crash. */
   open(location: string, options?: OpenOptions): Promise<KeyValueStore>;
+  /**
+   * Syncs an append (see WriteOptions) to a closed store without opening it. Returns undefined if that is not possible
+   * now. After a failure the store must be opened, and may or may not have the puts.
+   */
+  appendToClosed?(location: string, puts: readonly StoreOperation[], beginsStretch: boolean): Promise<void> | undefined;
   /** Opens a private snapshot of the store. The original is not modified, and may be locked. */
   openReadOnly(location: string): Promise<KeyValueStore>;
   /** Removes the store, which must be closed. Removing a missing store has no effect. */

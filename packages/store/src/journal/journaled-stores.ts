@@ -69,7 +69,7 @@ export class JournaledStores implements StoreFactory {
         return factory.open(location, { ...openOptions, createIfMissing, isBehind: needsReplay && pending.length > 0 });
       },
     });
-    this.#parts = { journal: this.journal, pool, chunks: new ChunkPool(), dirty: new Set() };
+    this.#parts = { journal: this.journal, pool, factory, chunks: new ChunkPool(), dirty: new Set() };
     for (const [name, puts] of found.content.puts) this.#databaseAt(`${directory}/${name}`).recover(puts);
   }
 

@@ -9,16 +9,18 @@
  *   JS4  a failed write or sync is final: the database is reopened, and gets all pending puts again, before the journal
  *        releases any of them.
  */
-import type { KeyValueStore, WriteOptions } from '../types.js';
+import type { KeyValueStore, StoreFactory, WriteOptions } from '../types.js';
 import type { FoundPuts } from './journal-content.js';
 import type { Put } from './journal-records.js';
 import { MIN_PUT_WEIGHT } from './journal.js';
 import type { Journal, StoreName } from './journal.js';
 import { PendingPuts } from './pending-puts.js';
-import type { ChunkPool } from './pending-puts.js';
+import type { ChunkPool, PutSlice } from './pending-puts.js';
 
 /** Opens databases on demand, and may close those that are not in use. */
 export interface DatabasePool {
+  /** Opening another database would close one. */
+  readonly isFull: boolean;
   use<T>(location: string, work: (store: KeyValueStore) => Promise<T>): Promise<T>;
   /** Closes the database once its users are done. */
   close(location: string): Promise<void>;
@@ -27,6 +29,7 @@ export interface DatabasePool {
 export interface WriteBackParts {
   readonly journal: Journal;
   readonly pool: DatabasePool;
+  readonly factory: Pick<StoreFactory, 'appendToClosed'>;
   readonly chunks: ChunkPool;
   /** The databases that have pending puts, in the order in which they got the first. */
   readonly dirty: Set<WriteBackDatabase>;
@@ -99,13 +102,7 @@ export class WriteBackDatabase {
 
   /** Like read(), but a failure of the work is final (JS4). */
   write(work: (store: KeyValueStore) => Promise<void>): Promise<void> {
-    return this.read((store) =>
-      work(store).catch((error: unknown) => {
-        this.failure ??= error instanceof Error ? error : new Error(String(error));
-        this.needsReplay = true;
-        throw error;
-      }),
-    );
+    return this.read((store) => work(store).catch((error: unknown) => this.#fail(error)));
   }
 
   /** Runs jobs one at a time. The methods below must be called from such a job. */
@@ -122,10 +119,10 @@ export class WriteBackDatabase {
     if (this.pending.length === 0) return;
     const below = this.parts.journal.nextSequence;
     for (let left = this.pending.length; left > 0; ) {
-      const { puts, beginsStretch } = this.pending.slice(0, left, SLICE_BYTES);
-      await this.write((store) => store.write(puts, { sync: 'this', appends: true, beginsStretch }));
-      this.pending.drop(puts.length);
-      left -= puts.length;
+      const slice = this.pending.slice(0, left, SLICE_BYTES);
+      await this.#writeSlice(slice);
+      this.pending.drop(slice.puts.length);
+      left -= slice.puts.length;
     }
     await this.#settled(below);
   }
@@ -181,6 +178,21 @@ export class WriteBackDatabase {
     }
     await Promise.all(writes);
     this.settledBelow = below;
+  }
+
+  /** With more active stores than the pool holds, opening each one for its flush would cost far more than the flush. */
+  #writeSlice({ puts, beginsStretch }: PutSlice): Promise<void> {
+    const { pool, factory } = this.parts;
+    const mayStayClosed = pool.isFull && this.failure === undefined;
+    const appending = mayStayClosed ? factory.appendToClosed?.(this.location, puts, beginsStretch) : undefined;
+    if (appending !== undefined) return appending.catch((error: unknown) => this.#fail(error));
+    return this.write((store) => store.write(puts, { sync: 'this', appends: true, beginsStretch }));
+  }
+
+  #fail(error: unknown): never {
+    this.failure ??= error instanceof Error ? error : new Error(String(error));
+    this.needsReplay = true;
+    throw error;
   }
 
   async #settled(below: number): Promise<void> {

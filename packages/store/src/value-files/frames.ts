@@ -28,7 +28,9 @@ const VALUES_AT = 22;
 /** The size of a value's entry in the head, excluding its key. */
 const PART_BYTES = 13;
 export const END_BYTES = VALUES_AT;
-export const MAX_KEY_BYTES = 255;
+const MAX_KEY_BYTES = 255;
+/** Limited because the first key is part of the file's name. */
+const MAX_FIRST_KEY_BYTES = 64;
 
 export type Put = Extract<StoreOperation, { readonly type: 'put' }>;
 
@@ -56,6 +58,12 @@ export interface EndFrame {
   readonly end: number;
   readonly synced: number;
   readonly count: number;
+}
+
+/** Whether a frame can hold these operations, also as the first of a file. */
+export function fitsInFile(operations: readonly StoreOperation[]): operations is readonly Put[] {
+  if ((operations[0]?.key.length ?? 0) > MAX_FIRST_KEY_BYTES) return false;
+  return operations.every(({ type, key }) => type === 'put' && key.length <= MAX_KEY_BYTES);
 }
 
 /** Encodes a frame's head. The values follow it in the file unchanged. */

@@ -27,7 +27,7 @@ import type {
   ValueFiles,
   WriteOptions,
 } from '../types.js';
-import { END_BYTES, encodeEnd, encodeWrite, frameAt, MAX_KEY_BYTES } from './frames.js';
+import { END_BYTES, encodeEnd, encodeWrite, fitsInFile, frameAt } from './frames.js';
 import type { Put } from './frames.js';
 import { nameOf } from './names.js';
 import type { ValueFileName } from './names.js';
@@ -38,8 +38,6 @@ import { ValueReader } from './value-reader.js';
 
 /** A file is ended at this size, even if no new stretch begins. */
 const MAX_FILE_BYTES = 128 * 1024 * 1024;
-/** Limited because the first key is part of the file's name. */
-const MAX_FIRST_KEY_BYTES = 64;
 /** Moving values into LevelDB writes them twice, to its log and to a table, before their file is removed. */
 const MOVE_SPACE_FACTOR = 2;
 const MOVE_BATCH_BYTES = 2 * 1024 * 1024;
@@ -74,6 +72,8 @@ export interface ValueFileStoreParts {
   readonly minWriteBytes: number;
   /** Smaller values stay in the database, even within a large append. */
   readonly minValueBytes: number;
+  /** The store was closed, and all its files have an end frame. */
+  readonly onClosed: ((nextFileNumber: number) => void) | undefined;
 }
 
 export class ValueFileStore implements KeyValueStore {
@@ -210,14 +210,13 @@ export class ValueFileStore implements KeyValueStore {
       await this.#reader.close();
       await this.#store.close();
     }
+    if (!this.#latch.hasFailed) this.parts.onClosed?.(this.#nextNumber);
   }
 
   // --- appends ---
 
   #isForFile(operations: readonly StoreOperation[]): boolean {
-    if (sizeOf(operations) < this.parts.minWriteBytes || !this.parts.isAllowed()) return false;
-    if ((operations[0]?.key.length ?? 0) > MAX_FIRST_KEY_BYTES) return false;
-    return operations.every(({ type, key }) => type === 'put' && key.length <= MAX_KEY_BYTES);
+    return sizeOf(operations) >= this.parts.minWriteBytes && this.parts.isAllowed() && fitsInFile(operations);
   }
 
   /** Appends are assigned positions serially, then written concurrently, and complete in order. */

@@ -1,7 +1,8 @@
 /** Wraps a store factory so that large values are kept in separate files (value-file-store.ts). */
 import { ConcurrencyLimit } from '@barnabas/common';
-import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, StoreFactory, ValueFiles } from '../types.js';
+import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, StoreFactory, StoreOperation, ValueFiles } from '../types.js';
 import { levelStoreFactory } from '../level-store-factory.js';
+import { ClosedAppends } from './closed-appends.js';
 import { LostValues } from './lost-values.js';
 import { parseNames } from './names.js';
 import type { ValueFileName } from './names.js';
@@ -25,6 +26,8 @@ export class ValueFileStores implements StoreFactory {
   readonly #opens = new ConcurrencyLimit(MAX_CONCURRENT_OPENS);
   /** Stores whose files were checked at an earlier open. A busy broker closes and reopens stores all the time. */
   readonly #checked = new Set<string>();
+  /** Stores that this factory has closed cleanly, and that nothing has touched since. */
+  readonly #closed = new Map<string, ClosedAppends>();
 
   constructor(
     private readonly factory: StoreFactory,
@@ -38,6 +41,10 @@ export class ValueFileStores implements StoreFactory {
     return this.#opens.run(() =>
       files === undefined ? this.factory.open(location, options) : this.#open(location, files, options, false),
     );
+  }
+
+  appendToClosed(location: string, puts: readonly StoreOperation[], beginsStretch: boolean): Promise<void> | undefined {
+    return this.options.isAllowed() ? this.#closed.get(location)?.append(puts, beginsStretch) : undefined;
   }
 
   async openReadOnly(location: string): Promise<KeyValueStore> {
@@ -63,12 +70,14 @@ export class ValueFileStores implements StoreFactory {
     }
   }
 
-  destroy(location: string): Promise<void> {
+  async destroy(location: string): Promise<void> {
+    await this.#endClosedAppends(location);
     this.#checked.delete(location);
     return this.factory.destroy(location);
   }
 
   async salvage(location: string): Promise<void> {
+    await this.#endClosedAppends(location);
     await this.factory.salvage?.(location);
     const files = this.factory.valueFiles?.(location);
     if (files === undefined) return;
@@ -85,7 +94,8 @@ export class ValueFileStores implements StoreFactory {
     return this.factory.list(directory);
   }
 
-  rename(from: string, to: string): Promise<void> {
+  async rename(from: string, to: string): Promise<void> {
+    await this.#endClosedAppends(from);
     this.#checked.delete(from);
     return this.factory.rename(from, to);
   }
@@ -115,6 +125,7 @@ export class ValueFileStores implements StoreFactory {
   }
 
   async #open(location: string, files: ValueFiles, options: OpenOptions, acceptsLoss: boolean): Promise<KeyValueStore> {
+    await this.#endClosedAppends(location);
     const names = parseNames(await files.list());
     const last = names.at(-1);
     const isBehind = last !== undefined && !(await hasEnd(files, last));
@@ -125,11 +136,18 @@ export class ValueFileStores implements StoreFactory {
       else if (last !== undefined) await rewriteEnd(files, last);
       if (!acceptsLoss && !this.#checked.has(location)) await new LostValues(store, files, names, location).check();
       this.#checked.add(location);
-      return this.#over(store, files, location, names, this.options.isAllowed);
+      const onClosed = (next: number): void => void this.#closed.set(location, new ClosedAppends(files, next));
+      return this.#over(store, files, location, names, this.options.isAllowed, acceptsLoss ? undefined : onClosed);
     } catch (error) {
       await store.close();
       throw error;
     }
+  }
+
+  async #endClosedAppends(location: string): Promise<void> {
+    const closed = this.#closed.get(location);
+    this.#closed.delete(location);
+    await closed?.idle();
   }
 
   #over(
@@ -138,12 +156,13 @@ export class ValueFileStores implements StoreFactory {
     location: string,
     names: readonly ValueFileName[],
     isAllowed: () => boolean,
+    onClosed?: (nextFileNumber: number) => void,
   ): ValueFileStore {
     const { minWriteBytes } = this.options;
     const minValueBytes = this.#minValueBytes;
     const usableBytes = (): number | undefined => this.factory.diskNow?.(location)?.usableBytes;
     const sizes = { minWriteBytes, minValueBytes };
-    return new ValueFileStore({ store, files, location, names, isAllowed, usableBytes, ...sizes });
+    return new ValueFileStore({ store, files, location, names, isAllowed, usableBytes, onClosed, ...sizes });
   }
 }
 
