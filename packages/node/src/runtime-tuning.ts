@@ -19,11 +19,31 @@ export const THREAD_POOL_SIZE = '16';
  */
 export const HEAP_GROWTH_FLAG = '--heap-growing-percent=200';
 
+/**
+ * By default V8 allocates directly in the old generation at any place in the code whose objects once survived a young
+ * collection. One slow request is enough. From then on, dead objects from that place keep the buffers of every request
+ * alive, and a node that receives 40 MB a second runs a full collection every 1.5 s.
+ */
+const NO_PRETENURING_FLAG = '--no-allocation-site-pretenuring';
+
 const retained: object[] = [];
+
+/**
+ * V8 stores the exports of a package's index in a hash table, and so cannot inline a call from one package into another.
+ * It gives an object a fixed layout once the object is used as a prototype. Call this when the code has been loaded.
+ */
+export function optimizeExports(): void {
+  for (const module of Object.values(require.cache)) {
+    const exported: unknown = module?.exports;
+    if (typeof exported !== 'object' || exported === null || !('__esModule' in exported)) continue;
+    for (const _name in Object.create(exported)) break;
+  }
+}
 
 /** Applies the V8 settings. Call it at the start of a process, before it loads the rest of its code. */
 export function tuneV8(): void {
   setFlagsFromString(HEAP_GROWTH_FLAG);
+  setFlagsFromString(NO_PRETENURING_FLAG);
   // If a full collection finds none of process.nextTick's objects alive, V8 discards their shape and creates all later
   // ones on a slow path. That costs 3% of the event loop under a load of unary calls, so keep one alive.
   process.nextTick(() => retained.push(executionAsyncResource()));

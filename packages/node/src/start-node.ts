@@ -50,6 +50,7 @@ import { releaseRoom, reserveRoom } from './reserved-room.js';
 import { openRemoteStore } from './remote-store.js';
 import { RoleRunner } from './role-runner.js';
 import type { ListenerSetup, RoleSetup } from './role-runner.js';
+import { optimizeExports } from './runtime-tuning.js';
 import { ROLES } from './role-set.js';
 import type { RoleName } from './role-set.js';
 
@@ -116,7 +117,9 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const keepsData = roles.some((role) => role !== 'gateway') && options.isOneOfSeveral !== true;
   const directory = keepsData ? openDataDirectory(options.dataDir) : undefined;
   try {
-    return await startRoles(options, roles, directory);
+    const node = await startRoles(options, roles, directory);
+    optimizeExports();
+    return node;
   } catch (error) {
     directory?.release();
     throw error;
