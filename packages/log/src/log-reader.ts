@@ -80,7 +80,23 @@ export class LogReader {
     return changing;
   }
 
-  async read(request: ReadRequest): Promise<ReadResult> {
+  read(request: ReadRequest): Promise<ReadResult> {
+    const cached = this.#readCached(request);
+    return cached === undefined ? this.#read(request) : Promise.resolve(cached);
+  }
+
+  /** The usual read of a consumer or follower that has caught up. Returns undefined for any other. */
+  #readCached(request: ReadRequest): ReadResult | undefined {
+    const { health, tail, state } = this.options;
+    const { offset, maxOffset, committedOnly } = request;
+    if (committedOnly === true || health.offline !== undefined || health.isClosed) return undefined;
+    const { logStartOffset, logEndOffset } = state();
+    if (offset < logStartOffset || offset >= maxOffset || maxOffset > logEndOffset) return undefined;
+    const cached = tail.read(request);
+    return cached && this.#counted(cached, 'cache');
+  }
+
+  async #read(request: ReadRequest): Promise<ReadResult> {
     const { health, tail, state, writtenTo } = this.options;
     health.checkUsable();
     const { offset } = request;

@@ -68,7 +68,7 @@ export class LogState {
     this.transactions.appended(header, outcome);
   }
 
-  /** Closes the active segment. The result lists up to `summaries` segments, and is to be stored at the log end. */
+  /** Closes the active segment. The result lists up to `summaries` segments, and must be encoded before the next append. */
   closeSegment(summaries = SUMMARIES): SegmentEnd {
     const timeIndex = [...this.segments.active.timeIndex.entries];
     this.segments.roll();

@@ -221,7 +221,7 @@ export class LogWriter {
     try {
       while (this.#failure === undefined) {
         // Flush before the next write. Otherwise a steady stream of appends would postpone a due flush indefinitely.
-        if (this.#flushes.some((flush) => flush.endOffset <= this.#stableEndOffset)) await this.#flushDue();
+        if (this.#hasDueFlush) await this.#flushDue();
         const group = this.#overlapping ?? this.#queue.shift();
         this.#overlapping = undefined;
         if (group === undefined) {
@@ -248,6 +248,11 @@ export class LogWriter {
     this.#running = undefined;
   }
 
+  get #hasDueFlush(): boolean {
+    for (const { endOffset } of this.#flushes) if (endOffset <= this.#stableEndOffset) return true;
+    return false;
+  }
+
   /** A write with only a segment end is always synced, because it closes a log or replaces deleted batches. */
   #isSynced({ batches, records }: Group): boolean {
     return batches.length === 0 || this.#unsyncedRecords + records >= this.options.policy().flushMessages;
@@ -255,7 +260,7 @@ export class LogWriter {
 
   /** Starts the next write, unless it must wait for the one in flight. */
   #writeOverlapping(): void {
-    const [next] = this.#queue;
+    const next = this.#queue[0];
     const writing = this.#writing;
     if (next === undefined || this.#overlapping !== undefined || writing?.write === undefined) return;
     if (this.#failure !== undefined || this.#flushes.length > 0 || this.#unsyncedRecords > 0) return;
@@ -295,15 +300,12 @@ export class LogWriter {
   }
 
   #operations(group: Group): StoreOperation[] {
-    const operations: StoreOperation[] = [];
-    if (group.segmentEnd !== undefined) {
-      operations.push({ type: 'put', key: encodeKey(group.baseOffset, 'segmentEnd'), value: group.segmentEnd });
-    }
-    for (const { header, bytes } of group.batches) {
+    const puts = group.batches.map(({ header, bytes }): StoreOperation => {
       const kind = header.baseOffset === this.#recoveryPoint ? 'batchAfterSync' : 'batch';
-      operations.push({ type: 'put', key: encodeKey(header.baseOffset, kind), value: bytes, known: checksumIn(bytes) });
-    }
-    return operations;
+      return { type: 'put', key: encodeKey(header.baseOffset, kind), value: bytes, known: checksumIn(bytes) };
+    });
+    if (group.segmentEnd === undefined) return puts;
+    return [{ type: 'put', key: encodeKey(group.baseOffset, 'segmentEnd'), value: group.segmentEnd }, ...puts];
   }
 
   async #flushDue(): Promise<void> {
@@ -357,6 +359,8 @@ function newGroup(baseOffset: number, segmentEnd: Buffer | undefined): Group {
 
 /** Prevents an unhandled rejection from terminating the process. The log's state also reports the failure. */
 function suppressUnhandled(promise: Promise<void>): Promise<void> {
-  promise.catch(() => undefined);
+  promise.catch(ignore);
   return promise;
 }
+
+function ignore(): void {}

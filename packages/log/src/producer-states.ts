@@ -33,6 +33,8 @@ export interface ProducerEntry {
   readonly batches: readonly ProducedBatch[];
 }
 
+type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
+
 /** Sequences wrap from 2^31-1 to 0. */
 export function sequenceAfter(baseSequence: number, records: number): number {
   return (baseSequence + records) % SEQUENCE_RANGE;
@@ -42,13 +44,14 @@ export class ProducerStates {
   readonly #entries = new Map<number, ProducerEntry>();
 
   constructor(entries: Iterable<ProducerEntry> = []) {
-    for (const entry of entries) this.#entries.set(entry.producerId, entry);
+    for (const entry of entries) this.#entries.set(entry.producerId, copyOf(entry));
   }
 
   get size(): number {
     return this.#entries.size;
   }
 
+  /** The next append may modify these entries, and the one that `entry` returns. */
   entries(): Iterable<ProducerEntry> {
     return this.#entries.values();
   }
@@ -60,7 +63,10 @@ export class ProducerStates {
   /** Records an appended batch. `header` has its final offsets. */
   appended(header: BatchHeader, now: number): void {
     if (header.producerId === -1) return;
-    this.#entries.set(header.producerId, entryAfter(this.#entries.get(header.producerId), header, now));
+    const entry = this.#entries.get(header.producerId);
+    if (entry === undefined || !advanceInPlace(entry, header, now)) {
+      this.#entries.set(header.producerId, entryAfter(entry, header, now));
+    }
   }
 
   /** Expires inactive producers, except those with an open transaction. */
@@ -135,8 +141,33 @@ function entryAfter(entry: ProducerEntry | undefined, header: BatchHeader, now: 
   return { producerId, producerEpoch, lastSeenMs: now, batches };
 }
 
+/**
+ * Reuses the oldest batch of a full entry for the newest. New objects would live long enough to reach V8's old
+ * generation, and a broker with many partitions appends a batch for nearly every record.
+ */
+function advanceInPlace(entry: Mutable<ProducerEntry>, header: BatchHeader, now: number): boolean {
+  const batches = entry.batches as Mutable<ProducedBatch>[];
+  const batch = batches[0];
+  if (batch === undefined || batches.length < NUM_BATCHES_TO_RETAIN) return false;
+  if (entry.producerEpoch !== header.producerEpoch || isCoordinatorsMarker(header)) return false;
+  for (let index = 1; index < batches.length; index++) batches[index - 1] = batches[index] ?? batch;
+  batches[batches.length - 1] = batch;
+  batch.baseSequence = header.baseSequence;
+  batch.lastSequence = sequenceAfter(header.baseSequence, header.lastOffsetDelta);
+  batch.baseOffset = header.baseOffset;
+  batch.lastOffset = header.lastOffset;
+  batch.timestamp = header.maxTimestamp;
+  entry.lastSeenMs = now;
+  return true;
+}
+
+function copyOf({ producerId, producerEpoch, lastSeenMs, batches }: ProducerEntry): ProducerEntry {
+  return { producerId, producerEpoch, lastSeenMs, batches: batches.map((batch) => ({ ...batch })) };
+}
+
 function findDuplicate(entry: ProducerEntry, header: BatchHeader): ProducedBatch | undefined {
   if (isCoordinatorsMarker(header) || header.producerEpoch !== entry.producerEpoch) return undefined;
+  if (header.baseSequence === nextSequence(entry)) return undefined;
   const lastSequence = sequenceAfter(header.baseSequence, header.lastOffsetDelta);
   return entry.batches.find(
     (batch) => batch.baseSequence === header.baseSequence && batch.lastSequence === lastSequence,
@@ -165,9 +196,13 @@ function checkEpoch(entry: ProducerEntry, header: BatchHeader): void {
   );
 }
 
+function nextSequence({ batches }: ProducerEntry): number {
+  const last = batches.at(-1);
+  return last === undefined ? 0 : sequenceAfter(last.lastSequence, 1);
+}
+
 function checkSequence(entry: ProducerEntry, header: BatchHeader): void {
-  const last = header.producerEpoch === entry.producerEpoch ? entry.batches.at(-1) : undefined;
-  const expected = last === undefined ? 0 : sequenceAfter(last.lastSequence, 1);
+  const expected = header.producerEpoch === entry.producerEpoch ? nextSequence(entry) : 0;
   if (header.baseSequence === expected) return;
   throw new BarnabasError(
     'OUT_OF_ORDER_SEQUENCE_NUMBER',

@@ -18,8 +18,13 @@ import type { ReadRequest, ReadResult } from './types.js';
 
 const LARGE_BATCH_BYTES = 8 * 1024;
 const MAX_LARGE_BYTES = 4 * 1024 * 1024;
+const RECENT_BATCHES = 4;
 
-interface CachedBatch extends PlannedBatch {
+interface CachedBatch {
+  readonly baseOffset: number;
+  readonly endOffset: number;
+  readonly bytes: Buffer;
+  readonly size: number;
   readonly tail: LogTail;
   /** The batch's position in write order, or -1 if it is not yet on disk. */
   number: number;
@@ -41,7 +46,7 @@ class WrittenBatches {
     if (this.#newest === undefined) this.oldest = batch;
     else this.#newest.newer = batch;
     this.#newest = batch;
-    this.bytes += batch.bytes.length;
+    this.bytes += batch.size;
   }
 
   delete(batch: CachedBatch): void {
@@ -51,61 +56,62 @@ class WrittenBatches {
     if (newer === undefined) this.#newest = older;
     else newer.older = older;
     batch.older = batch.newer = undefined;
-    this.bytes -= batch.bytes.length;
+    this.bytes -= batch.size;
   }
 }
 
 export class TailCache {
-  readonly #small = new WrittenBatches();
-  readonly #large = new WrittenBatches();
-  #bytes = 0;
-  #written = 0;
+  readonly #space: CacheSpace;
 
-  constructor(readonly maxBytes: number) {}
+  constructor(readonly maxBytes: number) {
+    this.#space = new CacheSpace(maxBytes);
+  }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#space.bytes;
   }
 
   /** Creates the tail of one log. Call its forget() when the log is discarded. */
   newTail(): LogTail {
-    return new LogTail({
-      added: (batch) => {
-        this.#bytes += batch.bytes.length;
-      },
-      written: (batch) => {
-        if (batch.number >= 0) return;
-        batch.number = this.#written++;
-        this.#listOf(batch).add(batch);
-      },
-      removed: (batch) => {
-        this.#bytes -= batch.bytes.length;
-        if (batch.number >= 0) this.#listOf(batch).delete(batch);
-      },
-      trim: () => {
-        for (let batch = this.#evictionCandidate(); batch !== undefined; batch = this.#evictionCandidate())
-          batch.tail.dropThrough(batch);
-      },
-    });
-  }
-
-  #listOf({ bytes }: CachedBatch): WrittenBatches {
-    return bytes.length > LARGE_BATCH_BYTES ? this.#large : this.#small;
-  }
-
-  #evictionCandidate(): CachedBatch | undefined {
-    const [small, large] = [this.#small.oldest, this.#large.oldest];
-    if (this.#large.bytes > MAX_LARGE_BYTES) return large;
-    if (this.#bytes <= this.maxBytes) return undefined;
-    return large === undefined || (small !== undefined && small.number < large.number) ? small : large;
+    return new LogTail(this.#space);
   }
 }
 
-interface CacheEvents {
-  added(batch: CachedBatch): void;
-  written(batch: CachedBatch): void;
-  removed(batch: CachedBatch): void;
-  trim(): void;
+/** The memory that all tails share, and the order of eviction. */
+class CacheSpace {
+  readonly #small = new WrittenBatches();
+  readonly #large = new WrittenBatches();
+  #written = 0;
+  bytes = 0;
+
+  constructor(private readonly maxBytes: number) {}
+
+  written(batch: CachedBatch): void {
+    batch.number = this.#written++;
+    this.#listOf(batch).add(batch);
+  }
+
+  removed(batch: CachedBatch): void {
+    this.bytes -= batch.size;
+    if (batch.number >= 0) this.#listOf(batch).delete(batch);
+  }
+
+  trim(): void {
+    for (let batch = this.#evictionCandidate(); batch !== undefined; batch = this.#evictionCandidate())
+      batch.tail.dropBelow(batch.endOffset);
+  }
+
+  #listOf({ size }: CachedBatch): WrittenBatches {
+    return size > LARGE_BATCH_BYTES ? this.#large : this.#small;
+  }
+
+  #evictionCandidate(): CachedBatch | undefined {
+    const small = this.#small.oldest;
+    const large = this.#large.oldest;
+    if (this.#large.bytes > MAX_LARGE_BYTES) return large;
+    if (this.bytes <= this.maxBytes) return undefined;
+    return large === undefined || (small !== undefined && small.number < large.number) ? small : large;
+  }
 }
 
 /** One log's part of the cache. */
@@ -113,25 +119,39 @@ export class LogTail {
   readonly #batches: (CachedBatch | undefined)[] = [];
   /** Slots before this index are empty. They are removed once they make up more than half of the array. */
   #first = 0;
-  #writtenEndOffset = 0;
+  /** The index of the first batch that is not yet on disk. */
+  #firstUnwritten = 0;
+  /** The base offset of the first cached batch, and the offset after the last. They are equal if nothing is cached. */
+  #startOffset = 0;
+  #endOffset = 0;
 
-  constructor(private readonly cache: CacheEvents) {}
+  constructor(private readonly space: CacheSpace) {}
 
   /** The base offset of the first cached batch, or undefined if nothing is cached. */
   get startOffset(): number | undefined {
-    return this.#batches[this.#first]?.header.baseOffset;
+    return this.#startOffset < this.#endOffset ? this.#startOffset : undefined;
   }
 
-  append(batch: PlannedBatch): void {
-    const last = this.#batches.at(-1)?.header;
-    assert(last === undefined || batch.header.baseOffset === last.lastOffset + 1, 'cached batches must be contiguous', {
-      baseOffset: batch.header.baseOffset,
-      lastOffset: last?.lastOffset,
+  append({ header: { baseOffset, lastOffset }, bytes }: PlannedBatch): void {
+    if (this.#startOffset === this.#endOffset) this.#startOffset = this.#endOffset = baseOffset;
+    assert(baseOffset === this.#endOffset, 'cached batches must be contiguous', {
+      baseOffset,
+      endOffset: this.#endOffset,
     });
-    const { header, bytes } = batch;
-    const cached = { header, bytes, tail: this, number: -1, older: undefined, newer: undefined };
-    this.#batches.push(cached);
-    this.cache.added(cached);
+    const endOffset = lastOffset + 1;
+    const size = bytes.length;
+    this.#batches.push({
+      baseOffset,
+      endOffset,
+      bytes,
+      size,
+      tail: this,
+      number: -1,
+      older: undefined,
+      newer: undefined,
+    });
+    this.#endOffset = endOffset;
+    this.space.bytes += size;
   }
 
   /**
@@ -139,64 +159,66 @@ export class LogTail {
    * in memory: most consumers read from the leader.
    */
   written(endOffset: number, keep: boolean): void {
-    for (let index = this.#indexOf(this.#writtenEndOffset); index < this.#batches.length; index++) {
-      const batch = this.#batches[index];
-      if (batch === undefined || batch.header.lastOffset >= endOffset) break;
-      this.cache.written(batch);
+    for (; this.#firstUnwritten < this.#batches.length; this.#firstUnwritten++) {
+      const batch = this.#batches[this.#firstUnwritten];
+      if (batch === undefined || batch.endOffset > endOffset) break;
+      this.space.written(batch);
     }
-    this.#writtenEndOffset = endOffset;
-    const last = this.#batches[this.#indexOf(endOffset) - 1];
-    if (!keep && last !== undefined && last.header.lastOffset < endOffset) this.dropThrough(last);
-    this.cache.trim();
+    if (!keep) this.dropBelow(endOffset);
+    this.space.trim();
   }
 
   /** Returns undefined if the offset is not cached, in which case it is either on disk or does not exist. */
   read({ offset, maxBytes, maxOffset, minOneBatch }: ReadRequest): ReadResult | undefined {
-    const start = this.startOffset;
-    if (start === undefined || offset < start) return undefined;
+    if (this.#startOffset === this.#endOffset || offset < this.#startOffset) return undefined;
     const batches: Buffer[] = [];
     let bytes = 0;
     let nextOffset = offset;
     for (let index = this.#indexOf(offset); index < this.#batches.length; index++) {
       const batch = this.#batches[index];
-      if (batch === undefined || batch.header.lastOffset >= maxOffset) break;
-      bytes += batch.bytes.length;
+      if (batch === undefined || batch.endOffset > maxOffset) break;
+      bytes += batch.size;
       if (bytes > maxBytes && !(minOneBatch && batches.length === 0)) break;
       batches.push(batch.bytes);
-      nextOffset = batch.header.lastOffset + 1;
+      nextOffset = batch.endOffset;
     }
     return { batches, nextOffset };
   }
 
-  /** Drops this batch and those before it. */
-  dropThrough(batch: PlannedBatch): void {
-    while (this.#first < this.#batches.length) {
+  /** Drops the batches that end at or below the offset. */
+  dropBelow(offset: number): void {
+    while (this.#startOffset < offset && this.#first < this.#batches.length) {
       const oldest = this.#batches[this.#first];
-      if (oldest === undefined || oldest.header.baseOffset > batch.header.baseOffset) break;
+      if (oldest === undefined || oldest.endOffset > offset) break;
       this.#batches[this.#first++] = undefined;
-      this.cache.removed(oldest);
+      this.#startOffset = oldest.endOffset;
+      this.space.removed(oldest);
     }
+    this.#firstUnwritten = Math.max(this.#firstUnwritten, this.#first);
     if (this.#first * 2 > this.#batches.length) {
       this.#batches.splice(0, this.#first);
+      this.#firstUnwritten -= this.#first;
       this.#first = 0;
     }
   }
 
   /** Evicts batches below the offset that are on disk, because other batches have replaced them there. */
   evictBelow(offset: number): void {
-    const last = this.#batches[this.#indexOf(Math.min(offset, this.#writtenEndOffset)) - 1];
-    if (last !== undefined) this.dropThrough(last);
+    this.dropBelow(Math.min(offset, this.#batches[this.#firstUnwritten]?.baseOffset ?? this.#endOffset));
   }
 
   /** Drops everything: the log was truncated, went offline or is closed. */
   forget(): void {
-    const last = this.#batches.at(-1);
-    if (last !== undefined) this.dropThrough(last);
-    this.#writtenEndOffset = 0;
+    this.dropBelow(this.#endOffset);
   }
 
   /** Returns the index of the batch that contains the offset, or else of the first batch after it. */
   #indexOf(offset: number): number {
-    return firstNotBefore(this.#batches, (batch) => (batch?.header.lastOffset ?? -1) < offset, this.#first);
+    // Most readers have caught up. A search would touch old batches, which are no longer in the CPU's cache.
+    const from = Math.max(this.#first, this.#batches.length - RECENT_BATCHES);
+    for (let index = this.#batches.length - 1; index >= from; index--) {
+      if (this.#batches[index]?.baseOffset === offset) return index;
+    }
+    return firstNotBefore(this.#batches, (batch) => (batch?.endOffset ?? 0) <= offset, this.#first);
   }
 }
