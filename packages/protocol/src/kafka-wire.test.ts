@@ -51,7 +51,7 @@ test('what consumers tell each other', () => {
 
 test('long messages are in pieces, of which long bytes are not copied', () => {
   const writer = new KafkaWriter();
-  const records = Buffer.alloc(1_000, 7);
+  const records = Buffer.alloc(10_000, 7);
   const text = 'ä'.repeat(200);
   for (let index = 0; index < 100; index++) writePlainString(writer.int32(index), text).uint16(65_535);
   writer
@@ -63,5 +63,5 @@ test('long messages are in pieces, of which long bytes are not copied', () => {
   for (let index = 0; index < 100; index++) {
     expect([reader.int32(), reader.string(), readUint16(reader)]).toEqual([index, text, 65_535]);
   }
-  expect([reader.raw(1_000), reader.int64(), reader.int64()]).toEqual([records, -1, -(2 ** 40) - 1]);
+  expect([reader.raw(10_000), reader.int64(), reader.int64()]).toEqual([records, -1, -(2 ** 40) - 1]);
 });

@@ -11,8 +11,11 @@ const NO_UUID = Buffer.alloc(UUID_BYTES);
 const MAX_VARINT_BYTES = 5;
 const NOTHING = Buffer.alloc(0);
 
-/** Byte arrays up to this size are copied. Larger ones are referenced, and must not change until they are sent. */
-const COPIED_BYTES = 256;
+/**
+ * Byte arrays up to this size are copied, which costs less than two more writes to a socket. Larger ones are
+ * referenced, and must not change until they are sent.
+ */
+const COPIED_BYTES = 4096;
 const [FIRST_CHUNK_BYTES, MAX_CHUNK_BYTES] = [256, 65_536];
 const TWO_TO_32 = 2 ** 32;
 
