@@ -101,6 +101,7 @@ export class QuotaControl {
       return quotas.throttle(caller, [key]);
     };
     return {
+      quotas,
       received: (message) => count('producer_byte_rate', message),
       sent: (message) => count('consumer_byte_rate', message),
       told: (message, waitMs) => (waitMs > 0 ? withThrottleTime(name, message, waitMs) : message),

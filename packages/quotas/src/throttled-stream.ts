@@ -16,6 +16,8 @@ import type { Debt } from './hold.js';
  * Charges a stream's messages to its caller. `received`, `sent` and `timed` return the throttle time in milliseconds.
  */
 export interface StreamMeter extends Debt {
+  /** No quota is defined for any caller. */
+  readonly quotas: { readonly isEmpty: boolean };
   received(message: unknown): number;
   sent(message: unknown): number;
   /** Returns the message to send, with the throttle time added. */
@@ -82,6 +84,14 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
   }
 
   write(message: unknown): boolean {
+    if (!this.meter.quotas.isEmpty) this.#writeMetered(message);
+    else if (!this.inner.write(message)) this.#isFull = true;
+    const hasRoom = !this.#isFull && !this.#writing.isOn;
+    if (!hasRoom) this.#owesDrain = true;
+    return hasRoom;
+  }
+
+  #writeMetered(message: unknown): void {
     let waitMs = this.meter.sent(message);
     const told = this.meter.told(message, Math.max(waitMs, this.#writing.leftMs, this.#reading.leftMs));
     const timedMs = this.meter.timed(() => {
@@ -89,9 +99,6 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
     });
     waitMs = Math.max(waitMs, timedMs);
     if (waitMs > 0 && this.#listener !== undefined) this.#writing.extend(waitMs);
-    const hasRoom = !this.#isFull && !this.#writing.isOn;
-    if (!hasRoom) this.#owesDrain = true;
-    return hasRoom;
   }
 
   end(error?: BarnabasError): void {
