@@ -2,11 +2,16 @@
  * Syncs and copies LevelDB's files. NNNNNN.log holds recent writes, NNNNNN.ldb (or .sst) is an immutable table, and
  * CURRENT names the MANIFEST.
  */
-import { constants } from 'node:fs';
-import { copyFile, link, open, readdir, rm, stat, utimes } from 'node:fs/promises';
+import { close, constants, fdatasync, fsync, open } from 'node:fs';
+import { copyFile, link, readdir, rm, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { codeOf } from './level-errors.js';
 import { isValueFile } from './value-files/names.js';
+
+/** With plain descriptors, because creating a FileHandle costs the event loop more than all three calls. */
+const [openFile, closeFile] = [promisify(open), promisify(close)];
+const SYNCS = { data: promisify(fdatasync), all: promisify(fsync) };
 
 /**
  * Syncs every log file of a database. A log file that vanishes meanwhile has become a table, which
@@ -117,14 +122,14 @@ async function linkOrCopy(from: string, to: string): Promise<void> {
 
 /** Syncs a file, or a directory's entries ('all'). A missing path is ignored. */
 export async function syncFile(path: string, what: 'data' | 'all'): Promise<void> {
-  const file = await open(path, 'r').catch((error: unknown) => {
+  const file = await openFile(path, 'r').catch((error: unknown) => {
     if (codeOf(error) === 'ENOENT') return undefined;
     throw error;
   });
   if (file === undefined) return;
   try {
-    await (what === 'data' ? file.datasync() : file.sync());
+    await SYNCS[what](file);
   } finally {
-    await file.close();
+    await closeFile(file);
   }
 }

@@ -4,8 +4,22 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SeededRandom } from '@barnabas/common';
 import * as fc from 'fast-check';
-import { findJournal, levelStoreFactory, MemoryStoreFactory, StoreError, withJournal } from '../index.js';
-import type { DatabasePool, JournaledStores, KeyValueStore, StoreFactory, StoreOperation } from '../index.js';
+import {
+  findJournal,
+  levelStoreFactory,
+  MemoryStoreFactory,
+  StoreError,
+  ValueFileStores,
+  withJournal,
+} from '../index.js';
+import type {
+  DatabasePool,
+  JournaledStores,
+  KeyValueStore,
+  StoreFactory,
+  StoreOperation,
+  ValueFiles,
+} from '../index.js';
 import { readJournal } from './journal-content.js';
 import { encodeJournalRecord } from './journal-records.js';
 import { writeLog } from '../write-ahead-log.js';
@@ -22,6 +36,7 @@ const SYNCED = { sync: true, appends: true } as const;
 /** Keeps every database open until it is told to close it. */
 function poolOf(factory: Pick<StoreFactory, 'open'>, open: Map<string, Promise<KeyValueStore>>): DatabasePool {
   return {
+    isFull: true,
     use: async (location, work) => {
       const store = open.get(location) ?? factory.open(location);
       open.set(location, store);
@@ -34,6 +49,9 @@ function poolOf(factory: Pick<StoreFactory, 'open'>, open: Map<string, Promise<K
     },
   };
 }
+
+const withValueFiles = (factory: StoreFactory) =>
+  new ValueFileStores(factory, { isAllowed: () => true, minWriteBytes: 60 });
 
 /** A directory as a process opens it. */
 async function begin(factory: StoreFactory, directory: string, limits = LIMITS) {
@@ -49,7 +67,9 @@ async function begin(factory: StoreFactory, directory: string, limits = LIMITS) 
     onFlushFailed: (location) => failures.push(location),
     onJournalFailed: () => failures.push('journal'),
   });
-  return { found, lock, stores, databases, failures };
+  /** Closes a store's database, as a full pool does. */
+  const evict = (location: string) => poolOf(factory, databases).close(location);
+  return { found, lock, stores, databases, failures, evict };
 }
 
 /** By chunks, which flush nothing. */
@@ -69,7 +89,7 @@ describe('in memory, with machines that die', () => {
 
   type Step =
     | { readonly do: 'append'; readonly store: number; readonly large: boolean; readonly synced: boolean }
-    | { readonly do: 'cut' | 'rewrite' | 'close' | 'move'; readonly store: number }
+    | { readonly do: 'cut' | 'rewrite' | 'close' | 'move' | 'evict'; readonly store: number }
     | { readonly do: 'stop' }
     | { readonly do: 'tidy' }
     | { readonly do: 'crash'; readonly seed: number; readonly holes: boolean };
@@ -85,6 +105,7 @@ describe('in memory, with machines that die', () => {
       }),
     },
     { weight: 4, arbitrary: fc.record({ do: fc.constantFrom('cut', 'rewrite', 'close', 'move'), store }) },
+    { weight: 3, arbitrary: fc.record({ do: fc.constant('evict' as const), store }) },
     { weight: 1, arbitrary: fc.constantFrom<Step>({ do: 'stop' }, { do: 'tidy' }) },
     {
       weight: 2,
@@ -97,10 +118,12 @@ describe('in memory, with machines that die', () => {
       fc.asyncProperty(
         fc.array(step, { maxLength: 60, size: 'max' }),
         fc.constantFrom(600, 5000, 1e6),
-        async (steps, maxBytes) => {
+        fc.boolean(),
+        async (steps, maxBytes, hasValueFiles) => {
           const memory = new MemoryStoreFactory();
+          const factory = () => (hasValueFiles ? withValueFiles(memory) : memory);
           const limits = { maxBytes, maxPutBytes: 50, minAppends: 2 };
-          let world = await begin(memory, '/d', limits);
+          let world = await begin(factory(), '/d', limits);
           const open = new Map<number, KeyValueStore>();
           /** By store: what it has, and how much of the end may be missing after a crash. */
           const model = [0, 1, 2].map(() => ({ entries: [] as string[], loose: 0 }));
@@ -147,6 +170,14 @@ describe('in memory, with machines that die', () => {
               await other.close();
               await world.stores.destroy(at(one.store));
               await world.stores.rename('/d/aside', at(one.store));
+            } else if (one.do === 'evict') {
+              await world.stores.maintain();
+              await world.evict(at(one.store));
+              if (of?.loose === 0 && open.has(one.store)) {
+                await open.get(one.store)?.write([put(next, 'closed')], SYNCED);
+                of.entries.push(`${next++}=closed`);
+                await world.stores.maintain();
+              }
             } else if (one.do === 'tidy') await world.stores.maintain();
             else if (one.do === 'stop' || one.do === 'crash') {
               if (one.do === 'stop') {
@@ -156,7 +187,7 @@ describe('in memory, with machines that die', () => {
                 expect(await memory.journalFiles('/d').list()).toEqual([]);
               } else memory.crash(new SeededRandom(one.seed), { holes: one.holes });
               open.clear();
-              world = await begin(memory, '/d', limits);
+              world = await begin(factory(), '/d', limits);
               expect(world.found.damage).toBeUndefined();
               expect(world.found.isOutdated).toBe(false);
               for (const [name, each] of model.entries()) {
@@ -171,7 +202,7 @@ describe('in memory, with machines that die', () => {
             expect(await contentOf(await opened(name))).toEqual(entries);
         },
       ),
-      { seed: 11, numRuns: 150 },
+      { seed: 11, numRuns: 200 },
     );
   });
 
@@ -231,6 +262,61 @@ describe('in memory, with machines that die', () => {
     expect(write).not.toHaveBeenCalled();
     await stores.maintain();
     expect(write.mock.calls.map(([operations]) => operations.length)).toEqual([100]);
+  });
+
+  describe('with a database that a full pool has closed', () => {
+    async function evicted() {
+      const memory = new MemoryStoreFactory();
+      const world = await begin(withValueFiles(memory), '/d');
+      const one = await world.stores.open(at(1));
+      await one.sync();
+      await world.evict(at(1));
+      const flush = async (key: number, beginsStretch = false) => {
+        await one.write([put(key, 'v'.repeat(key * 40))], { ...SYNCED, beginsStretch });
+        await world.stores.maintain();
+      };
+      const expected = (...keys: number[]) => keys.map((key) => `${key}=${'v'.repeat(key * 40)}`);
+      const files = () => memory.valueFiles(at(1)).list();
+      return { ...world, memory, one, flush, expected, files };
+    }
+
+    test('flushes leave it closed, and it has their puts without the journal after a power loss', async () => {
+      const { memory, databases, flush, expected, files } = await evicted();
+      for (const key of [0, 1, 2]) await flush(key);
+      expect([databases.size, (await files()).length]).toEqual([0, 1]);
+      memory.crash();
+      expect(await contentOf(await withValueFiles(memory).open(at(1)))).toEqual(expected(0, 1, 2));
+    });
+
+    test('a key that is deleted afterwards stays deleted after a power loss', async () => {
+      const { memory, one, flush, expected } = await evicted();
+      for (const key of [1, 2]) await flush(key);
+      await one.write([{ type: 'del', key: keyOf(2) }], { sync: true });
+      memory.crash();
+      const { stores } = await begin(withValueFiles(memory), '/d');
+      expect(await contentOf(await stores.open(at(1)))).toEqual(expected(1));
+    });
+
+    test('a new stretch gets a file of its own', async () => {
+      const { one, flush, expected, files } = await evicted();
+      await flush(2);
+      await flush(3, true);
+      expect(await files()).toHaveLength(2);
+      expect(await contentOf(one)).toEqual(expected(2, 3));
+    });
+
+    test('a failed write is final and reported, and the journal keeps the puts', async () => {
+      const { stores, memory, one, failures, flush, expected } = await evicted();
+      await flush(1);
+      const prototype = Object.getPrototypeOf(memory.valueFiles(at(1))) as ValueFiles;
+      const spy = jest.spyOn(prototype, 'open').mockRejectedValueOnce(new StoreError('io', 'EIO', at(1)));
+      await flush(2);
+      spy.mockRestore();
+      expect(failures).toEqual([at(1)]);
+      await expect(flush(3)).rejects.toThrow('EIO');
+      await one.close();
+      expect(await contentOf(await stores.open(at(1)))).toEqual(expected(1, 2));
+    });
   });
 
   describe('with a database whose writes fail', () => {

@@ -128,10 +128,11 @@ export class JournaledStore implements KeyValueStore {
     const unsynced = this.#unsynced;
     // A synced append also promises the appends before it. The journal's are synced by the flush.
     const sync = options.sync === false ? false : this.#syncedCount < unsynced ? true : 'this';
-    this.#directAppends++;
+    const isOnly = ++this.#directAppends === 1;
     try {
       if (database.pending.length > 0 || !database.isIdle) await this.#flush();
-      await database.write((store) => store.write(operations, { ...options, sync }));
+      if (isOnly && sync === 'this') await database.appendDirectly(operations, options.beginsStretch === true);
+      else await database.write((store) => store.write(operations, { ...options, sync }));
     } finally {
       this.#directAppends--;
     }

@@ -28,8 +28,11 @@ export interface JournalEnvironment {
 }
 
 const FILES = 4;
-/** More concurrent flushes would delay the journal's own syncs. */
-const CONCURRENT_FLUSHES = 4;
+/**
+ * Concurrent flushes delay the journal's own syncs, so there are few at first. But each flush takes several turns of
+ * the event loop, and on a busy broker few would not keep up. Their number therefore rises as the journal fills.
+ */
+const [MIN_CONCURRENT_FLUSHES, MAX_CONCURRENT_FLUSHES] = [4, 32];
 /** Limits the work of one maintain() on a broker with thousands of slow partitions. */
 const FLUSHES_PER_MAINTENANCE = 100;
 /** maintain() ends the current file at this size if nothing is pending, and after this many calls in any case. */
@@ -154,7 +157,7 @@ export class JournaledStores implements StoreFactory {
   /** Call it after all stores are closed. No journal remains, unless a database cannot take its pending puts. */
   async close(): Promise<void> {
     await this.#maintenance;
-    await this.#flushAll([...this.#parts.dirty], CONCURRENT_FLUSHES);
+    await this.#flushAll([...this.#parts.dirty], () => MAX_CONCURRENT_FLUSHES);
     await this.#releasing;
     await this.journal.close();
     await this.#releasing;
@@ -168,14 +171,14 @@ export class JournaledStores implements StoreFactory {
       this.#open.delete(database);
       // Whatever is left may be in the database in part.
       database.needsReplay ||= database.pending.length > 0;
-      await this.#parts.pool.close(database.location);
+      await database.close();
     }
   }
 
   async #maintain(): Promise<void> {
     const { dirty, chunks } = this.#parts;
     chunks.trim();
-    await this.#flushAll([...dirty].slice(0, FLUSHES_PER_MAINTENANCE), 1);
+    await this.#flushAll([...dirty].slice(0, FLUSHES_PER_MAINTENANCE), () => 1);
     const { currentBytes } = this.journal;
     const isOld = currentBytes > 0 && ++this.#maintenanceRunsOfFile >= MAINTENANCE_RUNS_PER_FILE;
     // The journal reports its own failure.
@@ -202,7 +205,7 @@ export class JournaledStores implements StoreFactory {
     for (let file = journal.oldest; file !== undefined; file = journal.oldest) {
       if (this.#retaining(file).length > 0) {
         if (journal.bytes < options.maxBytes / 2) return;
-        await this.#flushAll(this.#retaining(file), CONCURRENT_FLUSHES);
+        await this.#flushAll(this.#retaining(file), () => this.#concurrentFlushes);
         const failing = [...this.#parts.dirty].filter((database) => this.#failing.has(database));
         if (failing.reduce((sum, { weight }) => sum + weight, 0) > options.maxBytes / FILES) return;
         for (const database of this.#retaining(file)) await database.enqueue(() => database.carryForward());
@@ -221,12 +224,20 @@ export class JournaledStores implements StoreFactory {
     });
   }
 
-  async #flushAll(databases: readonly WriteBackDatabase[], concurrency: number): Promise<void> {
-    const shared = databases.values();
-    const work = async (): Promise<void> => {
-      for (const database of shared) await this.#flush(database);
-    };
-    await Promise.all(Array.from({ length: concurrency }, work));
+  /** The minimum while the journal is half full, and the maximum when it is three quarters full. */
+  get #concurrentFlushes(): number {
+    const urgency = Math.min(1, Math.max(0, (4 * this.journal.bytes) / Math.max(1, this.options.maxBytes) - 2));
+    return MIN_CONCURRENT_FLUSHES + urgency * (MAX_CONCURRENT_FLUSHES - MIN_CONCURRENT_FLUSHES);
+  }
+
+  async #flushAll(databases: readonly WriteBackDatabase[], concurrency: () => number): Promise<void> {
+    const running = new Set<Promise<unknown>>();
+    for (const database of databases) {
+      while (running.size >= concurrency()) await Promise.race(running);
+      const flush: Promise<unknown> = this.#flush(database).then(() => running.delete(flush));
+      running.add(flush);
+    }
+    await Promise.all(running);
   }
 
   /** Never rejects. A database that keeps failing is reported once, and goes to the end of the line. */

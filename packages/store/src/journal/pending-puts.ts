@@ -105,10 +105,13 @@ export class PendingPuts {
     const puts: Put[] = [];
     for (let index = from, size = 0; puts.length < maxCount && size < maxBytes; index++) {
       if (index > from && this.#has(index, BEGINS_STRETCH)) break;
-      const [bytes, at] = this.#locate(index);
+      const bytes = this.#chunks[index]?.bytes ?? EMPTY;
+      const at = this.#positions[index] ?? 0;
       // Stores keep keys for longer than the write takes.
-      const key = Buffer.from(this.#keyOf(index));
-      const value = this.#valueOf(index);
+      const key = Buffer.allocUnsafe(bytes.readUInt32LE(at + KEY_LENGTH_AT));
+      for (let byte = 0; byte < key.length; byte++) key[byte] = bytes[at + KEY_AT + byte] ?? 0;
+      const valueAt = at + KEY_AT + key.length;
+      const value = bytes.subarray(valueAt, valueAt + bytes.readUInt32LE(at + VALUE_LENGTH_AT));
       if (this.#has(index, HAS_KNOWN)) {
         const known = { from: bytes.readUInt32LE(at + KNOWN_FROM_AT), crc32c: bytes.readUInt32LE(at + KNOWN_CRC_AT) };
         puts.push({ type: 'put', key, value, known });
@@ -120,7 +123,8 @@ export class PendingPuts {
 
   /** Removes the first puts. */
   drop(count: number): void {
-    for (let index = 0; index < count; index++) this.#bytes -= this.#sizeOf(index);
+    if (count === this.length) this.#bytes = 0;
+    else for (let index = 0; index < count; index++) this.#bytes -= this.#sizeOf(index);
     this.#positions.splice(0, count);
     for (const chunk of this.#chunks.splice(0, count)) this.pool.release(chunk);
   }
@@ -171,8 +175,7 @@ export class PendingPuts {
   }
 
   #has(index: number, flag: number): boolean {
-    const [bytes, at] = this.#locate(index);
-    return (bytes.readUInt8(at) & flag) !== 0;
+    return ((this.#chunks[index]?.bytes[this.#positions[index] ?? 0] ?? 0) & flag) !== 0;
   }
 
   #sizeOf(index: number): number {

@@ -9,13 +9,13 @@
  *   JS4  a failed write or sync is final: the database is reopened, and gets all pending puts again, before the journal
  *        releases any of them.
  */
-import type { KeyValueStore, StoreFactory, WriteOptions } from '../types.js';
+import type { KeyValueStore, StoreFactory, StoreOperation, WriteOptions } from '../types.js';
 import type { FoundPuts } from './journal-content.js';
 import type { Put } from './journal-records.js';
 import { MIN_PUT_WEIGHT } from './journal.js';
 import type { Journal, StoreName } from './journal.js';
 import { PendingPuts } from './pending-puts.js';
-import type { ChunkPool, PutSlice } from './pending-puts.js';
+import type { ChunkPool } from './pending-puts.js';
 
 /** Opens databases on demand, and may close those that are not in use. */
 export interface DatabasePool {
@@ -55,6 +55,7 @@ export class WriteBackDatabase {
   createIfMissing = true;
   #queue: Promise<unknown> = Promise.resolve();
   #queued = 0;
+  #appendingToClosed: Promise<void> | undefined;
 
   constructor(
     name: string,
@@ -105,6 +106,27 @@ export class WriteBackDatabase {
     return this.read((store) => work(store).catch((error: unknown) => this.#fail(error)));
   }
 
+  /**
+   * Syncs an append without the journal. No other append may be in flight. A closed database stays closed if the pool
+   * is full, because opening it would cost far more than the append.
+   */
+  appendDirectly(puts: readonly StoreOperation[], beginsStretch: boolean): Promise<void> {
+    const { pool, factory } = this.parts;
+    const mayStayClosed = pool.isFull && this.failure === undefined;
+    const appending = mayStayClosed ? factory.appendToClosed?.(this.location, puts, beginsStretch) : undefined;
+    if (appending === undefined) {
+      return this.write((store) => store.write(puts, { sync: 'this', appends: true, beginsStretch }));
+    }
+    this.#appendingToClosed = appending.catch(() => undefined);
+    return appending.catch((error: unknown) => this.#fail(error));
+  }
+
+  /** Closes the database once no call is in flight. */
+  async close(): Promise<void> {
+    await this.#appendingToClosed;
+    await this.parts.pool.close(this.location);
+  }
+
   /** Runs jobs one at a time. The methods below must be called from such a job. */
   enqueue<T>(job: () => Promise<T>): Promise<T> {
     this.#queued++;
@@ -119,10 +141,10 @@ export class WriteBackDatabase {
     if (this.pending.length === 0) return;
     const below = this.parts.journal.nextSequence;
     for (let left = this.pending.length; left > 0; ) {
-      const slice = this.pending.slice(0, left, SLICE_BYTES);
-      await this.#writeSlice(slice);
-      this.pending.drop(slice.puts.length);
-      left -= slice.puts.length;
+      const { puts, beginsStretch } = this.pending.slice(0, left, SLICE_BYTES);
+      await this.appendDirectly(puts, beginsStretch);
+      this.pending.drop(puts.length);
+      left -= puts.length;
     }
     await this.#settled(below);
   }
@@ -178,15 +200,6 @@ export class WriteBackDatabase {
     }
     await Promise.all(writes);
     this.settledBelow = below;
-  }
-
-  /** With more active stores than the pool holds, opening each one for its flush would cost far more than the flush. */
-  #writeSlice({ puts, beginsStretch }: PutSlice): Promise<void> {
-    const { pool, factory } = this.parts;
-    const mayStayClosed = pool.isFull && this.failure === undefined;
-    const appending = mayStayClosed ? factory.appendToClosed?.(this.location, puts, beginsStretch) : undefined;
-    if (appending !== undefined) return appending.catch((error: unknown) => this.#fail(error));
-    return this.write((store) => store.write(puts, { sync: 'this', appends: true, beginsStretch }));
   }
 
   #fail(error: unknown): never {

@@ -1,6 +1,14 @@
 /** Wraps a store factory so that large values are kept in separate files (value-file-store.ts). */
 import { ConcurrencyLimit } from '@barnabas/common';
-import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, StoreFactory, StoreOperation, ValueFiles } from '../types.js';
+import type {
+  DiskSpace,
+  JournalFiles,
+  KeyValueStore,
+  OpenOptions,
+  StoreFactory,
+  StoreOperation,
+  ValueFiles,
+} from '../types.js';
 import { levelStoreFactory } from '../level-store-factory.js';
 import { ClosedAppends } from './closed-appends.js';
 import { LostValues } from './lost-values.js';
