@@ -6,6 +6,7 @@ jest.setTimeout(300_000);
 
 testScenario(brokerScenario, {
   caughtAt: {
+    'settle-before-sync-of-closed': 277,
     'settle-later-puts': 22,
     'settle-before-sync': 20,
     'replay-only-last-journal-file': 10,
@@ -19,10 +20,10 @@ testScenario(brokerScenario, {
     'keep-torn-tail': 21,
     'lose-a-write': 38,
     'ignore-sequences': 2,
-    'forget-producers': 5,
+    'forget-producers': 22,
     'misplace-duplicates': 1,
     'serve-above-high-watermark': 5,
-    'confuse-topics': 2,
+    'confuse-topics': 7,
     'list-uncommitted': 5,
   },
 });

@@ -1,5 +1,6 @@
 /** Injected bugs in the journal's write path. The invariants are those of packages/store/src/journal. */
-import type { JournalFiles, KeyValueStore, StoreFactory } from '@barnabas/store';
+import { present } from '@barnabas/common';
+import type { JournalFiles, KeyValueStore, StoreFactory, ValueFile } from '@barnabas/store';
 import { unsynced } from '../../disk/faulty-stores.js';
 import { MAX_SEQUENCE, withSettledBelow } from '../../disk/journal-edits.js';
 import { withOverrides } from '../../kernel/overrides.js';
@@ -76,4 +77,29 @@ export const settleLaterPuts: Plant = {
   caughtBy: LOSS,
   needs: ['kill'],
   files: (files) => withSettledBelow(files, MAX_SEQUENCE),
+};
+
+/** The position of a frame's kind in a value file, and the kind of an append. */
+const [FRAME_KIND_AT, WRITE_FRAME] = [3, 1];
+
+/** JS1, for a database that stays closed. Only such a flush appends to a file that it has not created. */
+export const settleBeforeSyncOfClosed: Plant = {
+  name: 'settle-before-sync-of-closed',
+  says: 'the journal releases batches that a flush has appended to the value file of a closed database, but not synced',
+  caughtBy: LOSS,
+  needs: ['powerLoss'],
+  files: (files) =>
+    withOverrides(files, {
+      valueFiles: (location) => {
+        const real = files.valueFiles?.(location);
+        const open = async (name: string): Promise<ValueFile> => {
+          const file = await present(real, 'value files').open(name);
+          return withOverrides(file, {
+            write: (bytes, position, { sync }) =>
+              file.write(bytes, position, { sync: sync && bytes[0]?.[FRAME_KIND_AT] !== WRITE_FRAME }),
+          });
+        };
+        return real && withOverrides(real, { open });
+      },
+    }),
 };
