@@ -1,6 +1,7 @@
-// Keyed records from Kafka's Java producer to its consumer, both with default settings. Prints one JSON object.
-//   java -cp 'JARS/*' Keyed.java BOOTSTRAP TOPIC PARTITIONS REPLICAS BYTES RATE WARM_UP_SECONDS SECONDS
-// RATE is in records per second; 0 sends as fast as the server acknowledges.
+// Keyed records from Kafka's Java producer to its consumer, both with default settings.
+//   java -cp 'JARS/*' Keyed.java BOOTSTRAP REPLICAS WARM_UP_SECONDS SECONDS PARTITIONS:BYTES:RATE...
+// RATE is in records per second; 0 sends as fast as the server acknowledges. Prints a line of JSON for each load. One
+// process runs them all, because Java's compiler takes half a core during the client's first minute.
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.*;
@@ -23,9 +24,16 @@ public class Keyed {
 
   public static void main(String[] args) throws Exception {
     Map<String, Object> settings = Map.of("bootstrap.servers", args[0]);
-    String topic = args[1];
-    int[] numbers = Arrays.stream(args, 2, 8).mapToInt(Integer::parseInt).toArray();
-    int partitions = numbers[0], replicas = numbers[1], bytes = numbers[2], rate = numbers[3], seconds = numbers[5];
+    int replicas = Integer.parseInt(args[1]), warmUp = Integer.parseInt(args[2]), seconds = Integer.parseInt(args[3]);
+    for (int index = 4; index < args.length; index++) {
+      int[] load = Arrays.stream(args[index].split(":")).mapToInt(Integer::parseInt).toArray();
+      run(settings, "keyed-" + index, replicas, load, warmUp, seconds);
+    }
+  }
+
+  static void run(Map<String, Object> settings, String topic, int replicas, int[] load, int warmUp, int seconds)
+      throws Exception {
+    int partitions = load[0], bytes = load[1], rate = load[2];
     Map<String, Object> group = new HashMap<>(settings);
     group.put("group.id", topic);
     group.put("auto.offset.reset", "earliest");
@@ -44,7 +52,7 @@ public class Keyed {
       try (var consumer = new KafkaConsumer<>(group, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
         consumer.subscribe(List.of(topic));
         for (int seen = 0; seen < partitions; ) seen += consumer.poll(Duration.ofMillis(100)).count();
-        from = System.nanoTime() + numbers[4] * NANOS;
+        from = System.nanoTime() + warmUp * NANOS;
         until = from + seconds * NANOS;
         Thread producing = new Thread(() -> produce(settings, topic, bytes, rate, acknowledged, failure));
         producing.start();

@@ -19,42 +19,45 @@ export interface KeyedLoad {
   readonly rate: number;
 }
 
+/** For each load in each round. The measurement is long enough for the journal to be flushed at 5,000 records/s. */
+const [WARM_UP_SECONDS, MEASURED_SECONDS] = [3, 12];
+const CLIENT_TIMEOUT_MS = 3_600_000;
+
 interface Brokers {
   readonly bootstrap: string;
   stop(): Promise<unknown>;
 }
 
 export async function keyedCase(run: Run, name: string, brokers: number, loads: readonly KeyedLoad[]): Promise<void> {
-  const { results, rounds, isQuick } = run;
+  const { rounds, isQuick } = run;
   for (const server of ['kafka', 'barnabas'] as const) {
     const directory = path.join(run.directory, name, server);
     fs.mkdirSync(directory, { recursive: true });
     const cluster = await (server === 'kafka' ? startKafka : startBarnabas)(directory, brokers);
     try {
-      for (const [index, load] of loads.entries()) {
-        const group = `${load.partitions} partitions, ${load.bytes} B, ${load.rate === 0 ? 'full speed' : `${load.rate}/s`}`;
-        const label = `${server === 'kafka' ? 'Kafka' : 'Barnabas'}, ${group}`;
-        const variant: Variant = { server, label, group, client: 'java', isReference: server === 'barnabas' };
-        // Round 0 warms the server up.
-        for (let round = index === 0 && !isQuick ? 0 : 1; round <= rounds; round++) {
-          const numbers = [load.partitions, brokers, load.bytes, load.rate, ...(isQuick ? [1, 2] : [5, 6])];
-          const output = await runJava(directory, [
-            cluster.bootstrap,
-            `keyed-${index}-${round}`,
-            ...numbers.map(String),
-          ]);
-          console.error(`  round ${round}  ${label}: ${output.trim()}`);
-          if (round === 0) continue;
-          const { written, read, p50, p99 } = JSON.parse(output) as Record<'written' | 'read' | 'p50' | 'p99', number>;
-          const [unit, figures] = load.rate === 0 ? ['records/s', { written, read }] : ['ms', { p50, p99 }];
-          for (const [what, value] of Object.entries(figures)) results.add(name, variant, { what, unit, value });
-        }
-      }
+      const measured = Array.from({ length: rounds }, () => loads).flat();
+      const warmUp = isQuick ? [] : [...loads, ...loads.slice(0, 1)];
+      const args = [...warmUp, ...measured].map(({ partitions, bytes, rate }) => `${partitions}:${bytes}:${rate}`);
+      const seconds = isQuick ? [1, 2] : [WARM_UP_SECONDS, MEASURED_SECONDS];
+      const output = await runJava(directory, [cluster.bootstrap, ...[brokers, ...seconds].map(String), ...args]);
+      const lines = output.trim().split('\n').slice(warmUp.length);
+      for (const [index, load] of measured.entries()) record(run, name, server, load, lines[index] ?? '');
     } finally {
       await cluster.stop();
     }
     await runClient('sync', ['-f', directory], path.join(directory, 'clients.log'));
   }
+}
+
+/** Adds a line of Keyed.java's output to the results. */
+function record({ results }: Run, name: string, server: 'kafka' | 'barnabas', load: KeyedLoad, line: string): void {
+  const group = `${load.partitions} partitions, ${load.bytes} B, ${load.rate === 0 ? 'full speed' : `${load.rate}/s`}`;
+  const label = `${server === 'kafka' ? 'Kafka' : 'Barnabas'}, ${group}`;
+  const variant: Variant = { server, label, group, client: 'java', isReference: server === 'barnabas' };
+  console.error(`  ${label}: ${line}`);
+  const { written, read, p50, p99 } = JSON.parse(line) as Record<'written' | 'read' | 'p50' | 'p99', number>;
+  const [unit, figures] = load.rate === 0 ? ['records/s', { written, read }] : ['ms', { p50, p99 }];
+  for (const [what, value] of Object.entries(figures)) results.add(name, variant, { what, unit, value });
 }
 
 function runJava(directory: string, args: readonly string[]): Promise<string> {
@@ -64,6 +67,7 @@ function runJava(directory: string, args: readonly string[]): Promise<string> {
     'java',
     ['-Xmx1g', ...logging, '-cp', classPath, source, ...args],
     path.join(directory, 'clients.log'),
+    CLIENT_TIMEOUT_MS,
   );
 }
 

@@ -95,7 +95,7 @@ export class ServerProcess {
 }
 
 /** Runs a client to its end; rejects unless it ends with 0. Resolves to its standard output. */
-export function runClient(command: string, args: readonly string[], log: string): Promise<string> {
+export function runClient(command: string, args: readonly string[], log: string, timeoutMs = 420_000): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     alive.add(child);
@@ -103,7 +103,7 @@ export function runClient(command: string, args: readonly string[], log: string)
     let err = '';
     child.stdout.on('data', (data: Buffer) => (out += data.toString()));
     child.stderr.on('data', (data: Buffer) => (err += data.toString()));
-    const late = setTimeout(() => child.kill('SIGKILL'), 420_000);
+    const late = setTimeout(() => child.kill('SIGKILL'), timeoutMs);
     child.once('error', reject);
     child.once('close', (code, signal) => {
       clearTimeout(late);
