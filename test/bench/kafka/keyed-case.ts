@@ -35,13 +35,14 @@ export async function keyedCase(run: Run, name: string, brokers: number, loads: 
     fs.mkdirSync(directory, { recursive: true });
     const cluster = await (server === 'kafka' ? startKafka : startBarnabas)(directory, brokers);
     try {
-      const measured = Array.from({ length: rounds }, () => loads).flat();
+      const variants = loads.map((load) => ({ ...load, variant: variantOf(server, load) }));
+      const measured = Array.from({ length: rounds }, () => variants).flat();
       const warmUp = isQuick ? [] : [...loads, ...loads.slice(0, 1)];
       const args = [...warmUp, ...measured].map(({ partitions, bytes, rate }) => `${partitions}:${bytes}:${rate}`);
       const seconds = isQuick ? [1, 2] : [WARM_UP_SECONDS, MEASURED_SECONDS];
       const output = await runJava(directory, [cluster.bootstrap, ...[brokers, ...seconds].map(String), ...args]);
       const lines = output.trim().split('\n').slice(warmUp.length);
-      for (const [index, load] of measured.entries()) record(run, name, server, load, lines[index] ?? '');
+      for (const [index, { variant, rate }] of measured.entries()) record(run, name, variant, rate, lines[index] ?? '');
     } finally {
       await cluster.stop();
     }
@@ -49,14 +50,17 @@ export async function keyedCase(run: Run, name: string, brokers: number, loads: 
   }
 }
 
-/** Adds a line of Keyed.java's output to the results. */
-function record({ results }: Run, name: string, server: 'kafka' | 'barnabas', load: KeyedLoad, line: string): void {
+function variantOf(server: 'kafka' | 'barnabas', load: KeyedLoad): Variant {
   const group = `${load.partitions} partitions, ${load.bytes} B, ${load.rate === 0 ? 'full speed' : `${load.rate}/s`}`;
   const label = `${server === 'kafka' ? 'Kafka' : 'Barnabas'}, ${group}`;
-  const variant: Variant = { server, label, group, client: 'java', isReference: server === 'barnabas' };
-  console.error(`  ${label}: ${line}`);
+  return { server, label, group, client: 'java', isReference: server === 'barnabas' };
+}
+
+/** Adds a line of Keyed.java's output to the results. */
+function record({ results }: Run, name: string, variant: Variant, rate: number, line: string): void {
+  console.error(`  ${variant.label}: ${line}`);
   const { written, read, p50, p99 } = JSON.parse(line) as Record<'written' | 'read' | 'p50' | 'p99', number>;
-  const [unit, figures] = load.rate === 0 ? ['records/s', { written, read }] : ['ms', { p50, p99 }];
+  const [unit, figures] = rate === 0 ? ['records/s', { written, read }] : ['ms', { p50, p99 }];
   for (const [what, value] of Object.entries(figures)) results.add(name, variant, { what, unit, value });
 }
 
