@@ -1,5 +1,5 @@
 # One image with four commands: barnabas, barnabas-broker, barnabas-controller and barnabas-gateway.
-#   docker build -f k8s/Dockerfile -t barnabas:0.1.0 .
+#   docker build -f k8s/Dockerfile -t barnabas:0.2.0 .
 # Node's image is named by its digest, so that each build has the same. For a later one: k8s/README.md#the-image.
 ARG NODE_IMAGE=node:22.23.2-bookworm-slim@sha256:83f487e0a63425e5b4d146fb5e5be574bcbe1b7b843d3ebafdd95eaf7767a7e5
 FROM ${NODE_IMAGE} AS build

@@ -47,6 +47,12 @@ const checks = {
     'scripts/manifest.mjs',
     '--check',
   ],
+  version: [
+    'packages, libraries, the chart and the image have one version',
+    process.execPath,
+    'scripts/version.mjs',
+    '--check',
+  ],
   lockfile: ['package-lock.json names no registry host', process.execPath, 'scripts/lockfile.mjs'],
 };
 

@@ -9,10 +9,10 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compiler } from './compiler.mjs';
+import { missingPackage } from './installed.mjs';
 import { writeOtlpProtos } from './otlp-protos.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
-const installStamp = path.join(root, 'node_modules', '.barnabas-install');
 const buildStamp = path.join(root, 'node_modules', '.barnabas-build');
 const typesStamp = path.join(root, 'node_modules', '.barnabas-types');
 /** The barnabas command imports this file, and starts without declarations. */
@@ -46,10 +46,7 @@ function read(file) {
   }
 }
 
-const lockHash = () =>
-  createHash('sha256')
-    .update(fs.readFileSync(path.join(root, 'package-lock.json')))
-    .digest('hex');
+const isInstalled = () => missingPackage(root, { withTools: true }) === undefined;
 
 /** One line per source with its size and time: cheap to make, and it also notices deletions. */
 function sourceFingerprint() {
@@ -109,18 +106,17 @@ if (major < 20 || (major === 20 && minor < 12)) {
 
 const force = process.argv.includes('--build');
 const ready = () => {
-  if (read(installStamp) !== lockHash()) return false;
+  if (!isInstalled()) return false;
   const fingerprint = sourceFingerprint();
   return read(buildStamp) === fingerprint && (!checksTypes || read(typesStamp) === fingerprint);
 };
 
 if (force || !ready()) {
   await withLock(async () => {
-    if (read(installStamp) !== lockHash()) {
-      const args = ['ci', '--no-audit', '--no-fund', '--loglevel=error'];
+    if (!isInstalled()) {
+      const args = ['ci', '--include=dev', '--include=optional', '--no-audit', '--no-fund', '--loglevel=error'];
       // scripts/prepare.mjs leaves the compile to us.
       run('installing dependencies (npm ci), once', 'npm', args, { BARNABAS_SETUP: '1' });
-      fs.writeFileSync(installStamp, lockHash());
     }
     writeOtlpProtos(root);
     const fingerprint = sourceFingerprint();

@@ -6,9 +6,9 @@ kind: PodDisruptionBudget
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -27,9 +27,9 @@ kind: PodDisruptionBudget
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -48,9 +48,9 @@ kind: PodDisruptionBudget
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -69,9 +69,9 @@ kind: ConfigMap
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -89,9 +89,9 @@ kind: ConfigMap
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -107,9 +107,9 @@ kind: ConfigMap
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -155,9 +155,9 @@ kind: Service
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -181,9 +181,9 @@ kind: Service
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -208,9 +208,9 @@ kind: Service
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -236,9 +236,9 @@ kind: Deployment
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -293,7 +293,7 @@ spec:
               app.kubernetes.io/component: gateway
       containers:
         - name: gateway
-          image: barnabas:0.1.0
+          image: barnabas:0.2.0
           imagePullPolicy: IfNotPresent
           command: [barnabas-gateway]
           args:
@@ -367,9 +367,9 @@ kind: StatefulSet
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -423,7 +423,7 @@ spec:
               app.kubernetes.io/component: broker
       containers:
         - name: broker
-          image: barnabas:0.1.0
+          image: barnabas:0.2.0
           imagePullPolicy: IfNotPresent
           command: [barnabas-broker]
           args:
@@ -514,9 +514,9 @@ kind: StatefulSet
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.1.0
+    helm.sh/chart: barnabas-0.2.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -570,7 +570,7 @@ spec:
               app.kubernetes.io/component: controller
       containers:
         - name: controller
-          image: barnabas:0.1.0
+          image: barnabas:0.2.0
           imagePullPolicy: IfNotPresent
           command: [barnabas-controller]
           args:

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { VERSION } from '@barnabas/common/version';
 import { reservePort } from '../../../test/support/ports.js';
 import { run } from './test-kit/captured-terminal.js';
 
@@ -39,7 +40,7 @@ describe('usage', () => {
 
   test('the version is the package’s', async () => {
     const { code, out } = await run(['--version']);
-    expect([code, out]).toEqual([0, '0.1.0\n']);
+    expect([code, out]).toEqual([0, `${VERSION}\n`]);
   });
 
   test.each([

@@ -4,6 +4,7 @@
  * client sends nothing but the subscription query.
  */
 import { randomUUID } from 'node:crypto';
+import { VERSION } from '@barnabas/common/version';
 import type { Timer } from '@barnabas/common';
 import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from './cluster/cluster-router.js';
@@ -20,7 +21,7 @@ export interface TelemetryParts {
 const INITIAL_DELAY_MS = 10_000;
 /** Delay after a failed push. */
 const RETRY_MS = 60_000;
-const SOFTWARE = { clientSoftwareName: 'barnabas-typescript', clientSoftwareVersion: '0.1.0' };
+const SOFTWARE = { clientSoftwareName: 'barnabas-typescript', clientSoftwareVersion: VERSION };
 
 export class Telemetry {
   readonly #instanceId = randomUUID();

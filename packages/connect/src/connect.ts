@@ -1,4 +1,5 @@
 /** A Connect worker together with its REST API: the entry point for applications and the CLI. */
+import { VERSION } from '@barnabas/common/version';
 import { consoleLogger } from '@barnabas/client';
 import type { Logger, Metrics } from '@barnabas/common';
 import { PrometheusMetrics } from '@barnabas/common/node';
@@ -65,7 +66,7 @@ export class ConnectWorker {
 
   /** Starts the worker and its REST API. Rejects if the configuration is invalid. */
   static async start(options: ConnectOptions = {}): Promise<ConnectWorker> {
-    const { isDistributed = true, version = '0.1.0', logger = consoleLogger() } = options;
+    const { isDistributed = true, version = VERSION, logger = consoleLogger() } = options;
     const { metrics = new PrometheusMetrics({ processMetrics: false }) } = options;
     const config = await resolveSecrets(options.config ?? {}, providersOf(options.config ?? {}));
     const read = new ConfigReader(WORKER_KEYS, config);

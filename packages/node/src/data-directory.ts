@@ -12,6 +12,7 @@
 import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { CliError } from '@barnabas/common/exit';
+import { syncPathSync } from '@barnabas/common/file-sync';
 import { writeFailure } from '@barnabas/common/text';
 import { DirectoryInUseError, lockDirectory } from './process-lock.js';
 import type { ProcessLock } from './process-lock.js';
@@ -149,10 +150,5 @@ function writeIdentity(root: string, { clusterId, nodeId }: Identity): void {
 }
 
 export function syncDirectory(directory: string): void {
-  const descriptor = openSync(directory, 'r');
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
+  syncPathSync(directory);
 }

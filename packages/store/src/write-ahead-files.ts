@@ -2,16 +2,12 @@
  * Syncs and copies LevelDB's files. NNNNNN.log holds recent writes, NNNNNN.ldb (or .sst) is an immutable table, and
  * CURRENT names the MANIFEST.
  */
-import { close, constants, fdatasync, fsync, open } from 'node:fs';
+import { constants } from 'node:fs';
 import { copyFile, link, readdir, rm, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { syncPath } from '@barnabas/common/file-sync';
 import { codeOf } from './level-errors.js';
 import { isValueFile } from './value-files/names.js';
-
-/** With plain descriptors, because creating a FileHandle costs the event loop more than all three calls. */
-const [openFile, closeFile] = [promisify(open), promisify(close)];
-const SYNCS = { data: promisify(fdatasync), all: promisify(fsync) };
 
 /**
  * Syncs every log file of a database. A log file that vanishes meanwhile has become a table, which
@@ -122,14 +118,7 @@ async function linkOrCopy(from: string, to: string): Promise<void> {
 
 /** Syncs a file, or a directory's entries ('all'). A missing path is ignored. */
 export async function syncFile(path: string, what: 'data' | 'all'): Promise<void> {
-  const file = await openFile(path, 'r').catch((error: unknown) => {
-    if (codeOf(error) === 'ENOENT') return undefined;
-    throw error;
+  await syncPath(path, what).catch((error: unknown) => {
+    if (codeOf(error) !== 'ENOENT') throw error;
   });
-  if (file === undefined) return;
-  try {
-    await SYNCS[what](file);
-  } finally {
-    await closeFile(file);
-  }
 }

@@ -5,8 +5,8 @@
  * as an object in tiered storage.
  */
 import { renameSync, writeFileSync } from 'node:fs';
-import { open } from 'node:fs/promises';
 import path from 'node:path';
+import { syncPath } from '@barnabas/common/file-sync';
 import { parseRule, ruleKey } from '@barnabas/broker';
 import { readShareGroupState, writeShareGroupState } from '@barnabas/client';
 import type {
@@ -89,8 +89,7 @@ export async function writeState(directory: string, keysFile: string | null, sta
   const file = path.join(directory, FILE);
   writeFileSync(`${file}.new`, text, { mode: 0o600, flush: true });
   renameSync(`${file}.new`, file);
-  const handle = await open(directory, 'r');
-  await handle.sync().finally(() => handle.close());
+  await syncPath(directory);
 }
 
 function encryptedObjects(directory: string, keysFile: string | null): EncryptedObjects {

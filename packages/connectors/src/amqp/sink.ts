@@ -3,6 +3,7 @@
  * the same message id: the record's own if it has one, otherwise its topic, partition and offset.
  */
 import { createHash } from 'node:crypto';
+import { VERSION } from '@barnabas/common/version';
 import type { ConfigKey, Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
 import { inUtf8 } from '../shared/charset.js';
 import { fill, writePayload } from '../shared/messages.js';
@@ -146,7 +147,7 @@ function valueOf(value: unknown): ReturnType<typeof headerValue> {
 
 export const amqpSink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: sameForAll,
   createTask: () => new AmqpSinkTask(),

@@ -6,6 +6,7 @@
  * deliveries.ts. A lost connection ends the task, and its next run recovers in the same way.
  */
 import { createHash } from 'node:crypto';
+import { VERSION } from '@barnabas/common/version';
 import { timeOfField } from '@barnabas/connect';
 import type { Channel, ChannelModel, ConsumeMessage } from 'amqplib';
 import type {
@@ -218,7 +219,7 @@ function timeOf(seconds: number): number | undefined {
 
 export const amqpSource: Connector = {
   type: 'source',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: (config, maxTasks) =>
     Promise.resolve(shares(config, Math.min(maxTasks, splitList(config['amqp.queues'] ?? '').length))),

@@ -2,6 +2,7 @@
  * Writes records to Elasticsearch or OpenSearch exactly once: a redelivered record has the same id and version, so it
  * changes nothing. `put` resolves once the server has all the documents.
  */
+import { VERSION } from '@barnabas/common/version';
 import type { Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
 import { FinalError, retried } from '../shared/retry.js';
 import { Settings, sameForAll } from '../shared/settings.js';
@@ -174,7 +175,7 @@ function errorOf({ status, body }: Answer): Error {
 
 export const elasticsearchSink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: sameForAll,
   createTask: () => new ElasticsearchSinkTask(),

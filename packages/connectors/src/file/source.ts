@@ -7,6 +7,7 @@
  */
 import fs from 'node:fs/promises';
 import path from 'node:path';
+import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
   Connector,
@@ -308,7 +309,7 @@ class FileSourceTask implements SourceTask {
 
 export const fileSource: Connector = {
   type: 'source',
-  version: '0.1.0',
+  version: VERSION,
   config: fileKeys,
   taskConfigs: (config, maxTasks) => Promise.resolve(shares(config, maxTasks)),
   createTask: () => new FileSourceTask(false),
@@ -316,7 +317,7 @@ export const fileSource: Connector = {
 
 export const fileStreamSource: Connector = {
   type: 'source',
-  version: '0.1.0',
+  version: VERSION,
   config: streamKeys,
   taskConfigs: (config) => Promise.resolve([config]),
   createTask: () => new FileSourceTask(true),

@@ -3,6 +3,7 @@
  */
 import fs from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
+import { VERSION } from '@barnabas/common/version';
 import type { Connector, ConnectorConfig, SinkRecord, SinkTask } from '@barnabas/connect';
 import { toJson } from '../shared/json.js';
 import { notEmpty } from '../shared/settings.js';
@@ -32,7 +33,7 @@ class FileStreamSinkTask implements SinkTask {
 
 export const fileStreamSink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: [
     { name: 'file', type: 'string', importance: 'high', documentation: 'The file to append to.', validate: notEmpty },
   ],

@@ -2,6 +2,7 @@
  * Sends records to an HTTP server in order, in single-partition batches. A batch may be resent after a crash. The
  * server can deduplicate it by the Idempotency-Key header, which contains the topic, partition and offsets.
  */
+import { VERSION } from '@barnabas/common/version';
 import type { ConfigKey, Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
 import { contentKey } from '../objects/connectors.js';
 import { contentOf } from '../objects/formats.js';
@@ -197,7 +198,7 @@ export function batches(records: readonly SinkRecord[], size: number): SinkRecor
 
 export const httpSink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: sameForAll,
   createTask: () => new HttpSinkTask(),

@@ -1,4 +1,5 @@
 /** Polls an HTTP server for JSON and writes the new records. */
+import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
   Connector,
@@ -229,7 +230,7 @@ export function onSameServer(next: string, from: string): string {
 
 export const httpSource: Connector = {
   type: 'source',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: (config) => Promise.resolve([config]),
   createTask: () => new HttpSourceTask(),

@@ -1,5 +1,6 @@
 /** The Iceberg sink's configuration. Key names match those of Iceberg's own sink where it has an equivalent. */
 import { randomUUID } from 'node:crypto';
+import { VERSION } from '@barnabas/common/version';
 import type { ConfigKey, Connector, ConnectorConfig } from '@barnabas/connect';
 import { retrySignals } from '../shared/retry.js';
 import type { RetryContext } from '../shared/retry.js';
@@ -191,7 +192,7 @@ async function icebergOptions(config: ConnectorConfig, context: RetryContext): P
 
 export const icebergSink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: icebergKeys,
   dynamicKeys:
     /^iceberg\.(table\..+\.route-regex|catalog\.(header\..+|s3\.write\.tags\..+|s3\.region|scope|prefix|oauth2-server-uri))$/,

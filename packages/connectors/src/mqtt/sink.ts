@@ -1,4 +1,5 @@
 /** Publishes records to an MQTT broker in order. A crash may cause duplicates. */
+import { VERSION } from '@barnabas/common/version';
 import type { ConfigKey, Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
 import { inUtf8 } from '../shared/charset.js';
 import { fill, writePayload } from '../shared/messages.js';
@@ -135,7 +136,7 @@ export function messageOf(record: SinkRecord, settings: Settings): Message {
 
 export const mqttSink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: sameForAll,
   createTask: () => new MqttSinkTask(),

@@ -3,6 +3,7 @@
  * the broker retains messages while no worker is running. A crash may cause duplicates. See deliveries.ts.
  */
 import type { IPublishPacket } from 'mqtt-packet';
+import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
   ConnectHeader,
@@ -242,7 +243,7 @@ class MqttSourceTask implements SourceTask {
 
 export const mqttSource: Connector = {
   type: 'source',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: (config) => Promise.resolve([config]),
   createTask: () => new MqttSourceTask(),

@@ -12,6 +12,7 @@
  * An unreadable table is suspended temporarily while the others continue, and is then snapshotted again.
  */
 import { randomInt } from 'node:crypto';
+import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
   Connector,
@@ -552,7 +553,7 @@ function whole(row: LoggedRow, before: LoggedRow | undefined, map: TableMap): Lo
 
 export const mysqlCdcSource: Connector = {
   type: 'source',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: (config) => Promise.resolve([config]),
   createTask: () => new CdcTask(),

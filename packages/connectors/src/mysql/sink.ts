@@ -1,4 +1,5 @@
 /** The MySQL and MariaDB sink, built on tables/sink.ts. */
+import { VERSION } from '@barnabas/common/version';
 import type { Connector } from '@barnabas/connect';
 import type { Settings } from '../shared/settings.js';
 import { sameForAll } from '../shared/settings.js';
@@ -79,7 +80,7 @@ const OF_DATA = new Set([
 
 export const mysqlSink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: sameForAll,
   createTask: () => new TableSinkTask(keys, open),

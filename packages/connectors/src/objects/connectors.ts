@@ -1,4 +1,5 @@
 /** The configuration of the sinks that write files to a directory or a bucket. */
+import { VERSION } from '@barnabas/common/version';
 import type { ConfigKey, Connector, ConnectorConfig } from '@barnabas/connect';
 import { retrySignals } from '../shared/retry.js';
 import type { RetryContext } from '../shared/retry.js';
@@ -146,7 +147,7 @@ function s3Options(config: ConnectorConfig, context: RetryContext): ObjectsOptio
 
 export const fileSink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: folderKeys,
   taskConfigs: sameForAll,
   createTask: () => new ObjectsSinkTask(folderOptions),
@@ -154,7 +155,7 @@ export const fileSink: Connector = {
 
 export const s3Sink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: s3Keys,
   taskConfigs: sameForAll,
   createTask: () => new ObjectsSinkTask(s3Options),

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import fs from 'node:fs/promises';
 import path from 'node:path';
+import { syncPath } from '@barnabas/common/file-sync';
 
 export interface ObjectStore {
   put(name: string, body: Buffer): Promise<void>;
@@ -38,8 +39,7 @@ export class FolderStore implements ObjectStore {
       await handle.close();
     }
     await fs.rename(unfinished, file);
-    const parent = await fs.open(folder, 'r');
-    await parent.sync().finally(() => parent.close());
+    await syncPath(folder);
   }
 
   #file(name: string): string {

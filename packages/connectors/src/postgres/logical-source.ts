@@ -11,6 +11,7 @@
  * published as soon as it is discovered. It is then snapshotted, and streaming resumes without the changes that the
  * snapshot already includes.
  */
+import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
   Connector,
@@ -542,7 +543,7 @@ export function slotOf(connector: string): string {
 
 export const postgresLogicalSource: Connector = {
   type: 'source',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: (config) => Promise.resolve([config]),
   createTask: () => new LogicalTask(),

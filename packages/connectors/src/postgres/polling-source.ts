@@ -5,6 +5,7 @@
  * Each table is a source partition, whose offset is a PollOffset. An unreadable table is suspended temporarily while
  * the others continue.
  */
+import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
   Connector,
@@ -374,7 +375,7 @@ async function divide(config: ConnectorConfig, maxTasks: number): Promise<readon
 
 export const postgresSource: Connector = {
   type: 'source',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: divide,
   createTask: () => new PollingTask(),

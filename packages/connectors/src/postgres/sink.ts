@@ -1,5 +1,6 @@
 /** The PostgreSQL sink, built on tables/sink.ts. */
 import type { Client } from 'pg';
+import { VERSION } from '@barnabas/common/version';
 import type { Connector } from '@barnabas/connect';
 import type { Settings } from '../shared/settings.js';
 import { sameForAll } from '../shared/settings.js';
@@ -42,7 +43,7 @@ async function define(client: Client, text: string): Promise<void> {
 
 export const postgresSink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: sameForAll,
   createTask: () => new TableSinkTask(keys, open),

@@ -8,6 +8,7 @@
  * If two tasks briefly hold the same partition, only one can write: the transaction fails if the offset has changed
  * since the task verified it.
  */
+import { VERSION } from '@barnabas/common/version';
 import type {
   Connector,
   ConnectorConfig,
@@ -227,7 +228,7 @@ function transactionsOf(writes: readonly Write[]): Write[][] {
 
 export const redisSink: Connector = {
   type: 'sink',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: sameForAll,
   createTask: () => new RedisSinkTask(),

@@ -3,6 +3,7 @@
  * that id, so each entry is delivered once. For consumer groups, see group.ts.
  */
 import { randomUUID } from 'node:crypto';
+import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
   Connector,
@@ -202,7 +203,7 @@ const beginningOf = ({ partition, topic, last }: Stream): SourceRecord => ({
 
 export const redisStreamSource: Connector = {
   type: 'source',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: (config, maxTasks) =>
     Promise.resolve(shares(config, Math.min(maxTasks, splitList(config['redis.stream.name'] ?? '').length))),

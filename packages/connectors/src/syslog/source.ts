@@ -4,6 +4,7 @@
  */
 import dgram from 'node:dgram';
 import net from 'node:net';
+import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
   Connector,
@@ -195,7 +196,7 @@ class SyslogTask implements SourceTask {
 
 export const syslogSource: Connector = {
   type: 'source',
-  version: '0.1.0',
+  version: VERSION,
   config: keys,
   taskConfigs: (config) => Promise.resolve([config]),
   createTask: () => new SyslogTask(),

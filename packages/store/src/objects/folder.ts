@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs/promises';
 import path from 'node:path';
+import { syncPath } from '@barnabas/common/file-sync';
 import { makeDirectory } from '../make-directory.js';
 import { ObjectStoreError } from './types.js';
 import type { ObjectStore, StoredObject } from './types.js';
@@ -20,8 +21,7 @@ export class FolderObjects implements ObjectStore {
       await makeDirectory(parent);
       await fs.writeFile(unfinished, body, { flush: true });
       await fs.rename(unfinished, file);
-      const directory = await fs.open(parent, 'r');
-      await directory.sync().finally(() => directory.close());
+      await syncPath(parent);
     } catch (error) {
       await fs.rm(unfinished, { force: true }).catch(() => undefined);
       throw failed(error);
