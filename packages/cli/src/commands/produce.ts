@@ -52,6 +52,12 @@ export function addProduceCommand(program: Command, run: Run): void {
       ).conflicts('keySeparator'),
     )
     .option('--delimiter <character>', 'CSV: field delimiter; \\t is a tab (default: detected)', delimiter)
+    .addOption(
+      new Option(
+        '--quoting <style>',
+        'CSV: whether double quotes enclose fields or are ordinary characters (default: double, unless in doubt)',
+      ).choices(['double', 'none']),
+    )
     .option('--header-line <n>', 'CSV: line with the column names (default: detected)', wholeNumber(1, 10_000))
     .option('--columns <names>', 'CSV: comma-separated column names for a file without a header', columnNames)
     .addOption(

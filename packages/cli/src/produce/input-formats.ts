@@ -7,7 +7,10 @@ import { DataRecords } from './data-records.js';
 import { RecordLines } from './record-lines.js';
 import type { RecordSource, Take } from './record-source.js';
 
-type CsvFlags = Pick<DataOptions, 'delimiter' | 'headerLine' | 'columns' | 'decimalSeparator' | 'textColumns'>;
+type CsvFlags = Pick<
+  DataOptions,
+  'delimiter' | 'quoting' | 'headerLine' | 'columns' | 'decimalSeparator' | 'textColumns'
+>;
 
 export interface InputFlags extends InputFormat, CsvFlags {
   readonly encoding: string;
@@ -19,12 +22,13 @@ const OPTION_NAMES: DataOptions['optionNames'] = {
   maxRecordBytes: '--max-request-size',
   keyField: '--key-field',
   delimiter: '--delimiter',
+  quoting: '--quoting',
   headerLine: '--header-line',
   columns: '--columns',
   decimalSeparator: '--decimal-separator',
   textColumns: '--text-columns',
 };
-const CSV_ONLY = ['delimiter', 'headerLine', 'columns', 'decimalSeparator', 'textColumns'] as const;
+const CSV_ONLY = ['delimiter', 'quoting', 'headerLine', 'columns', 'decimalSeparator', 'textColumns'] as const;
 /** This much of the input is examined to recognize its format. */
 const START_BYTES = 8 * 1024;
 
@@ -41,8 +45,8 @@ export function openInput(flags: InputFlags, note: (text: string) => void): Reco
     }
     // Validates --encoding.
     lines(undefined);
-    const delimiter = flags.delimiter ?? (format === 'tsv' ? '\t' : undefined);
-    return new DataRecords(new CsvReader({ ...options, delimiter }), note);
+    const defaultDelimiter = format === 'tsv' ? '\t' : undefined;
+    return new DataRecords(new CsvReader({ ...options, defaultDelimiter }), note);
   }
   const stray = CSV_ONLY.find((name) => flags[name] !== undefined);
   if (stray !== undefined) throw new UsageError(`${OPTION_NAMES[stray]} requires --format csv or --format tsv`);

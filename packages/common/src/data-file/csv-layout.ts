@@ -1,7 +1,8 @@
 /** Detects the delimiter, the header and the column types of a CSV file from its first lines. */
+import { COMMENT, hasText, headerDoubt, isProvenHeader, isValue, quoteDoubt } from './csv-doubts.js';
 import { filledLength, splitRows } from './csv-rows.js';
 import type { Row } from './csv-rows.js';
-import { chooseStyles, isIdentifier, mayBeNumber } from './csv-values.js';
+import { chooseStyles } from './csv-values.js';
 import { DataFileError, quoted } from './types.js';
 import type { CsvLayout, DataOptions } from './types.js';
 
@@ -10,9 +11,6 @@ const DELIMITERS = ['\t', ';', '|', ','] as const;
 /** Excel reads the delimiter from a first line like this. */
 const DELIMITER_LINE = /^\s*"?sep=([^"])"?[\s,;]*$/i;
 const JSON_START = /^\s*(?:\{\s*(?:"|$)|\[\s*(?:[{\]]|$))/;
-const COMMENT = /^(?:#[ #]|\/\/)/;
-const YEAR = /^(?:19|20)\d\d$/;
-const DATE = /^\d{1,4}[-/.]\d{1,2}[-/.]\d{1,4}\b/;
 const MAX_COLUMNS = 20_000;
 /** If at least this many rows, and a quarter of all, are short, that is the file's style and not damage. */
 const MIN_SHORT_ROWS = 3;
@@ -25,6 +23,8 @@ export interface DetectedLayout {
   /** The header as it is written, to recognize it when it is repeated. */
   readonly header: readonly string[] | undefined;
   readonly notes: readonly string[];
+  /** Set if reading the file with this layout could lose a row. The message names the option that decides. */
+  readonly doubt: string | undefined;
 }
 
 /** The sample as one delimiter cuts it. */
@@ -49,12 +49,13 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
   const firstLine = lines.find((line) => line.trim() !== '');
   if (firstLine === undefined) return undefined;
   if (JSON_START.test(firstLine)) throw new DataFileError('the input is JSON, not CSV: use the format json');
-  const fixed = options.delimiter ?? declared;
+  const fixed = options.delimiter ?? declared ?? options.defaultDelimiter;
   const isFirstRowKnown = headerLine !== undefined || givenNames !== undefined;
-  const candidates = (fixed === undefined ? DELIMITERS : [fixed]).map((one) =>
-    candidateOf(lines, one, isFirstRowKnown),
-  );
-  const { delimiter, rows, header: index } = bestOf(candidates, lines);
+  const candidates = (fixed === undefined ? DELIMITERS : [fixed]).map((one) => candidateOf(lines, one, options));
+  const { delimiter, rows, header: index, width } = bestOf(candidates, lines);
+  if (width === 1 && fixed !== undefined && (options.delimiter ?? declared) === undefined) {
+    checkSingleColumn(lines, fixed, options);
+  }
   const header = givenNames !== undefined && headerLine === undefined ? undefined : rows[index];
   const data = header === undefined ? rows : rows.slice(index + 1);
   if (header === undefined && givenNames === undefined) {
@@ -62,17 +63,22 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
     throw new DataFileError(`the header ${quoted(firstLine)} is not valid CSV: check its quotes`);
   }
   const notes: string[] = [];
+  let doubt: string | undefined;
   if (header !== undefined && !isFirstRowKnown) {
-    const value = header.cells.find((cell, at) => isValue(cell) && data.some(({ cells }) => isValue(cells[at] ?? '')));
-    if (value !== undefined) {
-      throw new DataFileError(
-        `line ${header.first + 1} looks like data, not a header, because it contains ${quoted(value)}: name the columns with ${optionNames.columns}, or set ${optionNames.headerLine} to the line of the header`,
-      );
+    const isProven = isProvenHeader(header, data);
+    doubt = headerDoubt({ lines, above: rows.slice(0, index), header, data, isProven }, optionNames);
+    const chosen = `line ${header.first + 1} is the header (${listed(header.cells.filter(Boolean))})`;
+    if (lines.slice(0, header.first).some(hasText)) {
+      notes.push(`${chosen}, and the lines above it are skipped; set ${optionNames.headerLine} to choose another line`);
+    } else if (!isProven && data.length > 0) {
+      notes.push(`${chosen}; if the file has no header, name the columns with ${optionNames.columns}`);
     }
-    if (lines.slice(0, header.first).some((line) => /[^\s,;|]/.test(line))) {
-      notes.push(
-        `line ${header.first + 1} is the header (${listed(header.cells.filter(Boolean))}), and the lines above it are skipped; set ${optionNames.headerLine} to choose another line`,
-      );
+  } else if (header !== undefined && header.first > skipped) {
+    const isMalformed = lines.slice(0, header.first).some(hasText);
+    if (isMalformed)
+      doubt = `the header ${quoted(firstLine)} on line ${skipped + 1} is not valid CSV: check its quotes`;
+    else if (!isProvenHeader(header, data)) {
+      doubt = `${optionNames.headerLine} is ${skipped + 1}, but that line has no names: choose another line, or name the columns with ${optionNames.columns}`;
     }
   }
   const columns = namesOf(givenNames ?? usedCells(header?.cells ?? [], data), notes);
@@ -85,32 +91,42 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
     );
   }
   const dataStart = header === undefined ? skipped : header.last + 1;
-  return {
-    layout: { delimiter, columns, styles, ...(hasShortRows && { hasShortRows }) },
-    dataStart,
-    header: header?.cells,
-    notes,
-  };
+  const layout = { delimiter, columns, styles, ...(hasShortRows && { hasShortRows }) };
+  for (const { first, last } of rows) doubt ??= quoteDoubt(lines.slice(first, last + 1), first + 1, layout, options);
+  return { layout, dataStart, header: header?.cells, notes, doubt };
 }
 
-/** Whether a cell is unlikely to be a column name. */
-function isValue(cell: string): boolean {
-  return !YEAR.test(cell) && (mayBeNumber(cell) || isIdentifier(cell) || DATE.test(cell));
+/** Rejects a file that has one column with its format's delimiter, if another delimiter plainly separates its fields. */
+function checkSingleColumn(lines: readonly string[], expected: string, options: DataOptions): void {
+  for (const other of DELIMITERS.filter((one) => one !== expected)) {
+    const { rows, header: index, matches, width } = candidateOf(lines, other, options);
+    const header = rows[index];
+    if (header === undefined || header.cells.length < 2 || width === 1 || matches * 2 <= rows.length - index) continue;
+    if (index > 0 && !isProvenHeader(header, rows.slice(index + 1))) continue;
+    throw new DataFileError(
+      `the fields on line ${header.first + 1} are separated by ${quoted(other)}, not by ${quoted(expected)}: use the format csv, or set ${options.optionNames.delimiter} to ${quoted(expected)} if the file has a single column`,
+    );
+  }
 }
 
-function candidateOf(lines: readonly string[], delimiter: string, isFirstRowKnown: boolean): Candidate {
-  const rows = splitRows(lines, delimiter).filter(({ cells }) => filledLength(cells) > 0);
+function candidateOf(lines: readonly string[], delimiter: string, options: DataOptions): Candidate {
+  const { headerLine, columns, quoting } = options;
+  const isFirstRowKnown = headerLine !== undefined || columns !== undefined;
+  const rows = splitRows(lines, delimiter, undefined, quoting).filter(({ cells }) => filledLength(cells) > 0);
   const counts = new Map<number, number>();
   for (const { cells } of rows) if (cells.length > 1) counts.set(cells.length, (counts.get(cells.length) ?? 0) + 1);
   const [width = 1] = [...counts].sort(([a, aCount], [b, bCount]) => bCount - aCount || b - a)[0] ?? [];
   const header = isFirstRowKnown ? 0 : headerIndex(rows, width);
   const matches = rows.slice(header).filter(({ cells }) => cells.length === width).length;
-  const isHeaderSplit = (rows[0]?.cells.length ?? 0) > 1 && header === 0;
+  const isHeaderSplit = (rows[0]?.cells.length ?? 0) > 1 && (header === 0 || rows[0]?.cells.length === width);
   // A delimiter that occurs in a few rows only is part of the text of a single column.
-  const fits = width > 1 && (isHeaderSplit || (matches > 1 && matches * 2 > rows.length - header));
+  const isMost = (count: number, all: number) => count > 1 && count * 2 > all;
+  const isFrequent =
+    headerLine === undefined && (isMost(matches, rows.length - header) || isMost(counts.get(width) ?? 0, rows.length));
+  const fits = width > 1 && columns?.length !== 1 && (isHeaderSplit || isFrequent);
   return fits
     ? { delimiter, rows, width, header, matches }
-    : { delimiter, rows, width: 1, header: headerIndex(rows, 1), matches: 0 };
+    : { delimiter, rows, width: 1, header: isFirstRowKnown ? 0 : headerIndex(rows, 1), matches: 0 };
 }
 
 /** The header is the first row that names every column. Titles and comments above it have fewer cells. */
@@ -125,6 +141,10 @@ function headerIndex(rows: readonly Row[], width: number): number {
     (filledLength(cells) > 1 || !regular.some((row) => filledLength(row.cells) > 1));
   const complete = rows.findIndex((row) => isComplete(row) && !COMMENT.test(row.cells[0] ?? ''));
   if (complete === -1) return 0;
+  // A padded title ends with empty cells, so a first row with a gap elsewhere is a header with an unnamed column.
+  const { cells: top = [] } = rows[0] ?? {};
+  const hasGap = filledLength(top) === width && top.includes('') && top.filter(Boolean).length > 1;
+  if (hasGap && !isProvenHeader(rows[complete] as Row, rows.slice(complete + 1))) return 0;
   if (rows[complete]?.cells.some(isValue) !== true) return complete;
   // That row is data, so the header is a comment or leaves some columns unnamed.
   const partial = rows.slice(0, complete).findLastIndex(({ cells }) => cells.filter(Boolean).length * 2 > used.length);

@@ -2,6 +2,7 @@
  * Reads CSV and TSV as JSON objects whose fields are named by the header. Holds back the first lines to detect the layout;
  * after that, memory use is bounded by one chunk and one row.
  */
+import { quoteDoubt } from './csv-doubts.js';
 import { columnIndex, detectLayout } from './csv-layout.js';
 import { filledLength, splitRows } from './csv-rows.js';
 import type { Row } from './csv-rows.js';
@@ -79,7 +80,10 @@ export class CsvReader implements DataReader {
     const layout = this.#table?.layout;
     if (layout === undefined || rest.problem !== undefined) return false;
     const texts = [...this.#pending, rest].map(({ text }) => text);
-    return (splitRows(texts, layout.delimiter, () => true)[0]?.cells.length ?? 0) >= layout.columns.length;
+    return (
+      (splitRows(texts, layout.delimiter, () => true, this.options.quoting)[0]?.cells.length ?? 0) >=
+      layout.columns.length
+    );
   }
 
   #read(state: 'more' | 'paused' | 'ended', rest?: Line): void {
@@ -90,7 +94,7 @@ export class CsvReader implements DataReader {
     const mayContinue = (first: number) =>
       state !== 'ended' && lastEnd - (lines[first]?.end ?? 0) <= this.options.maxRecordBytes;
     const texts = lines.map(({ text }) => text);
-    const rows = splitRows(texts, table.layout.delimiter, mayContinue);
+    const rows = splitRows(texts, table.layout.delimiter, mayContinue, this.options.quoting);
     for (const row of rows) this.#add(row, lines, table);
     this.#pending = lines.slice((rows.at(-1)?.last ?? -1) + 1);
   }
@@ -117,6 +121,7 @@ export class CsvReader implements DataReader {
     if (state === 'paused' && last === -1 && texts.slice(found.dataStart).every((text) => text.trim() === '')) {
       return undefined;
     }
+    if (found.doubt !== undefined) throw new DataFileError(found.doubt);
     found.notes.forEach(this.#note);
     this.#pending = this.#pending.slice(found.dataStart);
     return new Table(found.layout, found.header, this.options, this.#note);
@@ -126,6 +131,10 @@ export class CsvReader implements DataReader {
     const [{ number: line }, { number: lastLine, end }] = [lines[row.first] as Line, lines[row.last] as Line];
     let message: string | undefined;
     for (let at = row.first; at <= row.last; at++) message ??= lines[at]?.problem;
+    if (row.last > row.first) {
+      const texts = lines.slice(row.first, row.last + 1).map(({ text }) => text);
+      message ??= quoteDoubt(texts, line, table.layout, this.options);
+    }
     message ??= table.problemOf(row, line);
     if (message === undefined && !table.isData(row.cells, line)) return;
     const checkpoint = { encoding: this.#input.encoding, line: lastLine + 1, layout: table.layout };

@@ -4,6 +4,7 @@
  */
 import { CsvError, parse } from 'csv-parse/sync';
 import type { Options } from 'csv-parse/sync';
+import type { Quoting } from './types.js';
 
 export interface Row {
   /** Unquoted cells are trimmed. Empty if the row has a problem. */
@@ -25,9 +26,17 @@ export function splitRows(
   lines: readonly string[],
   delimiter: string,
   mayContinue: (first: number) => boolean = () => false,
+  quoting: Quoting = 'double',
 ): Row[] {
   // relax_quotes allows a quote inside an unquoted cell (5" disk). With trim, text after a closing quote is still an error.
-  const options = { delimiter, record_delimiter: '\n', trim: true, relax_quotes: true, relax_column_count: true };
+  const options = {
+    delimiter,
+    record_delimiter: '\n',
+    trim: true,
+    relax_quotes: true,
+    relax_column_count: true,
+    quote: quoting === 'none' ? false : '"',
+  };
   const rows: Row[] = [];
   let window = lines.length;
   for (let next = 0; next < lines.length; ) {

@@ -192,7 +192,7 @@ test('any table is read back, however it is cut, and from the position after any
           : `p,q\r\n${rows.map(({ p, q }) => `${csvLine([p, q])}\r\n`).join('')}`;
         const bytes = isWide ? utf16(`\ufeff${text}`) : Buffer.from(text);
         const Kind: Reader = isJson ? JsonReader : CsvReader;
-        const items = itemsOf(new Kind(OPTIONS), bytes, chunk);
+        const items = itemsOf(new Kind(OPTIONS), bytes, chunk).filter(({ kind }) => kind !== 'note');
         expect(items.map((item) => item.kind === 'record' && (JSON.parse(item.json) as unknown))).toEqual(rows);
         const { end, checkpoint } = items[pick % rows.length] as Extract<DataItem, { kind: 'record' }>;
         const resumed = itemsOf(new Kind(OPTIONS, { ...checkpoint, position: end }), bytes.subarray(end), chunk);

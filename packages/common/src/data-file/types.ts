@@ -15,6 +15,9 @@ export type DataOption =
   | 'decimalSeparator'
   | 'textColumns';
 
+/** `double`: a field may be enclosed in double quotes. `none`: a quote is an ordinary character. */
+export type Quoting = 'double' | 'none';
+
 export interface DataOptions {
   /** `auto`, or a label of the Encoding Standard. A byte order mark takes precedence. */
   readonly encoding: string;
@@ -23,6 +26,10 @@ export interface DataOptions {
   readonly keyField?: string | undefined;
   /** Default: detected. */
   readonly delimiter?: string | undefined;
+  /** The delimiter that the format implies. Unlike `delimiter`, it is rejected if the file plainly uses another one. */
+  readonly defaultDelimiter?: string | undefined;
+  /** Default: `double`, but a quoted field whose lines look like separate rows is an error. */
+  readonly quoting?: Quoting | undefined;
   /** The line of the column names, from 1. Default: detected. */
   readonly headerLine?: number | undefined;
   /** Column names for a file without a header, or in place of the names on `headerLine`. */
@@ -32,7 +39,7 @@ export interface DataOptions {
   /** Columns that are never converted to numbers or booleans; `*` is all of them. */
   readonly textColumns?: readonly string[] | undefined;
   /** The caller's spelling of each option, for messages. */
-  readonly optionNames: Readonly<Record<DataOption, string>>;
+  readonly optionNames: Readonly<Record<DataOption, string>> & { readonly quoting?: string };
 }
 
 /**

@@ -9,6 +9,7 @@ const OPTION_NAMES: DataFormat['optionNames'] = {
   maxRecordBytes: 'record.max.bytes',
   keyField: 'key.field',
   delimiter: 'csv.delimiter',
+  quoting: 'csv.quoting',
   headerLine: 'csv.header.line',
   columns: 'csv.columns',
   decimalSeparator: 'csv.decimal.separator',
@@ -41,6 +42,15 @@ export const dataKeys: readonly ConfigKey[] = [
     importance: 'low',
     documentation: 'Field delimiter, such as `;` or `tab`. Detected by default.',
     validate: (value) => (/^(?:[^"\r\n]?|tab|\\t)$/u.test(String(value)) ? undefined : 'must be one character, or tab'),
+  },
+  {
+    name: 'csv.quoting',
+    type: 'string',
+    default: '',
+    importance: 'low',
+    documentation:
+      'Whether double quotes enclose fields (double) or are ordinary characters (none). By default they enclose fields, and a quoted field whose lines look like separate rows is an error.',
+    validate: oneOf('', 'double', 'none'),
   },
   {
     name: 'csv.header.line',
@@ -78,7 +88,7 @@ export const dataKeys: readonly ConfigKey[] = [
 export function dataFormatOf(settings: Settings): DataFormat | undefined {
   const format = settings.text('format');
   if (format === 'lines') return undefined;
-  const delimiter = settings.optional('csv.delimiter') ?? (format === 'tsv' ? 'tab' : undefined);
+  const delimiter = settings.optional('csv.delimiter');
   const columns = settings.list('csv.columns');
   const encoding = settings.text('encoding');
   return {
@@ -88,6 +98,8 @@ export function dataFormatOf(settings: Settings): DataFormat | undefined {
     maxRecordBytes: settings.number('record.max.bytes'),
     keyField: settings.optional('key.field'),
     delimiter: delimiter === 'tab' || delimiter === '\\t' ? '\t' : delimiter,
+    defaultDelimiter: format === 'tsv' ? '\t' : undefined,
+    quoting: settings.optional('csv.quoting') as DataFormat['quoting'],
     headerLine: settings.number('csv.header.line') || undefined,
     columns: columns.length === 0 ? undefined : columns,
     decimalSeparator: settings.optional('csv.decimal.separator') as DataFormat['decimalSeparator'],
