@@ -1,5 +1,6 @@
 /** Records over plain HTTP, at a node whose clients log in with passwords. */
 import { request } from 'node:http';
+import { deflateSync, gzipSync } from 'node:zlib';
 import { ruleKey } from '@barnabas/broker';
 import { BarnabasClient } from '@barnabas/client';
 import { startTestNode } from '../../../test/support/test-node.js';
@@ -147,4 +148,24 @@ test.each<[string, number, string, Asked]>([
   ['for something else', 404, 'hooks', {}],
 ])('refused: %s', async (_, status, place, asked) => {
   expect(await ask(place, asked)).toMatchObject({ status, answers: [{ message: expect.any(String) }] });
+});
+
+test('a compressed body is decoded or rejected, and never stored as it is', async () => {
+  const post = async (encoding: string, body: Buffer) =>
+    (await ask('packed/records?partition=0', { body, headers: { 'content-encoding': encoding } })).status;
+  expect([await post('gzip', gzipSync('one')), await post('deflate', deflateSync('two'))]).toEqual([200, 200]);
+  const bomb = gzipSync(Buffer.alloc(17 * 1024 * 1024));
+  expect([await post('zstd', gzipSync('x')), await post('gzip', Buffer.from('x')), await post('gzip', bomb)]).toEqual([
+    400, 400, 400,
+  ]);
+  expect((await ask('packed/records')).answers.map(({ value }) => value)).toEqual(['one', 'two']);
+});
+
+test('the key in the URL applies to lines without one, and parameters without an effect are reported', async () => {
+  await ask('keyed/records?partition=0&key=a?b', { body: '{"value":"1"}\n{"key":"own","value":"2"}', headers: LINES });
+  expect((await ask('keyed/records')).answers.map(({ key }) => key)).toEqual(['a?b', 'own']);
+  const headers = { authorization: login('admin:a'), connection: 'close' };
+  const response = await fetch(url('keyed/records?offset=0&since=5&limt=1'), { headers });
+  await response.text();
+  expect(response.headers.get('warning')).toBe('299 - "Ignored in this request: parameter since, parameter limt"');
 });

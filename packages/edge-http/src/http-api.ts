@@ -42,6 +42,7 @@ const LINES_TYPE = 'application/x-ndjson';
 const CLIENT_ID = 'http';
 const MAX_BODY_BYTES = 16 * 1024 * 1024;
 const MAX_LINES = 10_000;
+const MAX_REPORTED_NAMES = 10;
 const TIMEOUT_MS = 30_000;
 /** As with gRPC streams, a streaming response ends within this time after the caller's credentials expire. */
 const CHECK_MS = 5_000;
@@ -64,7 +65,7 @@ export class HttpApi implements HttpSite {
 
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = '', url = '' } = request;
-    const [place = '', query = ''] = url.split('?');
+    const [place = '', query = ''] = url.split(/\?(.*)/s);
     const [, name] = RECORDS.exec(place) ?? [];
     response.setHeader('x-content-type-options', 'nosniff');
     try {
@@ -84,7 +85,10 @@ export class HttpApi implements HttpSite {
       const { channel, connector, identity } = await this.#localServer.admit(request, CLIENT_ID);
       try {
         const log = channel.client(v1.LogServiceDefinition);
-        const parameters = new Parameters(new URLSearchParams(query));
+        const given = new URLSearchParams(query);
+        const parameters = new Parameters(given);
+        const ignored = ignoredParts(request, given, topic === undefined);
+        if (ignored.length > 0) response.setHeader('warning', `299 - "Ignored in this request: ${ignored.join(', ')}"`);
         const isValid = () => identity?.isValid() !== false;
         if (topic === undefined) {
           const fromBeginning = parameters.oneOf('from', ['latest', 'earliest']) === 'earliest';
@@ -199,6 +203,18 @@ interface Followed {
   readonly begins: boolean;
 }
 
+/** Webhooks add their own parameters, so those without an effect are reported instead of rejected. */
+function ignoredParts({ method, headers }: IncomingMessage, given: URLSearchParams, isSql: boolean): readonly string[] {
+  const start = ['offset', 'since', 'from'].find((name) => (given.get(name) ?? '') !== '') ?? 'from';
+  const ofRecords = method === 'POST' ? ['key', 'partition'] : [start, 'follow', 'partition', 'limit', 'isolation'];
+  const used = isSql ? ['from'] : ofRecords;
+  const names = [...new Set(given.keys())].filter((name) => !used.includes(name)).slice(0, MAX_REPORTED_NAMES);
+  return [
+    ...names.map((name) => `parameter ${encodeURIComponent(name.slice(0, 50).replace(/\p{Surrogate}/gu, ''))}`),
+    ...(isSql && headers['idempotency-key'] !== undefined ? ['header idempotency-key'] : []),
+  ];
+}
+
 function toSqlLines({ rows, message }: v1.ExecuteResponse): string {
   const lines = rows.map(({ json, deleted }) => (deleted ? `{"deleted":${json}}\n` : `${json}\n`));
   return lines.join('') + (message === '' ? '' : `${JSON.stringify({ message })}\n`);
@@ -236,7 +252,7 @@ async function produce(log: Log, topic: string, given: Parameters, request: Inco
     partition,
     record: v1.Record.create({ key: key === undefined ? undefined : Buffer.from(key), value: body }),
   };
-  const sent = isLines ? recordsOf(body) : [one];
+  const sent = isLines ? recordsOf(body, one.record.key) : [one];
   const entries = sent.map(({ partition: place, record }): v1.ProduceEntry => {
     const payload = { $case: 'records' as const, records: { records: [record] } };
     return v1.ProduceEntry.create({ topic, partition: place ?? partition, payload });
@@ -260,7 +276,11 @@ async function produce(log: Log, topic: string, given: Parameters, request: Inco
   return isLines ? { records: places } : { topic, ...places[0] };
 }
 
-function recordsOf(body: Buffer): { readonly partition: number | undefined; readonly record: v1.Record }[] {
+/** `defaultKey` is for the lines that have no key. */
+function recordsOf(
+  body: Buffer,
+  defaultKey: v1.Record['key'],
+): { readonly partition: number | undefined; readonly record: v1.Record }[] {
   const lines = textOf(body).split('\n');
   if (lines.length > MAX_LINES + 1) {
     throw new BarnabasError(
@@ -273,7 +293,7 @@ function recordsOf(body: Buffer): { readonly partition: number | undefined; read
     try {
       const { key, value, headers = [], partition, timestamp } = readJsonRecord(Buffer.from(text));
       const named = headers.map((header) => ({ key: header.key, value: header.value ?? undefined }));
-      const fields = { key: key ?? undefined, value: value ?? undefined, timestampMs: timestamp, headers: named };
+      const fields = { key: key ?? defaultKey, value: value ?? undefined, timestampMs: timestamp, headers: named };
       return [{ partition, record: v1.Record.create(fields) }];
     } catch (error) {
       if (!(error instanceof RecordInputError)) throw error;

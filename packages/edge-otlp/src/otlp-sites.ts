@@ -4,8 +4,6 @@
  * requests are rejected (guards.ts). Errors are returned as a google.rpc.Status in the request's encoding.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { promisify } from 'node:util';
-import { gunzip } from 'node:zlib';
 import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, otlp, toBarnabasError } from '@barnabas/protocol';
 import { RETRY_AFTER_SECONDS } from '@barnabas/rpc';
@@ -55,7 +53,7 @@ async function exported(
   request: IncomingMessage,
   isJson: boolean,
 ): Promise<otlp.ExportResponse> {
-  const { method, url = '', headers } = request;
+  const { method, url = '' } = request;
   if (method !== 'POST' || url.replace(/\?.*/s, '') !== `/v1/${signal}`) {
     throw new BarnabasError('RESOURCE_NOT_FOUND', `This endpoint supports only POST /v1/${signal}`);
   }
@@ -64,28 +62,11 @@ async function exported(
     if (!isJson && typeOf(request) !== PROTOBUF) {
       throw new BarnabasError('INVALID_REQUEST', `The content-type must be ${PROTOBUF} or ${JSON_TYPE}`);
     }
-    const body = await unpacked(await readBody(request, MAX_BODY_BYTES, 'MESSAGE_TOO_LARGE'), headers);
+    const body = await readBody(request, MAX_BODY_BYTES, 'MESSAGE_TOO_LARGE');
     const sent = isJson ? otlp.requestFromJson(signal, body.toString()) : otlp.requestFromBytes(signal, body);
     return await channel.client(otlp.SERVICES[signal]).export(sent);
   } finally {
     connector.close();
-  }
-}
-
-async function unpacked(body: Buffer, headers: IncomingMessage['headers']): Promise<Buffer> {
-  const encoding = headers['content-encoding']?.toLowerCase() ?? 'identity';
-  if (encoding === 'identity') return body;
-  if (encoding !== 'gzip') throw new BarnabasError('INVALID_REQUEST', 'The content-encoding must be gzip or omitted');
-  try {
-    return await promisify(gunzip)(body, { maxOutputLength: MAX_BODY_BYTES });
-  } catch (error) {
-    const isTooLarge = (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE';
-    if (!isTooLarge)
-      throw new BarnabasError('INVALID_REQUEST', 'The content-encoding is gzip, but the body is not valid gzip data');
-    throw new BarnabasError(
-      'MESSAGE_TOO_LARGE',
-      `The decompressed request exceeds the limit of ${MAX_BODY_BYTES} bytes`,
-    );
   }
 }
 

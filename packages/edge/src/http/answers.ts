@@ -1,5 +1,7 @@
 /** Reads HTTP request bodies and writes JSON responses, for all of the gateway's HTTP endpoints except metrics. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { promisify } from 'node:util';
+import { gunzip, inflate } from 'node:zlib';
 import { decodeText } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
@@ -7,7 +9,13 @@ import { OWN_HEADER } from './guards.js';
 
 const JSON_TYPE = 'application/json; charset=utf-8';
 
-/** Throws `refusal` if the body exceeds the size limit. */
+const DECODERS = new Map([
+  ['gzip', promisify(gunzip)],
+  ['x-gzip', promisify(gunzip)],
+  ['deflate', promisify(inflate)],
+]);
+
+/** Decodes the body's content-encoding. Throws `refusal` if it exceeds the size limit, before or after decoding. */
 export async function readBody(
   request: IncomingMessage,
   maxBytes: number,
@@ -20,7 +28,27 @@ export async function readBody(
     if (size > maxBytes) throw new BarnabasError(refusal, `The request exceeds the limit of ${maxBytes} bytes`);
     chunks.push(chunk);
   }
-  return Buffer.concat(chunks);
+  const body = Buffer.concat(chunks);
+  const encoding = request.headers['content-encoding']?.trim().toLowerCase() ?? '';
+  // Some clients put the character set into this header, which means that the body is not compressed.
+  if (/^(?:|identity|none|utf-?8)$/.test(encoding)) return body;
+  const decode = DECODERS.get(encoding);
+  if (decode === undefined) {
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `The content-encoding ${JSON.stringify(encoding.slice(0, 100))} is not supported. Use gzip or deflate, or send the body uncompressed.`,
+    );
+  }
+  try {
+    return await decode(body, { maxOutputLength: maxBytes });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE')
+      throw new BarnabasError(refusal, `The decompressed request exceeds the limit of ${maxBytes} bytes`);
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `The content-encoding is ${encoding}, but the body is not valid ${encoding} data`,
+    );
+  }
 }
 
 /** Decodes the body in the encoding that it declares, because clients send files unmodified. */
