@@ -45,6 +45,7 @@ export const suites = {
     'from-kafka': ['migrating a cluster from Apache Kafka', program('compatibility/from-kafka/main')],
     schemas: ["the schema registry with Confluent's serializers", program('compatibility/schemas/main')],
     sql: ['SQL results compared with PostgreSQL', program('compatibility/sql/main')],
+    patterns: ['Java regular expressions compared with a JVM', program('compatibility/patterns/main')],
     'streams:oracle': ['streams results compared with Kafka Streams', program('compatibility/streams/main')],
     proxies: ['the configurations of docs/proxies.md against real proxies', program('compatibility/proxies/main')],
     s3: ['S3 requests against moto and SeaweedFS', program('compatibility/s3/main')],

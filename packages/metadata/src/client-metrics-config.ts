@@ -3,6 +3,7 @@
  * their combined effect on one client. Pure.
  */
 import { custom, defineConfig, integer, key, list, string } from '@barnabas/common/config';
+import { JavaPattern } from '@barnabas/common/java-regex';
 import { linearRegExp } from '@barnabas/common/regex';
 import type { ConfigsImage } from './image.js';
 
@@ -30,11 +31,11 @@ const KAFKA_PREFIX = 'org.apache.kafka.';
 
 const selector = custom({
   name: 'LIST',
-  allowed: `SELECTOR=PATTERN, where SELECTOR is one of ${CLIENT_ATTRIBUTES.join(', ')} and PATTERN is a regular expression that matches the whole value`,
+  allowed: `SELECTOR=PATTERN, where SELECTOR is one of ${CLIENT_ATTRIBUTES.join(', ')} and PATTERN is a Java regular expression that matches the whole value`,
   read(text) {
     const { attribute, pattern } = partsOf(text);
     if (!CLIENT_ATTRIBUTES.includes(attribute)) return undefined;
-    ''.search(pattern);
+    void new JavaPattern(pattern);
     return text;
   },
   write: (text) => text,
@@ -71,8 +72,9 @@ export function mergeSubscriptions(
   const metrics = new Set<string>();
   let intervalMs = Infinity;
   for (const [, entries] of subscriptions) {
-    const values = clientMetricsConfig.parsePartial(Object.fromEntries(entries));
-    const { metrics: names = [], match = [], 'interval.ms': interval = 300_000 } = values;
+    const { match: selectors = '', ...others } = Object.fromEntries(entries);
+    const { metrics: names = [], 'interval.ms': interval = 300_000 } = clientMetricsConfig.parsePartial(others);
+    const match = selectors.split(',').filter((one) => one.includes('='));
     if (names.length === 0 || !match.every((one) => matches(one, client))) continue;
     for (const name of names) metrics.add(name.replace(KAFKA_PREFIX, ''));
     intervalMs = Math.min(intervalMs, interval);
@@ -88,7 +90,12 @@ export function isWanted({ metrics }: MergedSubscription, name: string): boolean
 
 function matches(text: string, client: ClientAttributes): boolean {
   const { attribute, pattern } = partsOf(text);
-  return linearRegExp(`^(?:${pattern})$`).test(client[attribute]);
+  try {
+    return new JavaPattern(pattern).test(client[attribute]);
+  } catch {
+    // Earlier releases stored any pattern that is valid in JavaScript.
+    return linearRegExp(`^(?:${pattern})$`).test(client[attribute]);
+  }
 }
 
 function partsOf(text: string): { readonly attribute: ClientAttribute; readonly pattern: string } {

@@ -24,6 +24,7 @@ export class TopicPattern {
       if (source === '') throw new Error('it is empty');
       if (source.length > MAX_PATTERN_LENGTH) throw new Error(`it has more than ${MAX_PATTERN_LENGTH} characters`);
       this.#compiled = compileRe2(source, 's');
+      if (hasJavaClass(source)) throw new Error('Java’s && and nested brackets are not supported in a character class');
       buildAutomaton(this.#compiled);
     } catch (error) {
       const why = (error as Error).message.replace('error parsing regexp: ', '').slice(0, 200);
@@ -38,6 +39,12 @@ export class TopicPattern {
   matches(name: string): boolean {
     return this.#compiled.testExact(name);
   }
+}
+
+/** RE2 reads the operators in `[a-z&&[^x]]` and `[a[x]]` as characters, so it would match other names than Java does. */
+function hasJavaClass(source: string): boolean {
+  const plain = source.replace(/\\Q[^]*?(?:\\E|$)|\\[^]|\[:\^?\w+:\]/g, 'x');
+  return /\[[^\]]*(?:&&|\[[^\]]+\][^[]*\])/.test(plain);
 }
 
 /** The part of re2js's lazy DFA that is used here. Its version is pinned, and the tests fail if this changes. */

@@ -8,13 +8,14 @@
  * The first matching rule applies. Without rules, `ann/admin` keeps both components and a principal from another realm
  * keeps its realm, so that two principals never map to the same user by accident.
  */
+import { JavaPattern } from '@barnabas/common/java-regex';
 import { BarnabasError } from '@barnabas/protocol';
 
 interface Rule {
   /** Undefined for DEFAULT. */
   readonly format?: { readonly parts: number; readonly text: string };
-  readonly pattern?: RegExp;
-  readonly change?: { readonly from: RegExp; readonly to: string };
+  readonly pattern?: JavaPattern;
+  readonly change?: (name: string) => string;
   readonly letters?: string;
 }
 
@@ -52,7 +53,7 @@ export class KerberosNames {
     if (parts.length - 1 !== format.parts) return undefined;
     const base = format.text.replaceAll(/\$(\d)/g, (_, part: string) => parts[Number(part)] ?? '');
     if (pattern?.test(base) === false) return undefined;
-    const name = change === undefined ? base : base.replace(change.from, change.to);
+    const name = change === undefined ? base : change(base);
     return letters === 'L' ? name.toLowerCase() : letters === 'U' ? name.toUpperCase() : name;
   }
 }
@@ -70,23 +71,23 @@ function parse(text: string): readonly Rule[] {
         isDefault === undefined
           ? {
               format: { parts: Number(parts), text: format },
-              ...(pattern !== undefined && { pattern: new RegExp(`^(?:${pattern})$`) }),
-              ...(from !== undefined && { change: { from: new RegExp(from, isGlobal), to } }),
+              ...(pattern !== undefined && { pattern: new JavaPattern(pattern) }),
+              ...(from !== undefined && { change: new JavaPattern(from).replacer(to, isGlobal !== '') }),
               letters,
             }
           : {},
       );
-    } catch {
-      throw malformed(text.slice(at));
+    } catch (error) {
+      throw malformed(text.slice(at), error);
     }
   }
   if (rules.length === 0) throw malformed(text);
   return rules;
 }
 
-function malformed(part: string): BarnabasError {
+function malformed(part: string, cause?: unknown): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
-    `Invalid rule "${part}" in sasl.kerberos.principal.to.local.rules: expected a comma-separated list of DEFAULT or RULE:[n:format](pattern)s/from/to/`,
+    `Invalid rule "${part}" in sasl.kerberos.principal.to.local.rules: expected a comma-separated list of DEFAULT or RULE:[n:format](pattern)s/from/to/${cause instanceof Error ? `. ${cause.message}` : ''}`,
   );
 }

@@ -3,6 +3,7 @@
  * can add providers or restrict them with config.providers, as in Kafka Connect.
  */
 import path from 'node:path';
+import { JavaPattern } from '@barnabas/common/java-regex';
 import { parseProperties } from '@barnabas/common/config';
 import { readTextFile, withoutLastLineEnd } from '@barnabas/common/text';
 import type { ConnectorConfig } from '../api.js';
@@ -31,7 +32,7 @@ const directory = (isAllowed: (place: string) => boolean): Provider => ({
   },
 });
 
-const environment = (pattern: RegExp): Provider => ({
+const environment = (pattern: Pick<RegExp, 'test'>): Provider => ({
   read: (_, name) => Promise.resolve(pattern.test(name) ? process.env[name] : undefined),
 });
 
@@ -66,7 +67,7 @@ function make(name: string, keys: ConnectorConfig): Provider {
     case 'DirectoryConfigProvider':
       return directory(isAllowed);
     case 'EnvVarConfigProvider':
-      return environment(new RegExp(`^(?:${pattern})$`));
+      return environment(new JavaPattern(pattern));
     default: {
       const why = `config.providers.${name}.class must be FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider`;
       return { read: () => Promise.reject(new Error(why)) };

@@ -2,8 +2,8 @@
  * Settings for creating a source connector's missing topics: `topic.creation.groups` and each group's keys. The first
  * group whose patterns match applies, or `default` if none does. Pure.
  */
+import { JavaPattern } from '@barnabas/common/java-regex';
 import type { ConfigKey, ConnectorConfig } from '../api.js';
-import { wholePattern } from '../data/java-pattern.js';
 import { SOURCE_KEYS } from './connector-keys.js';
 import { ConfigReader, parseValue, withPrefix } from './keys.js';
 
@@ -61,7 +61,7 @@ function problemOf(patterns: readonly string[]): string | undefined {
   }
 }
 
-const wholeName = (patterns: readonly string[]) => wholePattern(patterns.join('|'));
+const wholeName = (patterns: readonly string[]) => new JavaPattern(patterns.join('|'));
 
 /** Returns the settings with which to create topic `name`. */
 export function topicToCreate(name: string, config: ConnectorConfig): CreatedTopic {

@@ -1,19 +1,26 @@
 /** Transforms of topics and headers, Filter, and the predicates. Names and keys are Kafka Connect's. */
+import { JavaPattern } from '@barnabas/common/java-regex';
 import { DateFormat } from '../data/date-format.js';
-import { replaceGroups, wholePattern } from '../data/java-pattern.js';
+import { patternProblem, replacementProblem } from '../data/java-pattern.js';
 import { schemaOfText } from '../data/schema.js';
 import { define, literal } from './transform.js';
 import type { Kind, Predicate, Transform } from './transform.js';
 
 export const regexRouter: Kind<Transform> = {
   keys: [
-    define('regex', 'string', undefined, 'Regular expression for the whole name of the topic.'),
-    define('replacement', 'string', undefined, 'The new topic name. $1 refers to the first capture group.'),
+    define('regex', 'string', undefined, 'Regular expression for the whole name of the topic.', patternProblem),
+    define(
+      'replacement',
+      'string',
+      undefined,
+      'The new topic name. $1 refers to the first capture group.',
+      (value, config) => replacementProblem((config['regex'] ?? '').trim(), value),
+    ),
   ],
   make: (config) => {
-    const regex = wholePattern(config.text('regex'));
-    const replacement = config.text('replacement');
-    return (record) => ({ ...record, topic: replaceGroups(record.topic, regex, replacement) });
+    const regex = new JavaPattern(config.text('regex'));
+    const replace = regex.replacer(config.text('replacement'));
+    return (record) => (regex.test(record.topic) ? { ...record, topic: replace(record.topic) } : record);
   },
 };
 
@@ -75,9 +82,9 @@ export const recordIsTombstone: Kind<Predicate> = {
 };
 
 export const topicNameMatches: Kind<Predicate> = {
-  keys: [define('pattern', 'string', undefined, 'Regular expression for the whole name of the topic.')],
+  keys: [define('pattern', 'string', undefined, 'Regular expression for the whole name of the topic.', patternProblem)],
   make: (config) => {
-    const pattern = wholePattern(config.text('pattern'));
+    const pattern = new JavaPattern(config.text('pattern'));
     return ({ topic }) => pattern.test(topic);
   },
 };

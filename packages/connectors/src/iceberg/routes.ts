@@ -1,6 +1,5 @@
 /** Routes records to tables, following the rules of Iceberg's own sink. */
-import { linearRegExp } from '@barnabas/common/regex';
-import type { Matcher } from '@barnabas/common/regex';
+import { JavaPattern } from '@barnabas/common/java-regex';
 import type { ConnectorConfig, SinkRecord } from '@barnabas/connect';
 
 export type Router = (record: SinkRecord) => readonly string[];
@@ -36,9 +35,9 @@ export function routesOf({ tables, field, isDynamic }: RouteOptions, config: Con
     table.replaceAll(TOPIC, record.topic.replaceAll('.', '_'));
   const fixedTables = tables.filter((table) => !table.includes(TOPIC));
   if (field === undefined) return { route: (record) => tables.map((table) => named(table, record)), fixedTables };
-  const patterns = tables.flatMap((table): [string, Matcher][] => {
+  const patterns = tables.flatMap((table): [string, JavaPattern][] => {
     const pattern = config[`iceberg.table.${table}.route-regex`];
-    return pattern === undefined ? [] : [[table, linearRegExp(`^(?:${pattern})$`, 'u')]];
+    return pattern === undefined ? [] : [[table, new JavaPattern(pattern)]];
   });
   const route: Router = (record) => {
     const value = fieldOf(record.value, field);

@@ -3,12 +3,13 @@
  * subject. Rules are `RULE:pattern/replacement/[LU]` or `DEFAULT`, separated by commas. The first rule whose pattern
  * matches the whole subject, in our spelling or Kafka's, applies.
  */
+import { JavaPattern } from '@barnabas/common/java-regex';
 import { toKafkaSpelling } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 
 interface Rule {
   /** Undefined for DEFAULT, which accepts every subject unchanged. */
-  readonly pattern: RegExp | undefined;
+  readonly pattern: JavaPattern | undefined;
   readonly replacement: string;
   readonly letterCase: '' | 'L' | 'U';
 }
@@ -49,26 +50,26 @@ function parseRules(text: string): readonly Rule[] {
     const [, isDefault, pattern = '', replacement = '', letters = ''] = match;
     try {
       rules.push({
-        pattern: isDefault === undefined ? new RegExp(`^(?:${pattern})$`) : undefined,
+        pattern: isDefault === undefined ? new JavaPattern(pattern) : undefined,
         replacement,
         letterCase: letters as Rule['letterCase'],
       });
-    } catch {
-      throw malformed(text.slice(at));
+    } catch (error) {
+      throw malformed(text.slice(at), error);
     }
   }
   if (rules.length === 0) throw malformed(text);
   return rules;
 }
 
-function malformed(part: string): BarnabasError {
+function malformed(part: string, cause?: unknown): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
-    `Invalid rule "${part}" in ssl.principal.mapping.rules: expected a comma-separated list of DEFAULT or RULE:pattern/replacement/[LU]`,
+    `Invalid rule "${part}" in ssl.principal.mapping.rules: expected a comma-separated list of DEFAULT or RULE:pattern/replacement/[LU]${cause instanceof Error ? `. ${cause.message}` : ''}`,
   );
 }
 
-function expand(replacement: string, match: RegExpExecArray): string {
+function expand(replacement: string, match: readonly (string | undefined)[]): string {
   return replacement.replaceAll(/\$(\d+)|\\(.)/g, (_, group?: string, escaped?: string) =>
     group === undefined ? (escaped ?? '') : (match[Number(group)] ?? ''),
   );
