@@ -69,6 +69,9 @@ auth:
   superUsers: User:admin
   # Enforce ACLs (`barnabas acls`).
   authorizer: true
+  # Metrics contain the names of all topics and groups. With requireCredentials, brokers and gateways serve them only to
+  # users with DESCRIBE on the cluster. The PodMonitor takes its user from secretName, with the keys username and password.
+  metrics: { requireCredentials: false, secretName: "" }
   # Accept client certificates as well as passwords. The operator issues them to users with authentication.type tls.
   certificates:
     enabled: false

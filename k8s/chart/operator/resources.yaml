@@ -530,7 +530,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A user of a Barnabas cluster, with its quotas and ACLs.
+          description: A user of a Barnabas cluster, with its groups, quotas and ACLs.
           properties:
             spec:
               type: object
@@ -608,6 +608,14 @@ spec:
                   x-kubernetes-validations:
                     - rule: "[has(self.secretKeyRef), has(self.none)].filter(given, given).size() == 1"
                       message: must have one of secretKeyRef, none
+                groups:
+                  type: array
+                  description: Groups of the user, to which ACLs for Group:NAME apply. The user leaves groups that are not listed.
+                  maxItems: 1000
+                  items:
+                    type: string
+                    description: Name of a group.
+                    minLength: 1
                 quotas:
                   type: object
                   description: Per-node quotas of the user. Quotas that are not listed are removed.

@@ -170,6 +170,10 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- $_ := set $own "super.users" $values.auth.superUsers -}}
 {{- end -}}
 {{- end -}}
+{{- if and (ne .role "controller") (dig "metrics" "requireCredentials" false $values.auth) -}}
+{{- if not $values.auth.enabled -}}{{ fail "auth.metrics.requireCredentials requires auth.enabled" }}{{- end -}}
+{{- $_ := set $own "http.metrics.require.credentials" true -}}
+{{- end -}}
 {{- if and (ne .role "controller") (include "barnabas.clientsCa" .root) -}}
 {{- range $listener := list "client" "external" -}}
 {{- $_ := set $own (printf "listener.name.%s.ssl.client.auth" $listener) "requested" -}}

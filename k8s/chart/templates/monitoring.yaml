@@ -19,6 +19,12 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .interval }}
+      {{- if dig "metrics" "requireCredentials" false $.Values.auth }}
+      {{- $secret := required "auth.metrics.requireCredentials requires auth.metrics.secretName for the PodMonitor" $.Values.auth.metrics.secretName }}
+      basicAuth:
+        username: { name: {{ $secret | quote }}, key: username }
+        password: { name: {{ $secret | quote }}, key: password }
+      {{- end }}
       {{- $schemes := list }}
       {{- range $config := list $.Values.config $.Values.controller.config $.Values.broker.config $.Values.gateway.config $.Values.kafka.config }}
       {{- $schemes = append $schemes (include "barnabas.httpScheme" (toYaml (default dict $config))) }}

@@ -6,38 +6,80 @@
  * TRANSACTIONAL_ID_AUTHORIZATION_FAILED. GetMetadata reports the error per topic instead. A caller cannot distinguish a
  * forbidden topic from an unknown one.
  *
- * If an ACL change revokes access to data that a stream is pushing, the stream ends with NETWORK_EXCEPTION before the
- * next record. The client then reopens it and gets the authorization error.
+ * If a change of ACLs, tenants or groups revokes a permission that a stream has used, the stream ends with
+ * NETWORK_EXCEPTION before its next message. The client then reopens it and gets the authorization error. This applies
+ * to every stream, except those in AUTHORIZED_PER_MESSAGE.
  */
 import type { Clock, Logger } from '@barnabas/common';
-import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
-import type { CallContext, Caller, MessageStream, MethodDefinition, ServiceRegistration } from '@barnabas/rpc';
-import { isInternalTopic, Tenants, TopicsImage } from '@barnabas/metadata';
+import type { CallContext, Caller, MessageStream, ServiceRegistration } from '@barnabas/rpc';
+import { isInternalTopic, SQL_TOPIC, Tenants, TopicsImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
-import { AclAuthorizer, CLUSTER_NAME, OPERATIONS, RESOURCE_TYPES } from '@barnabas/metadata/acls';
+import {
+  AclAuthorizer,
+  CLUSTER_NAME,
+  groupPrincipal,
+  groupsOfUser,
+  OPERATIONS,
+  RESOURCE_TYPES,
+} from '@barnabas/metadata/acls';
 import type { Access, AccessDecision, AccessSettings, ResourceType } from '@barnabas/metadata/acls';
 import { visibleAnswer } from './answers.js';
 import type { Sees } from './answers.js';
 import { GuardedStream } from './guarded-stream.js';
 import type { StreamGuard } from './guarded-stream.js';
-import { needsOf, PUSHING_STREAMS } from './needs.js';
+import { AUTHORIZED_PER_MESSAGE, needsOf, needsOfSubscribeResponse } from './needs.js';
+import { missingForShareChange, shareChangeOf, shareChangeRejected } from './share-settings.js';
+import type { MayUse, ShareHandlers } from './share-settings.js';
+
+/** A permission that a caller lacks. */
+export interface Denial {
+  readonly caller: Caller;
+  readonly access: Access;
+  /** The method's name, such as `CreateTopics`. */
+  readonly method: string;
+  /** The request, if the permission was checked for one. */
+  readonly message: unknown;
+  /** False if denials are only reported. */
+  readonly isEnforced: boolean;
+}
 
 export interface AccessControlOptions extends AccessSettings {
   /** Returns the latest metadata, or undefined until the node has loaded it. */
   readonly image: () => MetadataImage | undefined;
   /** Log denials without enforcing them, to test ACLs. */
   readonly reportsOnly: boolean;
-  /** The audit log. */
+  /** Receives denials, once a minute per principal and action. */
   readonly logger: Logger;
+  /** Called for every denial. */
+  readonly onDenied?: (denial: Denial) => void;
   readonly clock: Clock;
 }
 
 type Handler = (...args: unknown[]) => unknown;
-type Method = MethodDefinition<unknown, unknown>;
-/** Throws if the caller is not authorized for the message. Otherwise returns the permissions that it required. */
-type Check = (message: unknown, context: CallContext) => readonly Access[];
+
+/** The authorization of one method. */
+interface Checks {
+  /** The service and the method's key: `barnabas.v1.LogService/produce`. */
+  readonly name: string;
+  readonly method: string;
+  /** Throws if the caller is not authorized for the message. Otherwise returns the permissions that it required. */
+  message(message: unknown, context: CallContext): readonly Access[];
+  /** Authorizes a message whose effect depends on stored state. Undefined for other messages. */
+  state(message: unknown, context: CallContext): Promise<void> | undefined;
+}
+
+/** One version of everything that decisions depend on. */
+interface Policy {
+  readonly entries: ReadonlyMap<string, string>;
+  readonly tenants: Tenants;
+  readonly users: MetadataImage['configs']['users'];
+  readonly rules: AclAuthorizer;
+  /** Cached per caller, because streams repeat the same checks. */
+  readonly decisions: WeakMap<Caller, Map<string, boolean>>;
+}
 
 const REFUSALS: Readonly<Record<Access['resourceType'], ErrorName>> = {
   TOPIC: 'TOPIC_AUTHORIZATION_FAILED',
@@ -46,18 +88,19 @@ const REFUSALS: Readonly<Record<Access['resourceType'], ErrorName>> = {
   TRANSACTIONAL_ID: 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
 };
 
-/** The audit log gets at most one line per principal and action in this interval. */
+/** The log gets at most one line per principal and action in this interval. */
 const QUIET_MS = 60_000;
 const MAX_REMEMBERED = 10_000;
 const NO_RULES: ReadonlyMap<string, string> = new Map();
 
 export class AccessControl {
-  /** Parsed once per version of the ACLs, because every stream message needs them. */
-  #parsed:
-    | { readonly entries: ReadonlyMap<string, string>; readonly tenants: Tenants; readonly rules: AclAuthorizer }
-    | undefined;
-  /** Decisions cached per caller until the ACLs change, because streams repeat the same checks. */
-  #decided: { readonly rules: AclAuthorizer; readonly byCaller: WeakMap<Caller, Map<string, boolean>> } | undefined;
+  #current: Policy | undefined;
+  /** The configurations that `#current` was last compared with. */
+  #configs: MetadataImage['configs'] | undefined;
+  /** The policy that all open streams have been checked against. */
+  #reviewed: Policy | undefined;
+  /** For each open stream, a function that closes it if it has lost a permission. */
+  readonly #streams = new Set<() => void>();
   readonly #told = new Map<string, number>();
 
   constructor(private readonly options: AccessControlOptions) {}
@@ -65,16 +108,32 @@ export class AccessControl {
   /** The service that describes ACLs and explains authorization decisions. */
   get registration(): ServiceRegistration {
     return service(v1.AuthorizationServiceDefinition, {
-      describeAcls: async () => ({ rules: [...this.#rules().all] }),
+      describeAcls: async () => ({ rules: [...this.#policy().rules.all] }),
       explainAccess: async (request) => {
-        const { allowed, rule, reason } = this.decide(request.principal, request.host, accessOf(request));
+        const { allowed, rule, reason } = this.decide(
+          request.principal,
+          request.host,
+          accessOf(request),
+          request.groups?.names,
+        );
         return { allowed, rule: rule === undefined ? undefined : { ...rule }, reason };
       },
     });
   }
 
-  decide(principal: string, host: string, access: Access): AccessDecision {
-    return this.#rules().decide(principal, host, access, this.options);
+  /** `claimed` are the groups in the caller's token. Those assigned to the user in the cluster apply too. */
+  decide(principal: string, host: string, access: Access, claimed: readonly string[] = []): AccessDecision {
+    const { rules, users } = this.#policy();
+    const assigned = principal.startsWith('User:') ? groupsOfUser(users.get(principal.slice('User:'.length))) : [];
+    const decide = (asked: Access): AccessDecision =>
+      rules.decide(principal, host, asked, this.options, [...claimed, ...assigned]);
+    const decision = decide(access);
+    // Nodes run the queries in this topic, with the rights of the principal that each record names.
+    const definesQueries =
+      access.resourceName === SQL_TOPIC && access.resourceType === 'TOPIC' && access.operation === 'WRITE';
+    if (!decision.allowed || !definesQueries) return decision;
+    if (decide({ operation: 'ALTER', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME }).allowed) return decision;
+    return { allowed: false, rule: undefined, reason: `writing to ${SQL_TOPIC} also requires ALTER on the cluster` };
   }
 
   /** Authorizes work that a node does on the caller's behalf. Throws for the first permission that is missing. */
@@ -87,30 +146,48 @@ export class AccessControl {
     return this.options.reportsOnly || this.#allows(caller, access);
   }
 
+  /** Closes the open streams that have lost a permission. Call it when the metadata has changed. */
+  reviewStreams(): void {
+    if (this.#streams.size === 0 || !this.options.image()?.clusterId || this.#policy() === this.#reviewed) return;
+    this.#reviewed = this.#policy();
+    for (const review of [...this.#streams]) review();
+  }
+
   guard(registration: ServiceRegistration): ServiceRegistration {
     const { definition, handlers } = registration;
+    const isOfShares = definition.fullName === v1.ShareServiceDefinition.fullName;
     const guarded = Object.entries(definition.methods).map(([name, method]) => {
       const handler = handlers[name] as Handler;
       const needs = needsOf(definition.fullName, name) as (message: unknown, topics: TopicsImage) => readonly Access[];
-      const check: Check = (message, { caller }) => {
-        const topics = this.options.image()?.topics ?? TopicsImage.empty;
-        return this.#check(caller, needs(message, topics), method.name);
+      const checks: Checks = {
+        name: `${definition.fullName}/${name}`,
+        method: method.name,
+        message: (message, { caller }) => {
+          const topics = this.options.image()?.topics ?? TopicsImage.empty;
+          return this.#check(caller, needs(message, topics), method.name, message);
+        },
+        state: (message, context) =>
+          isOfShares
+            ? this.#checkShareChange(name, method.name, message, handlers as ShareHandlers, context)
+            : undefined,
       };
       if (method.requestStream) {
         const stream = (given: MessageStream<unknown, unknown>, context: CallContext) =>
-          handler(new GuardedStream(given, this.#streamGuard(method, check, context)), context);
+          handler(new GuardedStream(given, this.#streamGuard(checks, given, context)), context);
         return [name, stream];
       }
       if (method.responseStream) {
         const serverStream = (request: unknown, given: MessageStream<unknown, unknown>, context: CallContext) => {
-          const guard = this.#streamGuard(method, check, context);
-          guard.received(request);
+          const guard = this.#streamGuard(checks, given, context);
+          void guard.received(request);
           return handler(request, new GuardedStream(given, guard), context);
         };
         return [name, serverStream];
       }
       const unary = async (request: unknown, context: CallContext) => {
-        check(request, context);
+        checks.message(request, context);
+        if (isOfShares) await checks.state(request, context);
+        if (name === 'createDelegationToken') this.#checkTokenOwner(context.caller);
         if (name === 'getMetadata') return this.#metadata(request as v1.GetMetadataRequest, handler, context);
         return this.#filtered(name, await handler(request, context), context.caller);
       };
@@ -119,24 +196,45 @@ export class AccessControl {
     return { ...registration, handlers: Object.fromEntries(guarded) as ServiceRegistration['handlers'] };
   }
 
-  #streamGuard(method: Method, check: Check, context: CallContext): StreamGuard {
-    const received = (message: unknown) => void check(message, context);
-    if (method === v1.MetadataServiceDefinition.methods.watchMetadata) {
-      return { received, sent: (message) => this.#visible(message, context.caller) };
+  #streamGuard(checks: Checks, stream: MessageStream<unknown, unknown>, context: CallContext): StreamGuard {
+    const { caller } = context;
+    if (AUTHORIZED_PER_MESSAGE.has(checks.name)) {
+      const received = (message: unknown) => void checks.message(message, context);
+      const isFiltered = checks.method === v1.MetadataServiceDefinition.methods.watchMetadata.name;
+      return { received, sent: (message) => (isFiltered ? this.#visible(message, caller) : message) };
     }
-    if (!PUSHING_STREAMS.has(method)) return { received, sent: (message) => message };
+    const isSubscribe = checks.method === v1.GroupServiceDefinition.methods.subscribe.name;
     const granted = new Map<string, Access>();
-    let rules: AclAuthorizer | undefined;
+    let policy: Policy | undefined;
+    const grant = (needs: readonly Access[]): void => {
+      for (const access of needs) granted.set(keyOf(access), access);
+    };
+    const review = (): void => {
+      if (granted.size === 0 || policy === this.#policy()) return;
+      this.#review(caller, [...granted.values()], checks.method);
+      policy = this.#policy();
+    };
+    const closeIfRevoked = (): void => {
+      try {
+        review();
+      } catch (error) {
+        this.#streams.delete(closeIfRevoked);
+        stream.end(toBarnabasError(error));
+      }
+    };
     return {
+      opened: () => void this.#streams.add(closeIfRevoked),
       received: (message) => {
-        for (const access of check(message, context)) granted.set(keyOf(access), access);
+        grant(checks.message(message, context));
+        review();
+        return checks.state(message, context);
       },
       sent: (message) => {
-        const newest = this.#rules();
-        if (rules !== newest) this.#review(context.caller, [...granted.values()], method.name);
-        rules = newest;
+        review();
+        if (isSubscribe) grant(this.#check(caller, needsOfSubscribeResponse(message as object), checks.method));
         return message;
       },
+      closed: () => void this.#streams.delete(closeIfRevoked),
     };
   }
 
@@ -149,11 +247,45 @@ export class AccessControl {
     }
   }
 
+  /** Undefined if the message needs no check against the state of its share group (share-settings.ts). */
+  #checkShareChange(
+    name: string,
+    method: string,
+    message: unknown,
+    shares: ShareHandlers,
+    context: CallContext,
+  ): Promise<void> | undefined {
+    const change = shareChangeOf(name, message);
+    const { caller } = context;
+    const may: MayUse = (operation, resourceName) =>
+      this.#allows(caller, { operation, resourceType: 'TOPIC', resourceName });
+    // The node that forwarded a call has made this check.
+    if (change === undefined || caller.gateway !== undefined || (may('READ', '*') && may('WRITE', '*')))
+      return undefined;
+    return missingForShareChange(change, may, shares, context).then((missing) => {
+      if (missing === undefined) return;
+      const { operation, topic } = missing;
+      this.#tell(caller, { operation, resourceType: 'TOPIC', resourceName: topic }, method, message);
+      if (!this.options.reportsOnly) throw shareChangeRejected(caller.principal, change.groupId, operation);
+    });
+  }
+
+  /** A delegation token does not carry the groups of an OAuth token, so it would escape their deny ACLs. */
+  #checkTokenOwner({ principal, groups = [] }: Caller): void {
+    const claimed = new Set(groups.map(groupPrincipal));
+    const denying = this.#policy().rules.all.find((rule) => !rule.allow && claimed.has(rule.principal));
+    if (denying === undefined || this.options.reportsOnly) return;
+    throw new BarnabasError(
+      'DELEGATION_TOKEN_REQUEST_NOT_ALLOWED',
+      `${principal} cannot create a delegation token, because a deny ACL applies to ${denying.principal} of its OAuth token. Authenticate the job with OAuth instead.`,
+    );
+  }
+
   /** Throws for the first permission that is denied. Otherwise returns `needs`. */
-  #check(caller: Caller, needs: readonly Access[], method: string): readonly Access[] {
+  #check(caller: Caller, needs: readonly Access[], method: string, message?: unknown): readonly Access[] {
     for (const access of needs) {
       if (this.#allows(caller, access)) continue;
-      this.#tell(caller, access, method);
+      this.#tell(caller, access, method, message);
       if (this.options.reportsOnly) continue;
       const { operation, resourceType, resourceName } = access;
       throw new BarnabasError(
@@ -165,15 +297,13 @@ export class AccessControl {
   }
 
   #allows(caller: Caller, access: Access): boolean {
-    const rules = this.#rules();
-    if (this.#decided?.rules !== rules) this.#decided = { rules, byCaller: new WeakMap() };
-    const { byCaller } = this.#decided;
-    let known = byCaller.get(caller);
-    if (known === undefined) byCaller.set(caller, (known = new Map()));
+    const { decisions } = this.#policy();
+    let known = decisions.get(caller);
+    if (known === undefined) decisions.set(caller, (known = new Map()));
     const key = keyOf(access);
     const before = known.get(key);
     if (before !== undefined) return before;
-    const { allowed } = rules.decide(caller.principal, caller.address, access, this.options);
+    const { allowed } = this.decide(caller.principal, caller.address, access, caller.groups);
     if (known.size >= MAX_REMEMBERED) known.clear();
     known.set(key, allowed);
     return allowed;
@@ -242,20 +372,25 @@ export class AccessControl {
     return this.options.reportsOnly || this.#allows(caller, access);
   }
 
-  #rules(): AclAuthorizer {
+  #policy(): Policy {
     const image = this.options.image();
     if (image === undefined || image.clusterId === '') {
       throw new BarnabasError('BROKER_NOT_AVAILABLE', "This node has not loaded the cluster's ACLs yet. Retry.");
     }
-    const entries = image.configs.acls.get('') ?? NO_RULES;
-    const tenants = Tenants.of(image.configs);
-    if (this.#parsed?.entries !== entries || this.#parsed.tenants !== tenants) {
-      this.#parsed = { entries, tenants, rules: new AclAuthorizer(entries, tenants) };
-    }
-    return this.#parsed.rules;
+    const { configs } = image;
+    const known = this.#current;
+    if (known !== undefined && this.#configs === configs) return known;
+    this.#configs = configs;
+    const entries = configs.acls.get('') ?? NO_RULES;
+    const tenants = Tenants.of(configs);
+    const hasSameRules = known?.entries === entries && known.tenants === tenants;
+    if (hasSameRules && known.users === configs.users) return known;
+    const rules = hasSameRules ? known.rules : new AclAuthorizer(entries, tenants);
+    return (this.#current = { entries, tenants, users: configs.users, rules, decisions: new WeakMap() });
   }
 
-  #tell(caller: Caller, access: Access, method: string): void {
+  #tell(caller: Caller, access: Access, method: string, message: unknown): void {
+    this.options.onDenied?.({ caller, access, method, message, isEnforced: !this.options.reportsOnly });
     const { operation, resourceType, resourceName } = access;
     const { clock, logger, reportsOnly } = this.options;
     const key = `${caller.principal} ${keyOf(access)}`;

@@ -237,16 +237,26 @@ const SERVICES: readonly (readonly [string, Readonly<Record<string, Needs>>])[] 
   [v1.DelegationTokenServiceDefinition.fullName, DELEGATION_TOKEN],
   [v1.TelemetryServiceDefinition.fullName, TELEMETRY],
   [v1.HistoryServiceDefinition.fullName, { describeHistory: on('DESCRIBE') }],
+  [v1.SecurityServiceDefinition.fullName, { describeSecurity: on('DESCRIBE') }],
   [v1.AuthorizationServiceDefinition.fullName, { describeAcls: on('DESCRIBE'), explainAccess: on('DESCRIBE') }],
 ];
 
-/** Streams that push records while they are open. They are re-authorized when the ACLs change. */
-export const PUSHING_STREAMS: ReadonlySet<unknown> = new Set([
-  v1.LogServiceDefinition.methods.fetch,
-  v1.LogServiceDefinition.methods.consume,
-  v1.GroupServiceDefinition.methods.subscribe,
-  v1.ShareServiceDefinition.methods.shareConsume,
+/**
+ * The only streams that stay open when a permission that they have used is revoked, because each of their messages
+ * stands alone and is authorized or filtered by itself. Closing ProduceStream would lose acknowledgements.
+ */
+export const AUTHORIZED_PER_MESSAGE: ReadonlySet<string> = new Set([
+  `${v1.LogServiceDefinition.fullName}/produceStream`,
+  `${v1.MetadataServiceDefinition.fullName}/watchMetadata`,
 ]);
+
+/**
+ * The permissions that a Subscribe response requires. The coordinator may assign topics that the stream never asked
+ * for: another call can change the member's subscription, or the stream can resume another user's member.
+ */
+export function needsOfSubscribeResponse({ response }: Partial<v1.SubscribeResponse>): readonly Access[] {
+  return response?.$case === 'assigned' ? topics('READ', response.assigned.positions) : [];
+}
 
 /** The permission required for inter-node calls on a listener shared with clients. */
 const BETWEEN_NODES: Needs = () => cluster('CLUSTER_ACTION');

@@ -49,6 +49,7 @@ function userTable(users, after) {
     [
       ['User', ({ name }) => name, undefined, ({ name }) => name],
       ['Mechanisms', ({ mechanisms }) => mechanisms.join(', ')],
+      ['Groups', ({ groups = [] }) => groups.join(', ')],
       [
         '',
         ({ name }) =>

@@ -56,8 +56,8 @@ async function write(
   if (!otlp.hasItems(resources)) return {};
   const localServer = localServerOf();
   if (localServer === undefined) throw new BarnabasError('UNSUPPORTED_VERSION', 'OTLP is not enabled on this gateway');
-  const { principal, address, clientId } = context.caller;
-  const caller = { principal, address, clientId: clientId === '' ? CLIENT_ID : clientId };
+  const { clientId } = context.caller;
+  const caller = { ...context.caller, clientId: clientId === '' ? CLIENT_ID : clientId };
   const { channel, connector } = localServer.open({ identity: undefined, ...caller });
   const log = channel.client(v1.LogServiceDefinition);
   const deadline = clock.monotonic() + timeToTry(context);

@@ -76,13 +76,15 @@ export class ScalerService {
     const localServer = this.#parts.localServer();
     if (localServer === undefined)
       throw new BarnabasError('UNSUPPORTED_VERSION', 'The KEDA scaler is not enabled on this gateway');
-    const { principal, address } = context.caller;
-    const { channel, connector } = localServer.open({ identity: undefined, principal, address, clientId: CLIENT_ID });
+    const { caller } = context;
+    const { channel, connector } = localServer.open({ ...caller, identity: undefined, clientId: CLIENT_ID });
     const options: CallOptions = { timeoutMs: context.timeoutMs ?? TIMEOUT_MS, signal: context.signal };
     try {
       const partitions = await groupProgress(trigger, channel, options);
       const remembers = trigger.excludesStuckPartitions && scaled !== undefined;
-      return workOf(trigger, partitions, remembers ? this.#last.look(scaled, partitions) : undefined);
+      // Callers choose the name, so each principal has its own history.
+      const before = remembers ? this.#last.look(`${caller.principal}\n${scaled}`, partitions) : undefined;
+      return workOf(trigger, partitions, before);
     } finally {
       connector.close();
     }

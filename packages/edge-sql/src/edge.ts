@@ -2,6 +2,7 @@
 import type { Edge, EdgeParts, EdgePort, EdgeSettings } from '@barnabas/edge';
 import { accessOf, SQL_TOPIC } from '@barnabas/edge/local-server';
 import type { CallerAccess, LocalServer, PortAccess } from '@barnabas/edge/local-server';
+import { ClusterNames } from './cluster-names.js';
 import type { SqlConfig } from './config.js';
 import type { PostgresListener } from './postgres/postgres-listener.js';
 import { SqlSite } from './sql-service.js';
@@ -24,6 +25,8 @@ class SqlEdge implements Edge {
     const { environment, router, makeTopic, onFault } = parts;
     const { config, isLocal } = settings;
     const listener = config['postgres.listener'];
+    const names = new ClusterNames();
+    parts.follow(names);
     this.#sql = new SqlSite({
       router,
       environment,
@@ -32,6 +35,7 @@ class SqlEdge implements Edge {
       isEnabled: config['sql.enable'] ?? (isLocal || listener !== null),
       stateDirectory: config['sql.state.dir'] ?? undefined,
       makeTopic: () => makeTopic(SQL_TOPIC),
+      names,
     });
     this.services = [this.#sql.registration];
     this.#access = listener === null ? {} : parts.accessAt(listener);

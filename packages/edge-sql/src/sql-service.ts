@@ -15,12 +15,14 @@ import type * as sqlModule from '@barnabas/sql';
 import type { Answer, Caller, SqlEngine } from '@barnabas/sql';
 import { LocalServer, LOCAL_ADDRESS, SQL_TOPIC } from '@barnabas/edge/local-server';
 import type { CallerAccess } from '@barnabas/edge/local-server';
+import type { ClusterNames } from './cluster-names.js';
 
 export interface SqlServiceParts {
   readonly isEnabled: boolean;
   readonly router: ClusterRouter;
   readonly environment: Environment;
   readonly makeTopic: () => Promise<void>;
+  readonly names: ClusterNames;
   /**
    * The state directory of persistent queries. If undefined, a temporary directory is used for the lifetime of this
    * process.
@@ -80,7 +82,7 @@ export class SqlSite {
     );
   }
 
-  /** `services` are the gateway's services. Persistent queries call them as part of the node, so no ACLs apply. */
+  /** `services` are the gateway's services. Persistent queries call them as the node, while their creators may. */
   start(localServer: LocalServer, access: CallerAccess, services: readonly ServiceRegistration[]): void {
     const { isEnabled, router } = this.#parts;
     if (!isEnabled) return;
@@ -96,7 +98,7 @@ export class SqlSite {
     look();
   }
 
-  #run({ services }: Surroundings): Promise<Running> {
+  #run({ services, access }: Surroundings): Promise<Running> {
     this.#running ??= import('@barnabas/sql').then((module) => {
       const { environment, maxQueryBytes, stateDirectory, router, makeTopic } = this.#parts;
       const localServer = new LocalServer({ secure: (all) => all }, services, environment);
@@ -115,6 +117,7 @@ export class SqlSite {
         makeTopic,
         maxQueryBytes,
         newId,
+        ownership: this.#parts.names.ownership(access),
         topic: SQL_TOPIC,
         runsQueries: true,
         stateDirectory: stateDirectory ?? this.#temporary,
@@ -137,8 +140,7 @@ export class SqlSite {
     const out = new AnswerStream(stream, () => over.abort());
     this.#executing.add(over);
     try {
-      const { principal, address } = context.caller;
-      const session = await this.open({ identity: undefined, principal, address, clientId: CLIENT_ID }, context.caller);
+      const session = await this.open({ ...context.caller, identity: undefined, clientId: CLIENT_ID }, context.caller);
       const caller = session.caller(AbortSignal.any([context.signal, over.signal]));
       try {
         const { fromBeginning } = request;
@@ -170,7 +172,7 @@ export class SqlSite {
     }
     const { engine, module } = await this.#run(around);
     const { localServer, access } = around;
-    const { channel, connector } = localServer.open(who);
+    const { channel, connector, caller } = localServer.open(who);
     const { clock, timers, random } = this.#parts.environment;
     const client = new BarnabasClient({
       bootstrap: LOCAL_ADDRESS,
@@ -179,7 +181,7 @@ export class SqlSite {
       environment: { clock, timers, random },
     });
     const { principal, address, clientId } = who;
-    const asked = known ?? { principal, address, clientId, listener: '', gateway: undefined };
+    const asked = known ?? caller ?? { principal, address, clientId, listener: '', gateway: undefined };
     const log = channel.client(v1.LogServiceDefinition);
     return {
       engine,
@@ -187,6 +189,7 @@ export class SqlSite {
       client,
       caller: (signal) => ({
         principal,
+        origin: access.permits && { address, groups: asked.groups },
         client,
         log,
         signal,

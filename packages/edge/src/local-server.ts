@@ -6,3 +6,6 @@ export { LocalServer, LOCAL_ADDRESS, accessOf } from '@barnabas/handlers';
 export type { Admitted, CallerAccess, HttpCaller, PortAccess } from '@barnabas/handlers';
 /** Topics that edges of all nodes share. */
 export { SCHEMAS_TOPIC, SQL_TOPIC } from '@barnabas/metadata';
+/** For edges that follow the metadata log. */
+export { Tenants } from '@barnabas/metadata';
+export type { MetadataImage, MetadataPublisher } from '@barnabas/metadata';

@@ -15,3 +15,4 @@ export * from './metadata-service.js';
 export { makeSchemasTopic, makeSharedTopic } from './shared-topic.js';
 export type { SharedTopicParts } from './shared-topic.js';
 export { telemetry } from './telemetry.js';
+export { addressOfHttpCaller, identifyHttpCaller } from './local-server.js';

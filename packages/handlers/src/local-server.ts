@@ -53,11 +53,35 @@ export interface Admitted {
   /** Undefined if the node requires no credentials. */
   readonly identity: Identity | undefined;
   readonly principal: string;
+  /** The caller as the node's services see it. */
+  readonly caller?: Caller;
   readonly channel: Channel;
   /** Checks a permission, for clients that query what they may do. */
   readonly permits: (access: Access) => boolean;
   /** The receiver of this object must close the connector. */
   readonly connector: Connector;
+}
+
+/** The client's host. */
+export const addressOfHttpCaller = ({ socket }: HttpCaller): string =>
+  socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
+
+/** Throws SASL_AUTHENTICATION_FAILED if credentials are required and are missing or invalid. */
+export async function identifyHttpCaller(
+  { authenticator, refusal, principalOf }: CallerAccess,
+  request: HttpCaller,
+): Promise<Pick<Admitted, 'identity' | 'principal'> & Pick<Caller, 'address'>> {
+  const { authorization } = request.headers;
+  const address = addressOfHttpCaller(request);
+  const { certificate } = principalOf === undefined ? {} : certificateFacts(request.socket);
+  // A caller with an untrusted certificate can still authenticate with credentials.
+  const isLogin = authenticator === undefined || (authorization === undefined && certificate?.isTrusted === true);
+  if (certificate !== undefined && isLogin) {
+    return { identity: undefined, principal: principalOfPeer({ principalOf }, { address, certificate }), address };
+  }
+  if (refusal !== undefined) throw new BarnabasError('CLUSTER_AUTHORIZATION_FAILED', refusal);
+  const identity = await authenticator?.authenticate(authorization, address);
+  return { identity, principal: identity?.principal ?? ANONYMOUS_PRINCIPAL, address };
 }
 
 export class LocalServer {
@@ -81,39 +105,30 @@ export class LocalServer {
   }
 
   /** Throws SASL_AUTHENTICATION_FAILED if credentials are required and are missing or invalid. */
-  async admit({ headers, socket }: HttpCaller, clientId: string): Promise<Admitted> {
-    const { authenticator, refusal, principalOf } = this.access;
-    const { authorization } = headers;
-    const address = socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
-    const { certificate } = principalOf === undefined ? {} : certificateFacts(socket);
-    // A caller with an untrusted certificate can still authenticate with credentials.
-    const isLogin = authenticator === undefined || (authorization === undefined && certificate?.isTrusted === true);
-    if (certificate !== undefined && isLogin) {
-      const principal = principalOfPeer({ principalOf }, { address, certificate });
-      return this.open({ identity: undefined, principal, address, clientId });
-    }
-    if (refusal !== undefined) throw new BarnabasError('CLUSTER_AUTHORIZATION_FAILED', refusal);
-    const identity = await authenticator?.authenticate(authorization);
-    return this.open({ identity, principal: identity?.principal ?? ANONYMOUS_PRINCIPAL, address, clientId });
+  async admit(request: HttpCaller, clientId: string): Promise<Admitted> {
+    return this.open({ ...(await identifyHttpCaller(this.access, request)), clientId });
   }
 
-  /** Admits a caller that was authenticated by other means. */
+  /** Admits a caller that was authenticated by other means. Pass all of a gRPC caller, to keep its groups. */
   open({
     identity,
     ...who
-  }: Pick<Admitted, 'identity'> & Pick<Caller, 'principal' | 'address' | 'clientId'>): Admitted {
-    const { principal } = who;
+  }: Pick<Admitted, 'identity'> & Pick<Caller, 'principal' | 'address' | 'clientId' | 'groups'>): Admitted {
+    const { principal, address, clientId, groups = identity?.groups } = who;
     const caller: Caller = {
-      ...who,
+      principal,
+      address,
+      clientId,
       listener: '',
       gateway: undefined,
       ...(identity?.isByToken && { isByToken: true }),
+      ...(groups !== undefined && { groups }),
     };
     const { logger } = this.environment;
     const headers = forwardingHeaders(caller);
     const connector = createConnector({ local: this.#local, logger, interceptors: [{ headers: () => headers }] });
     const permits = (access: Access): boolean => this.access.permits?.(caller, access) ?? true;
-    return { identity, principal, channel: connector.channel(LOCAL_ADDRESS), permits, connector };
+    return { identity, principal, caller, channel: connector.channel(LOCAL_ADDRESS), permits, connector };
   }
 
   close(): void {

@@ -128,7 +128,7 @@ export class KafkaAuthentication {
   #handshake({ version, clientId }: Header, reader: KafkaReader, writer: KafkaWriter): KafkaWriter {
     const { mechanisms } = this.parts.access;
     const { mechanism: wanted } = readRequest(KEYS.saslHandshake, version, reader);
-    this.#exchange = mechanisms.find(({ name }) => name === wanted)?.begin();
+    this.#exchange = mechanisms.find(({ name }) => name === wanted)?.begin(undefined, this.parts.peer.address);
     if (version === 0 && this.#exchange !== undefined) this.#tokensOf = clientId;
     const errorCode = this.#exchange === undefined ? ErrorCode.UNSUPPORTED_SASL_MECHANISM : 0;
     const answer = { errorCode, mechanisms: mechanisms.map(({ name }) => name) };
@@ -172,6 +172,11 @@ export class KafkaAuthentication {
         'SASL_AUTHENTICATION_FAILED',
         'Cannot re-authenticate as a different user on the same connection. Open a new connection.',
       );
+    }
+    // Open streams hold the previous groups, so the session starts over.
+    if (this.#identity !== undefined && JSON.stringify(this.#identity.groups) !== JSON.stringify(identity?.groups)) {
+      this.#admitted.close();
+      this.#admitted = this.#open({ identity, principal }, clientId);
     }
     this.#exchange = undefined;
     this.#identity = identity;

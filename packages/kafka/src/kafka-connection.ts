@@ -26,10 +26,18 @@ import { ShareSessions } from './share-sessions.js';
 import { StreamsMembers } from './streams-members.js';
 import type { KafkaTransactions } from './transactions.js';
 
-export interface KafkaConnectionParts extends AuthenticationParts {
+/**
+ * The state that the connections of one principal share. Requests name its entries before they are authorized, so
+ * principals do not share it. To each other, they are like clients of different gateways.
+ */
+export interface PrincipalState {
   readonly members: GroupMembers;
   readonly shareMembers: ShareMembers;
   readonly transactions: KafkaTransactions;
+}
+
+export interface KafkaConnectionParts extends AuthenticationParts {
+  readonly stateOf: (principal: string) => PrincipalState;
   readonly sequences: SeenSequences;
   readonly open: OpenReaders;
   readonly clock: Clock;
@@ -39,7 +47,7 @@ export interface KafkaConnectionParts extends AuthenticationParts {
 }
 
 /** The state of an admitted client. */
-interface Session {
+interface Session extends PrincipalState {
   readonly admitted: KafkaAdmitted;
   readonly channel: Channel;
   readonly producing: Producing;
@@ -127,8 +135,8 @@ export class KafkaConnection {
   }
 
   async #dispatch(session: Session, header: Header, reader: KafkaReader, writer: KafkaWriter) {
-    const { channel, producing, fetching, offsets, shares } = session;
-    const { members, shareMembers, transactions, peer } = this.parts;
+    const { channel, producing, fetching, offsets, shares, members, shareMembers, transactions } = session;
+    const { peer } = this.parts;
     const administration = ADMINISTRATION.get(header.key);
     if (administration !== undefined) {
       const { cluster, clock } = this.parts;
@@ -170,7 +178,8 @@ export class KafkaConnection {
       () => channel.client(v1.GroupServiceDefinition),
       () => channel.client(v1.LogServiceDefinition),
     );
-    const producing = new Producing({ ...this.parts, channel, ownChannel });
+    const state = this.parts.stateOf(admitted.principal);
+    const producing = new Producing({ ...this.parts, ...state, channel, ownChannel });
     const moved = new MovedProducers(this.parts.sequences, admitted.principal, () =>
       channel.client(v1.TransactionServiceDefinition),
     );
@@ -179,10 +188,10 @@ export class KafkaConnection {
       ...this.parts,
       channel,
       principal: admitted.principal,
-      members: this.parts.shareMembers,
+      members: state.shareMembers,
       topicName: (topicId) => this.parts.cluster.metadata.topicName(topicId),
     });
-    this.#session = { admitted, channel, producing, moved, fetching, offsets, shares };
+    this.#session = { ...state, admitted, channel, producing, moved, fetching, offsets, shares };
     return this.#session;
   }
 

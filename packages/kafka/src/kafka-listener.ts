@@ -16,6 +16,7 @@ import type { LocalServer, PortAccess } from '@barnabas/handlers';
 import { Frames, writeFrame } from './frames.js';
 import { GroupMembers } from './group-members.js';
 import { KafkaConnection } from './kafka-connection.js';
+import type { PrincipalState } from './kafka-connection.js';
 import { SeenSequences } from './moved-producers.js';
 import { ShareMembers } from './share-members.js';
 import type { SharePace } from './share-members.js';
@@ -61,12 +62,13 @@ const REVIEW_MS = 5_000;
 const MAX_UNDER_WAY = 16;
 /** The per-connection limit on in-flight request bytes, and on response bytes that the client has not read. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
+/** Beyond this many, a principal's next connection is treated as if it came from another gateway. */
+const MAX_PRINCIPALS = 10_000;
 
 export class KafkaListener {
   readonly #server: ConnectionServer;
-  readonly #members: GroupMembers;
-  readonly #shareMembers: ShareMembers;
-  readonly #transactions = new KafkaTransactions();
+  /** By principal, the least recently admitted first. */
+  readonly #states = new Map<string, PrincipalState>();
   readonly #sequences = new SeenSequences();
   readonly #open = { count: 0, sessions: 0 };
   readonly #served = new Map<Socket, KafkaConnection>();
@@ -79,9 +81,7 @@ export class KafkaListener {
 
   constructor(private readonly options: KafkaListenerOptions) {
     const { access, environment } = options;
-    const { logger, clock, timers } = environment;
-    this.#members = new GroupMembers(clock, timers);
-    this.#shareMembers = new ShareMembers(clock, options.sharePace);
+    const { logger } = environment;
     this.#server = new ConnectionServer({
       tls: access.tls,
       gate: access.gate,
@@ -93,6 +93,20 @@ export class KafkaListener {
       },
     });
   }
+
+  readonly #stateOf = (principal: string): PrincipalState => {
+    const { environment, sharePace } = this.options;
+    const state = this.#states.get(principal) ?? {
+      members: new GroupMembers(environment.clock, environment.timers),
+      shareMembers: new ShareMembers(environment.clock, sharePace),
+      transactions: new KafkaTransactions(),
+    };
+    this.#states.delete(principal);
+    this.#states.set(principal, state);
+    const [oldest] = this.#states.keys();
+    if (this.#states.size > MAX_PRINCIPALS && oldest !== undefined) this.#states.delete(oldest);
+    return state;
+  };
 
   get port(): number {
     return this.#port;
@@ -170,8 +184,7 @@ export class KafkaListener {
     const { access, maxRequestBytes, environment } = this.options;
     const { clock, timers, logger } = environment;
     const { address } = peer;
-    const members = { members: this.#members, shareMembers: this.#shareMembers };
-    const shared = { ...members, transactions: this.#transactions, sequences: this.#sequences, open: this.#open };
+    const shared = { stateOf: this.#stateOf, sequences: this.#sequences, open: this.#open };
     const connection = new KafkaConnection({
       localServer,
       ownServer,

@@ -20,7 +20,9 @@ export const describeUserScramCredentials: Answer<typeof KEYS.describeUserScramC
   const names = users?.map(({ name }) => name) ?? [];
   const found = await channel.client(v1.AuthenticationServiceDefinition).describeUsers({ names }).catch(numbered);
   if ('code' in found) return told(found);
-  const byName = new Map(found.users.map((user) => [user.name, user.credentials]));
+  const byName = new Map(
+    found.users.filter((user) => user.credentials.length > 0).map((user) => [user.name, user.credentials]),
+  );
   const asked = names.length === 0 ? [...byName.keys()] : names;
   return {
     ...DONE,

@@ -5,13 +5,18 @@
  * (request-producers.ts in the protocol package). The partition recognizes that batch for REQUEST_MEMORY_MS, so no
  * other state is needed, and deduplication survives a leader change. Records without a key are partitioned by the
  * request id, so every attempt chooses the same partition.
+ *
+ * The producer id also depends on the principal, so users cannot collide. The sequence number is a checksum of the
+ * records, so the partition rejects different records under a used id instead of taking them for a retry.
  */
 import { createHash } from 'node:crypto';
 import { partitionForKey } from '@barnabas/client';
 import {
   BarnabasError,
   BatchBuilder,
+  FIRST_CONTENT_SEQUENCE,
   FIRST_REQUEST_PRODUCER_ID,
+  crc32c,
   errorFromProto,
   errorToProto,
   v1,
@@ -25,6 +30,11 @@ export interface RequestIdPorts {
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number;
   readonly produce: (request: v1.ProduceRequest) => Promise<v1.ProduceResponse>;
+  /**
+   * The caller. Omit it below ACCESS_METADATA_VERSION: a retry may then reach a node of an earlier release, which
+   * derives the batch from the request id alone.
+   */
+  readonly principal?: string | undefined;
 }
 
 /** Records of an entry that go to one partition. */
@@ -47,7 +57,7 @@ export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPo
   const parts = (await Promise.all(request.entries.map((entry, at) => split(entry, at, requestId, ports)))).flat();
   const entries = parts.map((part): v1.ProduceEntry => {
     const { topic, currentLeaderEpoch, traceparent, payload: asked } = request.entries[part.entry] as v1.ProduceEntry;
-    const batch = { $case: 'batch', batch: batchOf(part, requestId, ports.now()) } as const;
+    const batch = { $case: 'batch', batch: batchOf(part, requestId, ports) } as const;
     const payload: v1.ProduceEntry['payload'] =
       asked?.$case === 'conditional'
         ? { $case: 'conditional', conditional: { ...asked.conditional, payload: batch } }
@@ -106,7 +116,9 @@ async function split(
   return [...parts.values()];
 }
 
-function batchOf({ entry, records }: Part, requestId: string, now: number): Buffer {
+function batchOf({ entry, records }: Part, requestId: string, ports: RequestIdPorts): Buffer {
+  const { principal } = ports;
+  const now = ports.now();
   const builder = new BatchBuilder({ maxBytes: MAX_BATCH_BYTES, maxBatchBytes: MAX_BATCH_BYTES });
   for (const record of records) {
     if (builder.tryAppend(toBatchRecord(record, now))) continue;
@@ -115,12 +127,34 @@ function batchOf({ entry, records }: Part, requestId: string, now: number): Buff
       'The records of a request with an id must fit in one batch. Send fewer records.',
     );
   }
-  return builder.build(producerOf(requestId, entry));
+  if (principal === undefined) return builder.build(producerOf(`${entry}/${requestId}`));
+  const baseSequence = FIRST_CONTENT_SEQUENCE + (checksumOf(records) >>> 3);
+  return builder.build({ ...producerOf(JSON.stringify([principal, requestId, entry])), baseSequence });
+}
+
+/** Covers keys, values and headers. Timestamps and trace contexts are left out: a retry may renew them. */
+function checksumOf(records: readonly v1.Record[]): number {
+  let crc = 0;
+  const add = (bytes: Uint8Array | undefined): void => {
+    // The length separates the fields, and distinguishes an absent field from an empty one.
+    crc = (Math.imul(crc, 31) + (bytes?.length ?? -1) + 2) >>> 0;
+    if (bytes !== undefined) crc = crc32c(bytes, crc);
+  };
+  for (const { key, value, headers } of records) {
+    add(key);
+    add(value);
+    for (const header of headers) {
+      if (header.key === 'traceparent' || header.key === 'tracestate') continue;
+      add(Buffer.from(header.key));
+      add(header.value);
+    }
+  }
+  return crc;
 }
 
 /** 52 bits form the producer id and 15 the epoch, so a collision of both is practically impossible. */
-function producerOf(requestId: string, entry: number): ProducerState {
-  const hash = createHash('sha256').update(`${entry}/${requestId}`).digest();
+function producerOf(name: string): ProducerState {
+  const hash = createHash('sha256').update(name).digest();
   const low = hash.readUIntBE(0, 6) * 16 + (hash.readUInt8(6) >>> 4);
   return {
     producerId: FIRST_REQUEST_PRODUCER_ID + low,

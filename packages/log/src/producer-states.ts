@@ -10,7 +10,13 @@
  * broker's last append for the producer rather than from record timestamps, so a producer that replays old data does
  * not expire between two batches.
  */
-import { BarnabasError, REQUEST_MEMORY_MS, isCoordinatorsMarker, isRequestProducer } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  FIRST_CONTENT_SEQUENCE,
+  REQUEST_MEMORY_MS,
+  isCoordinatorsMarker,
+  isRequestProducer,
+} from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
 
 /** Kafka's limit of requests in flight for an idempotent producer. */
@@ -179,7 +185,7 @@ function findDuplicate(entry: ProducerEntry, header: BatchHeader): ProducedBatch
 //   2. The election ends. Batch 1 arrives and becomes this producer's first.
 //   3. Batch 0 is retried, and is either rejected permanently or stored after batch 1 under another epoch.
 function checkFirst({ producerId, baseSequence }: BatchHeader): void {
-  if (baseSequence === 0) return;
+  if (baseSequence === 0 || (isRequestProducer(producerId) && baseSequence >= FIRST_CONTENT_SEQUENCE)) return;
   throw new BarnabasError(
     'UNKNOWN_PRODUCER_ID',
     `Producer ${producerId} is unknown to this partition and sent sequence ${baseSequence} instead of 0. Retry after the preceding batch, or start over with a new epoch.`,

@@ -18,3 +18,4 @@ export * from './topic-name.js';
 export * from './uuid.js';
 export { isWanted, mergeSubscriptions } from './client-metrics-config.js';
 export type { QuotaKey } from './quota-config.js';
+export { requestScope } from './request-scope.js';

@@ -20,4 +20,6 @@ export interface MetadataSource {
   readonly controllerId: number;
   /** Resolves with true when the image satisfies the condition, or with false on timeout. */
   waitFor(condition: (image: MetadataImage) => boolean, timeoutMs: number): Promise<boolean>;
+  /** Adds a publisher. It must be called before the source starts. */
+  addPublisher?(publisher: MetadataPublisher): void;
 }

@@ -100,7 +100,7 @@ export class Tenants {
 
   /** The user's tenant, or undefined if it has none. */
   ofUser(principal: string): Tenant | undefined {
-    return this.#byUser.size === 0 ? undefined : this.#byUser.get(userOf(principal));
+    return this.#byUser.size === 0 || principal.startsWith('Group:') ? undefined : this.#byUser.get(userOf(principal));
   }
 
   /** The tenant that owns the topic. */

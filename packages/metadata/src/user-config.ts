@@ -1,6 +1,7 @@
 /** A user's configuration in the metadata log: SCRAM credentials in Kafka's format, which contain no password. */
 import { defineConfig, key, string } from '@barnabas/common/config';
 import { DELEGATION_TOKEN, delegationTokenType } from './acls/delegation-token.js';
+import { USER_GROUPS, userGroupsType } from './acls/user-groups.js';
 
 const BASE64 = '[A-Za-z0-9+/]+={0,2}';
 /** From 4,096 to 16,384 iterations. Fewer give too little protection, and more would stall a node. */
@@ -19,5 +20,9 @@ export const userConfig = defineConfig({
   [DELEGATION_TOKEN]: key(delegationTokenType, {
     default: null,
     doc: 'Creates a delegation token for the user ("barnabas delegation-tokens").',
+  }),
+  [USER_GROUPS]: key(userGroupsType, {
+    default: null,
+    doc: 'The groups that the user belongs to. ACLs for the principal Group:NAME apply to the members of a group.',
   }),
 });

@@ -128,6 +128,10 @@ export const listenerConfig = defineConfig({
     default: 'sub',
     doc: 'The claim that becomes the principal.',
   }),
+  'barnabas.sasl.oauthbearer.groups.claim.name': key(string({ minLength: 1 }), {
+    default: null,
+    doc: 'The claim that lists the user’s groups, such as groups or realm_access.roles. ACLs for Group:NAME then apply to the user. If not set, tokens carry no groups.',
+  }),
   'sasl.oauthbearer.clock.skew.seconds': key(integer({ min: 0 }), {
     default: 30,
     doc: 'Allowed clock skew in seconds between this node and the token issuer.',
@@ -255,7 +259,7 @@ export const nodeConfig = defineConfig({
   ),
   'super.users': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'Principals that bypass ACLs, separated by semicolons: `User:admin;User:gateway`. Include brokers and gateways if they connect through a client listener.',
+    doc: 'Principals that bypass ACLs, separated by semicolons: `User:admin;Group:operators`. Include brokers and gateways if they connect through a client listener.',
   }),
   'allow.everyone.if.no.acl.found': key(boolean(), {
     default: false,
@@ -292,6 +296,13 @@ export const nodeConfig = defineConfig({
       'ssl.*, or from listener.name.http.ssl.* for this port only. Callers authenticate as they do without ' +
       'TLS. With ssl.client.auth a certificate alone is also accepted, unless the gateway’s SASL listener ' +
       'requires both. If certificates are required, only probes are exempt.',
+  }),
+  'http.metrics.require.credentials': key(boolean(), {
+    default: false,
+    doc:
+      'Whether GET /metrics requires credentials and, with ACLs, DESCRIBE on the cluster. Metrics contain the names ' +
+      'of all topics and groups. Callers authenticate as they do for the console. Probes stay open, and so do the ' +
+      'metrics of a node that is only a controller, which contain no such names.',
   }),
   'barnabas.tracing.endpoint': key(string(), {
     default: '',

@@ -5,11 +5,11 @@
  * Invariant: a listener whose name or protocol specifies SSL or SASL never serves unauthenticated plaintext. A node
  * that lacks the required settings does not start.
  */
-import { createHmac, randomBytes } from 'node:crypto';
+import { createHmac } from 'node:crypto';
 import { AccessControl, ConnectionQuotas, QuotaControl } from '@barnabas/broker';
 import type { Logger, Metrics } from '@barnabas/common';
 import type { CallerAccess, PortAccess } from '@barnabas/handlers';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, v1 } from '@barnabas/protocol';
 import { ConfigError, isLoopback } from '@barnabas/common/config';
 import type { Assignments, Listener, NamedAddress, SecurityProtocol } from '@barnabas/common/config';
 import { systemClock, systemTimers } from '@barnabas/common/node';
@@ -29,6 +29,7 @@ import {
   principalOfPeer,
   SCRAM_MECHANISMS,
   ScramService,
+  service as serviceOf,
   usersOf,
 } from '@barnabas/rpc';
 import {
@@ -57,6 +58,7 @@ import { listenerConfigOf } from './listener-config.js';
 import type { ListenerConfig, NodeWideConfig, SplitLayers } from './listener-config.js';
 import type { RoleName } from './role-set.js';
 import { FollowedUsers } from './users.js';
+import type { MetadataSource } from './users.js';
 
 export interface NodeSecurityOptions {
   readonly config: NodeWideConfig;
@@ -111,6 +113,7 @@ export class NodeSecurity {
   readonly #quotas: QuotaControl;
   readonly #connections: ConnectionQuotas;
   readonly #counts: AccessMetrics;
+  #isFollowing = false;
 
   constructor(private readonly options: NodeSecurityOptions) {
     const { config, logger } = options;
@@ -144,6 +147,14 @@ export class NodeSecurity {
       timers: systemTimers,
       metrics: options.metrics,
     });
+  }
+
+  /** Starts using the metadata that a role of the node follows. */
+  follow(source: MetadataSource): void {
+    if (this.#isFollowing) return;
+    this.#isFollowing = true;
+    this.users.follow(source);
+    source.addPublisher?.({ name: 'access', publish: () => this.#access.reviewStreams() });
   }
 
   /** Throws a ConfigError that says what is missing. */
@@ -217,6 +228,13 @@ export class NodeSecurity {
           : [
               (authentication?.service ?? new ScramService({ users: directory, mechanisms: [] })).registration,
               this.#access.registration,
+              serviceOf(v1.SecurityServiceDefinition, {
+                describeSecurity: async () => ({
+                  requiresCredentials:
+                    authentication !== undefined || (protocol === 'SSL' && clientAuth === 'required'),
+                  metricsRequireCredentials: config['http.metrics.require.credentials'],
+                }),
+              }),
             ],
       guard: (service) => {
         if (isInternal) return service;
@@ -477,8 +495,6 @@ interface Authentication {
   readonly usesScram: (user: string) => boolean;
 }
 
-const SPREAD = randomBytes(32);
-
 interface AuthenticationOptions {
   readonly name: string;
   readonly own: ListenerConfig;
@@ -523,7 +539,8 @@ function authenticationOf({ name, own, users, isForConnections, onChecked }: Aut
   const usesScram = (user: string): boolean => {
     const credentials = users?.credentialsOf(user) ?? [];
     if (credentials.length > 0) return credentials.some(({ mechanism }) => mechanism === 'SCRAM-SHA-256');
-    return !configured.has(user) && createHmac('sha256', SPREAD).update(user).digest().readUInt8(0) % 2 === 0;
+    const spread = createHmac('sha256', users?.decoyKey?.() ?? '').update(`mechanism ${user}`);
+    return !configured.has(user) && spread.digest().readUInt8(0) % 2 === 0;
   };
   return { authenticator, service, logins, usesScram };
 }
@@ -550,6 +567,7 @@ function oauthBearer(name: string, own: ListenerConfig): OauthBearerMechanism {
     expectedAudience: own['sasl.oauthbearer.expected.audience'],
     expectedIssuer: own['sasl.oauthbearer.expected.issuer'] ?? undefined,
     principalClaim: own['sasl.oauthbearer.sub.claim.name'],
+    groupsClaim: own['barnabas.sasl.oauthbearer.groups.claim.name'] ?? undefined,
     scopeClaim: own['sasl.oauthbearer.scope.claim.name'],
     requiredScopes: own['barnabas.sasl.oauthbearer.required.scopes'],
     clockSkewSeconds: own['sasl.oauthbearer.clock.skew.seconds'],

@@ -46,6 +46,7 @@ import { KafkaPort } from './kafka-port.js';
 import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
 import { NodeSecurity } from './node-security.js';
+import { protectedMetrics } from './protected-metrics.js';
 import { releaseRoom, reserveRoom } from './reserved-room.js';
 import { openRemoteStore } from './remote-store.js';
 import { RoleRunner } from './role-runner.js';
@@ -150,7 +151,6 @@ async function startRoles(
     : brokersOfMachine({ config, layers, dataDir, logLevel, environment });
   directory?.claim({ clusterId: config.clusterId, nodeId: config.nodeId });
 
-  const metricsPage = brokers?.pageWith(ownMetrics) ?? ownMetrics;
   const directories = directoriesOf(config, brokers === undefined);
   sampleDisks(ownMetrics, directories);
   const places = directories.map((one) => one.directory);
@@ -189,7 +189,7 @@ async function startRoles(
   const made: MadeRoles = {};
   const onMetadata = (source: FollowedMetadata): void => {
     made.metadata ??= source;
-    security.users.follow(source);
+    security.follow(source);
     options.logLevel?.follow(source, config);
     options.onMetadata?.(source);
   };
@@ -198,6 +198,7 @@ async function startRoles(
     const connector = connectorTo(interBrokerListener(config));
     const controllers = connectorTo(controllerListener(config));
     const httpTls = security.httpTls();
+    const metricsPage = metricsPageOf(brokers?.pageWith(ownMetrics) ?? ownMetrics, config, security, options);
     // Brokers that run as child processes each have their own port.
     if (brokers === undefined) {
       kafka = KafkaPort.of({
@@ -283,6 +284,23 @@ async function startRoles(
       directory?.release();
     },
   };
+}
+
+/** A controller has no users, and its metrics contain no names. One of several brokers serves no HTTP. */
+function metricsPageOf(
+  page: MetricsPage,
+  config: NodeConfig,
+  security: NodeSecurity,
+  options: NodeOptions,
+): MetricsPage {
+  const listeners = config.gateway?.['gateway.listeners'] ?? config.broker?.listeners;
+  if (!config.node['http.metrics.require.credentials'] || listeners === undefined || options.isOneOfSeveral)
+    return page;
+  const internal = interBrokerListener(config);
+  const clientsFirst = listeners.toSorted(
+    (one, other) => Number(one.name === internal) - Number(other.name === internal),
+  );
+  return protectedMetrics(page, security.callerAccess(config.gateway === undefined ? clientsFirst : listeners));
 }
 
 /** Loads the edges that the configuration enables. */

@@ -3,6 +3,7 @@ import { delegationTokenOf } from '@barnabas/broker';
 import type { DelegationToken } from '@barnabas/broker';
 import type { Clock } from '@barnabas/common';
 import type { GatewayOptions } from '@barnabas/gateway';
+import { groupsOfUser } from '@barnabas/metadata/acls';
 import { BarnabasError } from '@barnabas/protocol';
 import { isScramMechanism, parseScramCredential } from '@barnabas/rpc';
 import type { ScramCredential, ScramDirectory } from '@barnabas/rpc';
@@ -36,6 +37,15 @@ export class FollowedUsers implements ScramDirectory {
 
   ownerOf(user: string): string | undefined {
     return this.#user(user).token?.owner;
+  }
+
+  groupsOf(user: string): readonly string[] {
+    return groupsOfUser(this.#image().configs.users.get(user));
+  }
+
+  /** The cluster id: it is the same on all nodes, never changes, and is reported only to authenticated clients. */
+  decoyKey(): string {
+    return this.#image().clusterId;
   }
 
   users(): Iterable<string> {

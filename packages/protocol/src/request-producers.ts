@@ -15,3 +15,9 @@ export const REQUEST_MEMORY_MS = 600_000;
 export function isRequestProducer(producerId: number): boolean {
   return producerId >= FIRST_REQUEST_PRODUCER_ID;
 }
+
+/**
+ * The batch of a request has a sequence number from here on, which is a checksum of its content. A partition accepts it
+ * as the producer's first. A retry then is a duplicate, and other content under the same id is out of sequence.
+ */
+export const FIRST_CONTENT_SEQUENCE = 2 ** 30;

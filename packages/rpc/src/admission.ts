@@ -18,6 +18,8 @@ export interface Identity {
   readonly principal: string;
   /** Whether the caller authenticated with one of the principal's delegation tokens. */
   readonly isByToken?: boolean;
+  /** The groups that the credentials claim. */
+  readonly groups?: readonly string[];
   /** The expiry time in epoch milliseconds, if the credentials specify one. */
   readonly expiresAtMs?: number;
   /** Returns false once the credentials have expired or the user has been deleted. */
@@ -28,9 +30,9 @@ export interface Identity {
 export interface Authenticator {
   /**
    * Verifies the `authorization` header's value. Throws SASL_AUTHENTICATION_FAILED. Cached results return
-   * synchronously.
+   * synchronously. `address` is the client's, for reporting failures.
    */
-  authenticate(authorization: string | undefined): Identity | Promise<Identity>;
+  authenticate(authorization: string | undefined, address?: string): Identity | Promise<Identity>;
 }
 
 /** How a listener identifies its callers. */
@@ -106,11 +108,11 @@ export class ListenerAdmission {
       admit: (authorization) => {
         const credentials = authorization();
         if (credentials === undefined && peer.certified !== undefined) return settle(peer.certified());
-        const response = authenticator.authenticate(credentials);
+        const response = authenticator.authenticate(credentials, peer.address);
         return response instanceof Promise ? response.then(settle) : settle(response);
       },
       // Health checks are served without credentials.
-      callers: () => peer.callersOf(identity?.principal ?? ANONYMOUS_PRINCIPAL, identity?.isByToken),
+      callers: () => peer.callersOf(identity?.principal ?? ANONYMOUS_PRINCIPAL, identity?.isByToken, identity?.groups),
       opened: (stream) => {
         if (identity === undefined) return;
         this.#streams.set(stream, identity);
@@ -197,12 +199,23 @@ class Connection {
       : undefined;
   }
 
-  callersOf(principal: string, isByToken = false): ConnectionCallers {
-    const key = isByToken ? `${principal}\n` : principal;
+  get address(): string {
+    return this.peer.address;
+  }
+
+  callersOf(principal: string, isByToken = false, groups?: readonly string[]): ConnectionCallers {
+    const key = isByToken || groups !== undefined ? JSON.stringify([principal, isByToken, groups]) : principal;
     const known = this.#callers.get(key);
     if (known !== undefined) return known;
     const { name } = this.listener;
-    const callers = new ConnectionCallers(principal, name, this.peer.address, this.#forwarding(principal), isByToken);
+    const callers = new ConnectionCallers(
+      principal,
+      name,
+      this.peer.address,
+      this.#forwarding(principal),
+      isByToken,
+      groups,
+    );
     this.#callers.set(key, callers);
     return callers;
   }

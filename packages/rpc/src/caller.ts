@@ -24,7 +24,16 @@ export interface Caller {
   readonly isNode?: boolean;
   /** The caller authenticated with one of its principal's delegation tokens. */
   readonly isByToken?: boolean;
+  /** The groups that the caller's OAuth token claims. Groups assigned in the cluster are looked up by principal. */
+  readonly groups?: readonly string[];
 }
+
+/** Maximum size of a caller's groups in a forwarded call, whose headers may have 16 KiB in total. */
+export const MAX_GROUPS_BYTES = 12 * 1024;
+
+/** The form of groups in a header. */
+export const encodeGroups = (groups: readonly string[]): string =>
+  groups.map((group) => encodeURIComponent(group)).join(',');
 
 /** The principal of a caller that has not been authenticated. */
 export const ANONYMOUS_PRINCIPAL = 'User:ANONYMOUS';
@@ -36,17 +45,19 @@ export const REQUEST_ID_HEADER = 'barnabas-request-id';
 const PRINCIPAL_HEADER = 'barnabas-client-principal';
 const ADDRESS_HEADER = 'barnabas-client-address';
 const BY_TOKEN_HEADER = 'barnabas-client-by-token';
+const GROUPS_HEADER = 'barnabas-client-groups';
 /** Nodes add this header to all their calls. */
 const NODE_HEADER = 'barnabas-node';
 export const NODE_HEADERS: Readonly<Record<string, string>> = { [NODE_HEADER]: '1' };
 
 /** Returns the headers for a call that a node makes on behalf of its caller. */
-export function forwardingHeaders({ principal, clientId, address, isByToken }: Caller): Record<string, string> {
+export function forwardingHeaders({ principal, clientId, address, isByToken, groups }: Caller): Record<string, string> {
   return {
     [CLIENT_ID_HEADER]: clientId,
     [PRINCIPAL_HEADER]: encodeURIComponent(principal),
     [ADDRESS_HEADER]: encodeURIComponent(address),
     ...(isByToken === true && { [BY_TOKEN_HEADER]: '1' }),
+    ...(groups !== undefined && groups.length > 0 && { [GROUPS_HEADER]: encodeGroups(groups) }),
   };
 }
 
@@ -73,6 +84,7 @@ export class ConnectionCallers {
     private readonly address: string,
     private readonly forwarding: Forwarding = 'client-id',
     private readonly isByToken = false,
+    private readonly groups?: readonly string[],
   ) {}
 
   /** Throws CLUSTER_AUTHORIZATION_FAILED if the principal calls on behalf of another without permission. */
@@ -83,32 +95,42 @@ export class ConnectionCallers {
     const address = headers.get(ADDRESS_HEADER) ?? '';
     const isNode = headers.has(NODE_HEADER) && !isOwn && this.forwarding !== 'nothing';
     const isByToken = headers.has(BY_TOKEN_HEADER);
+    const groups = headers.get(GROUPS_HEADER) ?? '';
     const key =
       client === undefined
         ? `${clientId}${isNode ? '\n' : ''}`
-        : `${clientId}\n${client}\n${address}${isByToken ? '\n' : ''}`;
+        : `${clientId}\n${client}\n${address}\n${groups}${isByToken ? '\n' : ''}`;
     const known = this.#callers.get(key);
     if (known !== undefined) return known;
     const caller =
-      client === undefined ? this.#own(clientId, isNode) : this.#forwarded(clientId, client, address, isByToken);
+      client === undefined
+        ? this.#own(clientId, isNode)
+        : this.#forwarded(clientId, client, address, isByToken, groups);
     if (this.#callers.size >= MAX_CACHED) this.#callers.clear();
     this.#callers.set(key, caller);
     return caller;
   }
 
   #own(clientId: string, isNode = false): Caller {
-    const { principal, listener, address, isByToken } = this;
-    const facts = { ...(isNode && { isNode }), ...(isByToken && { isByToken }) };
+    const { principal, listener, address, isByToken, groups } = this;
+    const facts = { ...(isNode && { isNode }), ...(isByToken && { isByToken }), ...(groups && { groups }) };
     return { principal, clientId, listener, address, gateway: undefined, ...facts };
   }
 
-  #forwarded(clientId: string, client: string, address: string, isByToken: boolean): Caller {
+  #forwarded(clientId: string, client: string, address: string, isByToken: boolean, groups: string): Caller {
     const isGateway = this.forwarding !== 'clients';
     const own = { ...this.#own(clientId), gateway: isGateway ? this.principal : undefined };
     switch (this.forwarding) {
       case 'everything':
-      case 'clients':
-        return { ...own, principal: decoded(client), address: decoded(address), ...(isByToken && { isByToken }) };
+      case 'clients': {
+        // The groups of the forwarding node must not pass to its client.
+        const { groups: _ofNode, ...node } = own;
+        const facts = {
+          ...(isByToken && { isByToken }),
+          ...(groups !== '' && { groups: groups.split(',').map(decoded) }),
+        };
+        return { ...node, principal: decoded(client), address: decoded(address), ...facts };
+      }
       case 'client-id':
       case 'own-calls':
         return own;

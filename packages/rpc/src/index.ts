@@ -52,3 +52,4 @@ export { hostBased, loadKerberos } from './sasl/kerberos-library.js';
 export type { KerberosContext, KerberosLibrary } from './sasl/kerberos-library.js';
 export { pemsIn } from './tls/pem.js';
 export { copyContext } from './call-context.js';
+export { claimedGroups } from './sasl/claimed-groups.js';

@@ -14,3 +14,4 @@ export type { ConnectionInfo } from './catalog/connection.js';
 export type { ConstantQuery } from './engine/constant-query.js';
 export { numbersOf, SCALAR_TYPES } from './catalog/type-numbers.js';
 export type { PostgresTypeNumbers } from './catalog/type-numbers.js';
+export type { Ownership } from './engine/ownership.js';

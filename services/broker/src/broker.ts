@@ -207,7 +207,7 @@ class Broker implements Role {
       },
     };
     this.services = [
-      logService(() => this.#serving(), this.#readers, clock, this.#fail),
+      logService(() => this.#serving(), this.#readers, clock, this.#fail, this.#routing.view),
       groupService(
         () => (this.#isServing ? this.#node?.groups : undefined),
         this.#fail,

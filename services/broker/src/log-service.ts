@@ -2,6 +2,7 @@
 import type { InvariantError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { produceOnce } from '@barnabas/log-service';
+import { requestScope } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { LogReaders, LogReads, ProduceHandler } from '@barnabas/log-service';
 import { service } from '@barnabas/rpc';
@@ -37,6 +38,7 @@ export function logService(
   readers: LogReaders,
   clock: Clock,
   onFault: (fault: InvariantError) => void,
+  view: Parameters<typeof requestScope>[1] = {},
 ): ServiceRegistration {
   const timed = async <T>(request: TimedRequest, run: (current: Serving) => Promise<T>): Promise<T> => {
     const current = serving();
@@ -54,6 +56,7 @@ export function logService(
       if (requestId === '') return produce.produce(request, context);
       return produceOnce(request, {
         partitionsOf: async (topic) => reads.topic(topic).partitionCount,
+        principal: requestScope(context.caller.principal, view),
         now: () => clock.now(),
         produce: (one) => produce.produce(one, context),
       });

@@ -144,12 +144,12 @@ test('a broker is emptied, then forgotten', async () => {
 test('features are told and changed', async () => {
   await start();
   const { features } = await controller.client.describeFeatures({});
-  expect(features[0]).toEqual({ name: 'metadata.version', level: 6, minSupported: 1, maxSupported: 6 });
+  expect(features[0]).toEqual({ name: 'metadata.version', level: 7, minSupported: 1, maxSupported: 7 });
   const update = (level: number, allowDowngrade: boolean) => {
     const updates = [{ name: 'metadata.version', level, allowDowngrade }];
     return controller.client.updateFeatures({ updates, validateOnly: false, timeoutMs: 0 });
   };
-  await expect(update(7, false)).rejects.toMatchObject({ errorName: 'FEATURE_UPDATE_FAILED' });
+  await expect(update(99, false)).rejects.toMatchObject({ errorName: 'FEATURE_UPDATE_FAILED' });
   await update(1, true);
   expect((await controller.client.describeFeatures({})).features[0]?.level).toBe(1);
   await update(2, false);

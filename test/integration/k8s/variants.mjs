@@ -18,6 +18,20 @@ export const variants = {
       }
     },
   },
+  'protected-metrics': {
+    values: [
+      ...['tls.enabled=true', 'tls.secretName=t', 'auth.enabled=true', 'auth.secretName=u'],
+      ...[
+        'auth.metrics.requireCredentials=true',
+        'auth.metrics.secretName=scraper',
+        'monitoring.podMonitor.enabled=true',
+      ],
+    ],
+    holds({ text }) {
+      assert.match(text, /http\.metrics\.require\.credentials: true/);
+      assert.match(text, /basicAuth:\s+username: \{ name: "scraper", key: username \}/);
+    },
+  },
   openshift: {
     values: ['connect.enabled=true', 'operator.enabled=true', 'broker.rebalance.schedule=0 3 * * *'],
     more: ['--api-versions', 'security.openshift.io/v1'],
@@ -249,6 +263,7 @@ export const refused = [
   'tls.enabled=true',
   'auth.enabled=true',
   'auth.certificates.enabled=true',
+  'auth.metrics.requireCredentials=true',
   'tls.enabled=true,tls.secretName=t,auth.enabled=true,auth.secretName=u,auth.certificates.enabled=true',
   'gateway.keda.caSecret=a',
   'gateway.ingress.enabled=true',

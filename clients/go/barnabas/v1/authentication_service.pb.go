@@ -256,7 +256,10 @@ type User struct {
 	// Name, as in the principal `User:name`.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// One credential per mechanism.
-	Credentials   []*UserCredential `protobuf:"bytes,2,rep,name=credentials,proto3" json:"credentials,omitempty"`
+	Credentials []*UserCredential `protobuf:"bytes,2,rep,name=credentials,proto3" json:"credentials,omitempty"`
+	// The groups assigned to the user; absent if there are none. A user that has groups is listed even without
+	// credentials. Set them with the key `groups` of the user's configuration, which requires metadata.version 7.
+	Groups        *UserGroups `protobuf:"bytes,3,opt,name=groups,proto3,oneof" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -305,6 +308,59 @@ func (x *User) GetCredentials() []*UserCredential {
 	return nil
 }
 
+func (x *User) GetGroups() *UserGroups {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+// The groups that a user belongs to.
+type UserGroups struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Group names, as in the principal `Group:name`.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UserGroups) Reset() {
+	*x = UserGroups{}
+	mi := &file_barnabas_v1_authentication_service_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UserGroups) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UserGroups) ProtoMessage() {}
+
+func (x *UserGroups) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_authentication_service_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UserGroups.ProtoReflect.Descriptor instead.
+func (*UserGroups) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_authentication_service_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *UserGroups) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // The non-secret properties of a credential.
 type UserCredential struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -318,7 +374,7 @@ type UserCredential struct {
 
 func (x *UserCredential) Reset() {
 	*x = UserCredential{}
-	mi := &file_barnabas_v1_authentication_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_authentication_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -330,7 +386,7 @@ func (x *UserCredential) String() string {
 func (*UserCredential) ProtoMessage() {}
 
 func (x *UserCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_authentication_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_authentication_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -343,7 +399,7 @@ func (x *UserCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCredential.ProtoReflect.Descriptor instead.
 func (*UserCredential) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_authentication_service_proto_rawDescGZIP(), []int{5}
+	return file_barnabas_v1_authentication_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UserCredential) GetMechanism() string {
@@ -378,10 +434,15 @@ const file_barnabas_v1_authentication_service_proto_rawDesc = "" +
 	"\x14DescribeUsersRequest\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"@\n" +
 	"\x15DescribeUsersResponse\x12'\n" +
-	"\x05users\x18\x01 \x03(\v2\x11.barnabas.v1.UserR\x05users\"Y\n" +
+	"\x05users\x18\x01 \x03(\v2\x11.barnabas.v1.UserR\x05users\"\x9a\x01\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12=\n" +
-	"\vcredentials\x18\x02 \x03(\v2\x1b.barnabas.v1.UserCredentialR\vcredentials\"N\n" +
+	"\vcredentials\x18\x02 \x03(\v2\x1b.barnabas.v1.UserCredentialR\vcredentials\x124\n" +
+	"\x06groups\x18\x03 \x01(\v2\x17.barnabas.v1.UserGroupsH\x00R\x06groups\x88\x01\x01B\t\n" +
+	"\a_groups\"\"\n" +
+	"\n" +
+	"UserGroups\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"N\n" +
 	"\x0eUserCredential\x12\x1c\n" +
 	"\tmechanism\x18\x01 \x01(\tR\tmechanism\x12\x1e\n" +
 	"\n" +
@@ -404,27 +465,29 @@ func file_barnabas_v1_authentication_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_authentication_service_proto_rawDescData
 }
 
-var file_barnabas_v1_authentication_service_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_barnabas_v1_authentication_service_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_barnabas_v1_authentication_service_proto_goTypes = []any{
 	(*AuthenticateRequest)(nil),   // 0: barnabas.v1.AuthenticateRequest
 	(*AuthenticateResponse)(nil),  // 1: barnabas.v1.AuthenticateResponse
 	(*DescribeUsersRequest)(nil),  // 2: barnabas.v1.DescribeUsersRequest
 	(*DescribeUsersResponse)(nil), // 3: barnabas.v1.DescribeUsersResponse
 	(*User)(nil),                  // 4: barnabas.v1.User
-	(*UserCredential)(nil),        // 5: barnabas.v1.UserCredential
+	(*UserGroups)(nil),            // 5: barnabas.v1.UserGroups
+	(*UserCredential)(nil),        // 6: barnabas.v1.UserCredential
 }
 var file_barnabas_v1_authentication_service_proto_depIdxs = []int32{
 	4, // 0: barnabas.v1.DescribeUsersResponse.users:type_name -> barnabas.v1.User
-	5, // 1: barnabas.v1.User.credentials:type_name -> barnabas.v1.UserCredential
-	0, // 2: barnabas.v1.AuthenticationService.Authenticate:input_type -> barnabas.v1.AuthenticateRequest
-	2, // 3: barnabas.v1.AuthenticationService.DescribeUsers:input_type -> barnabas.v1.DescribeUsersRequest
-	1, // 4: barnabas.v1.AuthenticationService.Authenticate:output_type -> barnabas.v1.AuthenticateResponse
-	3, // 5: barnabas.v1.AuthenticationService.DescribeUsers:output_type -> barnabas.v1.DescribeUsersResponse
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	6, // 1: barnabas.v1.User.credentials:type_name -> barnabas.v1.UserCredential
+	5, // 2: barnabas.v1.User.groups:type_name -> barnabas.v1.UserGroups
+	0, // 3: barnabas.v1.AuthenticationService.Authenticate:input_type -> barnabas.v1.AuthenticateRequest
+	2, // 4: barnabas.v1.AuthenticationService.DescribeUsers:input_type -> barnabas.v1.DescribeUsersRequest
+	1, // 5: barnabas.v1.AuthenticationService.Authenticate:output_type -> barnabas.v1.AuthenticateResponse
+	3, // 6: barnabas.v1.AuthenticationService.DescribeUsers:output_type -> barnabas.v1.DescribeUsersResponse
+	5, // [5:7] is the sub-list for method output_type
+	3, // [3:5] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_authentication_service_proto_init() }
@@ -432,13 +495,14 @@ func file_barnabas_v1_authentication_service_proto_init() {
 	if File_barnabas_v1_authentication_service_proto != nil {
 		return
 	}
+	file_barnabas_v1_authentication_service_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_authentication_service_proto_rawDesc), len(file_barnabas_v1_authentication_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -113,7 +113,7 @@ type AccessRule struct {
 	PatternType string `protobuf:"bytes,2,opt,name=pattern_type,json=patternType,proto3" json:"pattern_type,omitempty"`
 	// A name, a name prefix, or `*` with LITERAL to match all. The cluster resource is named kafka-cluster.
 	ResourceName string `protobuf:"bytes,3,opt,name=resource_name,json=resourceName,proto3" json:"resource_name,omitempty"`
-	// `User:name`, or `User:*` for everyone.
+	// `User:name`, `Group:name`, `Tenant:name`, or `User:*` for everyone.
 	Principal string `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
 	// The client's address, or `*`.
 	Host string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
@@ -216,7 +216,9 @@ type ExplainAccessRequest struct {
 	// As in AccessRule.
 	ResourceType string `protobuf:"bytes,4,opt,name=resource_type,json=resourceType,proto3" json:"resource_type,omitempty"`
 	// The resource's name.
-	ResourceName  string `protobuf:"bytes,5,opt,name=resource_name,json=resourceName,proto3" json:"resource_name,omitempty"`
+	ResourceName string `protobuf:"bytes,5,opt,name=resource_name,json=resourceName,proto3" json:"resource_name,omitempty"`
+	// The groups that the principal's OAuth token would claim. The groups assigned to a user in the cluster always apply.
+	Groups        *ClaimedGroups `protobuf:"bytes,6,opt,name=groups,proto3,oneof" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,6 +288,59 @@ func (x *ExplainAccessRequest) GetResourceName() string {
 	return ""
 }
 
+func (x *ExplainAccessRequest) GetGroups() *ClaimedGroups {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+// The groups in an OAuth token.
+type ClaimedGroups struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Group names, without `Group:`.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClaimedGroups) Reset() {
+	*x = ClaimedGroups{}
+	mi := &file_barnabas_v1_authorization_service_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClaimedGroups) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClaimedGroups) ProtoMessage() {}
+
+func (x *ClaimedGroups) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_authorization_service_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClaimedGroups.ProtoReflect.Descriptor instead.
+func (*ClaimedGroups) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_authorization_service_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ClaimedGroups) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // The authorization decision and its reason.
 type ExplainAccessResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -301,7 +356,7 @@ type ExplainAccessResponse struct {
 
 func (x *ExplainAccessResponse) Reset() {
 	*x = ExplainAccessResponse{}
-	mi := &file_barnabas_v1_authorization_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_authorization_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -313,7 +368,7 @@ func (x *ExplainAccessResponse) String() string {
 func (*ExplainAccessResponse) ProtoMessage() {}
 
 func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_authorization_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_authorization_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -326,7 +381,7 @@ func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessResponse.ProtoReflect.Descriptor instead.
 func (*ExplainAccessResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_authorization_service_proto_rawDescGZIP(), []int{4}
+	return file_barnabas_v1_authorization_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ExplainAccessResponse) GetAllowed() bool {
@@ -366,13 +421,17 @@ const file_barnabas_v1_authorization_service_proto_rawDesc = "" +
 	"\tprincipal\x18\x04 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04host\x18\x05 \x01(\tR\x04host\x12\x1c\n" +
 	"\toperation\x18\x06 \x01(\tR\toperation\x12\x14\n" +
-	"\x05allow\x18\a \x01(\bR\x05allow\"\xb0\x01\n" +
+	"\x05allow\x18\a \x01(\bR\x05allow\"\xf4\x01\n" +
 	"\x14ExplainAccessRequest\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1c\n" +
 	"\toperation\x18\x03 \x01(\tR\toperation\x12#\n" +
 	"\rresource_type\x18\x04 \x01(\tR\fresourceType\x12#\n" +
-	"\rresource_name\x18\x05 \x01(\tR\fresourceName\"v\n" +
+	"\rresource_name\x18\x05 \x01(\tR\fresourceName\x127\n" +
+	"\x06groups\x18\x06 \x01(\v2\x1a.barnabas.v1.ClaimedGroupsH\x00R\x06groups\x88\x01\x01B\t\n" +
+	"\a_groups\"%\n" +
+	"\rClaimedGroups\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"v\n" +
 	"\x15ExplainAccessResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12+\n" +
 	"\x04rule\x18\x02 \x01(\v2\x17.barnabas.v1.AccessRuleR\x04rule\x12\x16\n" +
@@ -394,26 +453,28 @@ func file_barnabas_v1_authorization_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_authorization_service_proto_rawDescData
 }
 
-var file_barnabas_v1_authorization_service_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_barnabas_v1_authorization_service_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_barnabas_v1_authorization_service_proto_goTypes = []any{
 	(*DescribeAclsRequest)(nil),   // 0: barnabas.v1.DescribeAclsRequest
 	(*DescribeAclsResponse)(nil),  // 1: barnabas.v1.DescribeAclsResponse
 	(*AccessRule)(nil),            // 2: barnabas.v1.AccessRule
 	(*ExplainAccessRequest)(nil),  // 3: barnabas.v1.ExplainAccessRequest
-	(*ExplainAccessResponse)(nil), // 4: barnabas.v1.ExplainAccessResponse
+	(*ClaimedGroups)(nil),         // 4: barnabas.v1.ClaimedGroups
+	(*ExplainAccessResponse)(nil), // 5: barnabas.v1.ExplainAccessResponse
 }
 var file_barnabas_v1_authorization_service_proto_depIdxs = []int32{
 	2, // 0: barnabas.v1.DescribeAclsResponse.rules:type_name -> barnabas.v1.AccessRule
-	2, // 1: barnabas.v1.ExplainAccessResponse.rule:type_name -> barnabas.v1.AccessRule
-	0, // 2: barnabas.v1.AuthorizationService.DescribeAcls:input_type -> barnabas.v1.DescribeAclsRequest
-	3, // 3: barnabas.v1.AuthorizationService.ExplainAccess:input_type -> barnabas.v1.ExplainAccessRequest
-	1, // 4: barnabas.v1.AuthorizationService.DescribeAcls:output_type -> barnabas.v1.DescribeAclsResponse
-	4, // 5: barnabas.v1.AuthorizationService.ExplainAccess:output_type -> barnabas.v1.ExplainAccessResponse
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	4, // 1: barnabas.v1.ExplainAccessRequest.groups:type_name -> barnabas.v1.ClaimedGroups
+	2, // 2: barnabas.v1.ExplainAccessResponse.rule:type_name -> barnabas.v1.AccessRule
+	0, // 3: barnabas.v1.AuthorizationService.DescribeAcls:input_type -> barnabas.v1.DescribeAclsRequest
+	3, // 4: barnabas.v1.AuthorizationService.ExplainAccess:input_type -> barnabas.v1.ExplainAccessRequest
+	1, // 5: barnabas.v1.AuthorizationService.DescribeAcls:output_type -> barnabas.v1.DescribeAclsResponse
+	5, // 6: barnabas.v1.AuthorizationService.ExplainAccess:output_type -> barnabas.v1.ExplainAccessResponse
+	5, // [5:7] is the sub-list for method output_type
+	3, // [3:5] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_authorization_service_proto_init() }
@@ -421,13 +482,14 @@ func file_barnabas_v1_authorization_service_proto_init() {
 	if File_barnabas_v1_authorization_service_proto != nil {
 		return
 	}
+	file_barnabas_v1_authorization_service_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_authorization_service_proto_rawDesc), len(file_barnabas_v1_authorization_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

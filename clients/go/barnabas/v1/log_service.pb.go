@@ -94,7 +94,8 @@ type ProduceRequest struct {
 	// InitTransactionsResponse.
 	TransactionalId *string `protobuf:"bytes,4,opt,name=transactional_id,json=transactionalId,proto3,oneof" json:"transactional_id,omitempty"`
 	// Makes Produce with records idempotent. The client chooses a unique id for each request and reuses it for retries,
-	// to any node. For at least 10 minutes, a retry writes no duplicates and returns the original offsets. 1 to 255
+	// to any node. For at least 10 minutes, a retry writes no duplicates and returns the original offsets. Ids are
+	// scoped to the principal, and different records under a used id are rejected with INVALID_REQUEST. 1 to 255
 	// characters. Requires acks ALL, and the records for one partition must fit in one batch (MESSAGE_TOO_LARGE).
 	RequestId *string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3,oneof" json:"request_id,omitempty"`
 	// Registers the partitions of transactional batches with the coordinator instead of adding them to a transaction. The

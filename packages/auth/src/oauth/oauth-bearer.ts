@@ -3,11 +3,11 @@
  * issuer, audience, validity period, scopes and principal.
  *
  * The JWK set is read from a file or a URL. It is read again when it is older than `jwksRefreshMs`, and at most once per
- * REFRESH_MS when a token is signed by an unknown key.
+ * REFRESH_MS when no known key verifies a token. That includes a known `kid`, which providers may reuse for a new key.
  */
 import { readTextFile } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
-import { notAuthenticated } from '@barnabas/rpc';
+import { claimedGroups, notAuthenticated } from '@barnabas/rpc';
 import type { Identity } from '@barnabas/rpc';
 import { JwkSet } from './jwks.js';
 import { parseJwt } from './jwt.js';
@@ -20,6 +20,8 @@ export interface OauthBearerOptions {
   readonly expectedIssuer?: string | undefined;
   /** Default `sub`. */
   readonly principalClaim?: string | undefined;
+  /** The claim that lists the user's groups. By default, tokens carry no groups. */
+  readonly groupsClaim?: string | undefined;
   /** Default `scope`. */
   readonly scopeClaim?: string | undefined;
   /** Scopes that a token must have. */
@@ -41,6 +43,8 @@ export class OauthBearerMechanism {
   readonly scheme = 'bearer';
   #keys: JwkSet | undefined;
   #readAt = -Infinity;
+  /** When a known `kid` with a wrong signature last caused a reload. */
+  #doubtedAt = -Infinity;
   /** Why the keys could not be read. */
   #problem: unknown;
   #reading: Promise<void> | undefined;
@@ -55,8 +59,12 @@ export class OauthBearerMechanism {
     );
     if (this.#keys === undefined) throw notReadable(this.#problem);
     let claims = await this.#verify(jwt);
-    if (claims === undefined && (jwt.keyId === undefined || !this.#keys.has(jwt.keyId))) {
-      await this.#refresh(REFRESH_MS, true);
+    if (claims === undefined) {
+      // This has its own interval, so that a key which is replaced just after a regular load is picked up at once.
+      const isDoubted =
+        jwt.keyId !== undefined && this.#keys.has(jwt.keyId) && this.#now() - this.#doubtedAt > REFRESH_MS;
+      if (isDoubted) this.#doubtedAt = this.#now();
+      await this.#refresh(isDoubted ? -Infinity : REFRESH_MS, true);
       claims = await this.#verify(jwt);
     }
     if (claims === undefined) throw notAuthenticated();
@@ -83,7 +91,9 @@ export class OauthBearerMechanism {
     const expiresAtMs = Number(exp) * 1000;
     const isValid = () => this.#now() < expiresAtMs + clockSkewSeconds * 1000;
     if (!hasAudience || !hasScopes || !isValid() || typeof name !== 'string' || name === '') throw notAuthenticated();
-    return { principal: `User:${name}`, expiresAtMs, isValid };
+    const { groupsClaim } = this.options;
+    const groups = groupsClaim === undefined ? [] : claimedGroups(claims, groupsClaim);
+    return { principal: `User:${name}`, expiresAtMs, isValid, ...(groups.length > 0 && { groups }) };
   }
 
   /** Reloads the keys if they are older than `maxAgeMs`. With `joins`, also waits for a reload already in progress. */

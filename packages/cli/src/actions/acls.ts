@@ -15,6 +15,7 @@ interface ExplainFlags {
   readonly principal: string;
   readonly operation: string;
   readonly host: string;
+  readonly memberOf?: readonly string[];
 }
 
 interface ListFlags {
@@ -83,8 +84,9 @@ export const explain: Action<ExplainFlags> = async (context, _, flags) => {
   const [operation] = operationsOf(flags.operation, refuse);
   if (resource === undefined || operation === undefined)
     throw new UsageError('"acls explain" requires exactly one resource and one operation');
-  const { principal, host } = flags;
-  const request = { principal, host, operation, resourceType: resource[0], resourceName: resource[1] };
+  const { principal, host, memberOf } = flags;
+  const groups = memberOf && { names: [...memberOf] };
+  const request = { principal, host, operation, resourceType: resource[0], resourceName: resource[1], groups };
   const { allowed, rule, reason } = await context.withClient((client) =>
     call(client, (stub, options) => stub.explainAccess(request, options)),
   );

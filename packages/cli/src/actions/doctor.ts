@@ -9,6 +9,7 @@ import { isCritical, judge } from '../health/judge.js';
 import type { ClusterFacts, Finding } from '../health/judge.js';
 import { judgeMachine, judgeReach, machineFacts, reach } from '../health/machine.js';
 import type { NodePlace } from '../health/machine.js';
+import { judgeSecurity, securityFacts } from '../health/security.js';
 import { formatBytes } from '../text/quantities.js';
 
 interface DoctorFlags {
@@ -55,6 +56,14 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
         findings: judgeConfiguration(facts),
       },
     );
+    const security = await context.withClient(securityFacts);
+    if (security?.requiresCredentials === true) {
+      examinations.push({
+        name: 'security',
+        well: 'clients and metrics require credentials',
+        findings: judgeSecurity(security),
+      });
+    }
   }
   report(context, examinations);
   return examinations.every(({ findings }) => findings.length === 0) ? EXIT_OK : EXIT_FAILED;

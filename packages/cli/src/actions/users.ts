@@ -15,8 +15,13 @@ export const list: Action<object> = async (context) => {
     context.output.json(users);
     return undefined;
   }
-  const rows = users.map(({ name, credentials }) => [name, credentials.map(({ mechanism }) => mechanism).join(', ')]);
-  context.output.table(['user', 'mechanisms'], rows);
+  const hasGroups = users.some((user) => user.groups !== undefined);
+  const rows = users.map(({ name, credentials, groups: names = [] }) => [
+    name,
+    credentials.map(({ mechanism }) => mechanism).join(', '),
+    ...(hasGroups ? [names.join(', ')] : []),
+  ]);
+  context.output.table(['user', 'mechanisms', ...(hasGroups ? ['groups'] : [])], rows);
   if (rows.length === 0) context.note('no users with passwords found; add one with "barnabas users set NAME"');
   return undefined;
 };
@@ -25,6 +30,35 @@ export const set: Action<SetFlags> = async (context, [name = ''], { mechanism, i
   const password = await passwordFrom(context);
   await context.withClient((client) => client.admin().users().setPassword(name, password, { mechanism, iterations }));
   context.output.line(`set the ${mechanism} password of ${name}`);
+  return undefined;
+};
+
+interface GroupsFlags {
+  readonly add?: readonly string[];
+  readonly remove?: readonly string[];
+  readonly clear?: boolean;
+}
+
+export const groups: Action<GroupsFlags> = async (context, [name = ''], flags) => {
+  const namesIn = (texts: readonly string[] = []): string[] =>
+    texts.flatMap((text) => text.split(',').map((one) => one.trim()));
+  const [added, removed] = [namesIn(flags.add), namesIn(flags.remove)];
+  const after = await context.withClient(async (client) => {
+    const users = client.admin().users();
+    const before = (await users.describe([name]))[0]?.groups ?? [];
+    const absent = removed.find((group) => !before.includes(group));
+    if (absent !== undefined) {
+      throw new CliError(
+        `User ${name} is not in group ${JSON.stringify(absent)}. See "barnabas users groups ${name}".`,
+      );
+    }
+    const kept = flags.clear === true ? [] : before.filter((group) => !removed.includes(group));
+    const wanted = [...new Set([...kept, ...added])].sort();
+    if (wanted.join() !== before.join()) await users.setGroups(name, wanted);
+    return wanted;
+  });
+  if (context.json) context.output.json({ name, groups: after });
+  else context.output.line(after.length === 0 ? `${name} has no groups` : `groups of ${name}: ${after.join(', ')}`);
   return undefined;
 };
 

@@ -8,7 +8,7 @@ const actions = () => import('../actions/acls.js');
 
 function principal(text: string): string {
   if (/^[A-Za-z]+:./.test(text)) return text;
-  throw new InvalidArgumentError('Must be User:name, User:* for everyone, or Tenant:name');
+  throw new InvalidArgumentError('Must be User:name, User:* for everyone, Group:name, or Tenant:name');
 }
 
 const gatherPrincipals = (text: string, before: readonly string[] | undefined) => gather(principal(text), before);
@@ -35,7 +35,7 @@ function aboutRules(command: Command): Command {
   return aboutResources(command)
     .requiredOption(
       '--principal <principal>',
-      'the principal: User:name, User:* for everyone, or Tenant:name',
+      'the principal: User:name, User:* for everyone, Group:name, or Tenant:name',
       gatherPrincipals,
     )
     .option('--operation <names>', 'comma-separated operations: read, write, create, …, or all', gather)
@@ -79,5 +79,6 @@ export function addAclsCommands(program: Command, run: Run): void {
     .requiredOption('--principal <principal>', 'the principal: User:name', principal)
     .requiredOption('--operation <name>', 'the operation: read, write, …')
     .option('--host <address>', 'the client address', '')
+    .option('--member-of <group>', "a group in the principal's OAuth token; may be repeated", gather)
     .action(run(async () => (await actions()).explain));
 }

@@ -1,7 +1,7 @@
 /** Command and option definitions for `barnabas users …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { wholeNumber } from '../option-parsers.js';
+import { gather, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 const actions = () => import('../actions/users.js');
@@ -22,7 +22,14 @@ export function addUsersCommands(program: Command, run: Run): void {
     .option('--iterations <n>', 'number of hash iterations', wholeNumber(4096, 16_384), 4096)
     .action(run(async () => (await actions()).set));
   users
+    .command('groups <name>')
+    .description('show or change the groups of a user; ACLs for Group:NAME apply to the members of a group')
+    .option('--add <group>', 'add the user to a group; may be repeated', gather)
+    .option('--remove <group>', 'remove the user from a group; may be repeated', gather)
+    .option('--clear', 'remove the user from all groups, before any --add')
+    .action(run(async () => (await actions()).groups));
+  users
     .command('remove <name>')
-    .description("remove a user; the user's open sessions end within seconds")
+    .description("remove a user with its groups and delegation tokens; the user's open sessions end within seconds")
     .action(run(async () => (await actions()).remove));
 }

@@ -10,7 +10,7 @@ export interface NewAcl {
   readonly resourceName?: string;
   /** With PREFIXED, the name is a prefix. Defaults to LITERAL, where `*` matches all names. */
   readonly patternType?: PatternType;
-  /** `User:name`, or `User:*` for everyone. */
+  /** `User:name`, `Group:name`, or `User:*` for everyone. */
   readonly principal: string;
   readonly operation: Operation;
   /** The client's address. Default `*`. */

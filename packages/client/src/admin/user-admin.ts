@@ -8,6 +8,8 @@ import { mapResults } from './partial-failure.js';
 export interface UserDescription {
   readonly name: string;
   readonly credentials: readonly { readonly mechanism: string; readonly iterations: number }[];
+  /** The groups assigned to the user. Absent if there are none. */
+  readonly groups?: readonly string[];
 }
 
 export interface PasswordOptions {
@@ -27,13 +29,13 @@ export class UserAdmin {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Describes the named users, or all users that have a password, sorted by name. */
+  /** Describes the named users, or all users that have a password or groups, sorted by name. */
   async describe(names: readonly string[] = []): Promise<readonly UserDescription[]> {
     const { users } = await this.#router.callAnyNode(
       (node, call) => node.client(v1.AuthenticationServiceDefinition).describeUsers({ names: [...names] }, call),
       { timeoutMs: this.#timeoutMs },
     );
-    return users;
+    return users.map(({ groups, ...user }) => (groups === undefined ? user : { ...user, groups: groups.names }));
   }
 
   /** Sets a password, creating the user if necessary. */
@@ -45,16 +47,26 @@ export class UserAdmin {
     ]);
   }
 
-  /** Deletes all of a user's passwords. Rejects with RESOURCE_NOT_FOUND if the user has none. */
+  /** Replaces the groups of a user, which need not have a password. ACLs name a group as `Group:name`. */
+  async setGroups(name: string, groups: readonly string[]): Promise<void> {
+    const invalid = groups.find((group) => group.includes(',') || group.trim() === '');
+    if (invalid !== undefined) {
+      throw new BarnabasError('INVALID_CONFIG', `Group name ${JSON.stringify(invalid)} is empty or contains a comma`);
+    }
+    const type = groups.length === 0 ? v1.AlterConfigOpType.DELETE : v1.AlterConfigOpType.SET;
+    await this.#alter(name, [{ key: 'groups', type, value: groups.join(',') }]);
+  }
+
+  /**
+   * Deletes a user's passwords and groups. With its last password, the cluster deletes its delegation tokens. Rejects
+   * with RESOURCE_NOT_FOUND if the user has no password and no groups.
+   */
   async delete(name: string): Promise<void> {
     const [user] = await this.describe([name]);
     if (user === undefined)
       throw new BarnabasError('RESOURCE_NOT_FOUND', `User ${name} does not exist or has no password`);
-    const ops = user.credentials.map(({ mechanism }) => ({
-      key: mechanism,
-      type: v1.AlterConfigOpType.DELETE,
-      value: '',
-    }));
+    const keys = [...user.credentials.map(({ mechanism }) => mechanism), ...(user.groups ? ['groups'] : [])];
+    const ops = keys.map((key) => ({ key, type: v1.AlterConfigOpType.DELETE, value: '' }));
     await this.#alter(name, ops);
   }
 

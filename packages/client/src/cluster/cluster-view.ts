@@ -46,6 +46,8 @@ export interface ClusterView {
   refusal?(name: string): TopicRefusal | undefined;
   broker(id: number): BrokerNode | undefined;
   readonly brokers: ReadonlyMap<number, BrokerNode>;
+  /** The cluster's level of a feature. Only nodes know it, from the metadata log. */
+  featureLevel?(name: string): number;
   /** Empty until the cluster's first response. */
   readonly clusterId: string;
   /**

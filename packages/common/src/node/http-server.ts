@@ -18,6 +18,8 @@ import type { HttpTls } from './http-tls.js';
 export interface MetricsPage {
   readonly contentType: string;
   expose(): Promise<string>;
+  /** Resolves with the reason why a request may not read the page, or with undefined if it may. */
+  rejection?(request: IncomingMessage): Promise<{ readonly status: number; readonly message: string } | undefined>;
 }
 
 /** Pages that a process serves in addition to the paths above. */
@@ -120,10 +122,14 @@ async function answer(
       send(reason === undefined ? 200 : 503, JSON_TYPE, JSON.stringify(status));
       return;
     }
-    case '/metrics':
-      if (metricsPage === undefined) send(404, 'text/plain', 'This process does not collect metrics\n');
+    case '/metrics': {
+      const rejection = await metricsPage?.rejection?.(request);
+      if (rejection?.status === 401) response.setHeader('www-authenticate', 'Basic realm="barnabas", charset="UTF-8"');
+      if (rejection !== undefined) send(rejection.status, 'text/plain; charset=utf-8', `${rejection.message}\n`);
+      else if (metricsPage === undefined) send(404, 'text/plain', 'This process does not collect metrics\n');
       else send(200, metricsPage.contentType, await metricsPage.expose());
       return;
+    }
     default:
       send(404, JSON_TYPE, JSON.stringify({ message: `Path ${path} was not found` }));
   }

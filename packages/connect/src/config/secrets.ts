@@ -2,8 +2,11 @@
  * Secret references in configuration values, such as `${file:path:key}`, `${env:NAME}` and `${dir:path:file}`. Only the
  * references are stored and displayed. They are resolved only where a connector or task runs.
  */
+import { unescape } from 'node:querystring';
 import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { badRequest } from '../errors.js';
+import { isSecretName, maskEmbedded } from './embedded-secrets.js';
+import type { Mask } from './embedded-secrets.js';
 import { BUILT_IN } from './providers.js';
 import type { Providers } from './providers.js';
 
@@ -87,30 +90,46 @@ export function withReferences(
 
 export const HIDDEN = '[hidden]';
 
-/** Matches the password in a URL such as `https://user:PASSWORD@host`. */
-const IN_ADDRESS = /(:\/\/[^/:@\s]*:)([^/@\s]+)(?=@)/g;
-
-/** Masks the passwords in a configuration for display. References to passwords remain visible. */
+/** Masks the secrets in a configuration for display. References to secrets remain visible. */
 export function withoutPasswords(keys: readonly ConfigKey[], config: ConnectorConfig): ConnectorConfig {
-  const passwords = new Set(keys.filter(({ type }) => type === 'password').map(({ name }) => name));
   const entries = Object.entries(config).map(([name, text]) => [
     name,
-    passwords.has(name) && text !== '' && !isReference(text) ? HIDDEN : withoutAddressPasswords(text),
+    isPassword(keys, name) && text !== '' && !isReference(text) ? HIDDEN : withoutEmbedded(name, text),
   ]);
   return Object.fromEntries(entries);
 }
 
-const withoutAddressPasswords = (text: string): string =>
-  text.replace(
-    IN_ADDRESS,
-    (_, before: string, password: string) => before + (isReference(password) ? password : HIDDEN),
-  );
+function isPassword(keys: readonly ConfigKey[], name: string): boolean {
+  const key = keys.find((one) => one.name === name);
+  return key === undefined ? isSecretName(name) : key.type === 'password';
+}
 
-/** Restores the previous passwords in a configuration that was submitted with masked values. */
+/** Replaces embedded secrets, except for references. These are set aside first, because they contain separators. */
+function masked(name: string, text: string, mask: Mask): string {
+  const references: string[] = [];
+  const plain = text.replace(REFERENCE, (reference) => `\uE000${references.push(reference) - 1}\uE001`);
+  const restored = (part: string): string =>
+    part.replace(/\uE000(\d+)\uE001/g, (all, at: string) => references[Number(at)] ?? all);
+  const isOnlyReference = (secret: string): boolean =>
+    /^(?:Bearer |Basic )?["']?(?:\uE000\d+\uE001)+["']?;?$/.test(secret);
+  return restored(maskEmbedded(name, plain, (secret) => (isOnlyReference(secret) ? secret : mask(restored(secret)))));
+}
+
+/** Masks the secrets inside the value of a key that is not a password, such as a URL. */
+export const withoutEmbedded = (name: string, text: string): string => masked(name, text, () => HIDDEN);
+
+/**
+ * Restores the previous passwords in a configuration that was submitted with masked values. Throws if a value with a
+ * masked part was edited: restoring it could send the secret to another host, and storing it would lose the secret.
+ */
 export function withPasswordsOf(before: ConnectorConfig, config: ConnectorConfig): ConnectorConfig {
   const entries = Object.entries(config).map(([name, text]) => {
     const stored = before[name] ?? text;
-    return [name, text === HIDDEN || text === withoutAddressPasswords(stored) ? stored : text];
+    if (text === HIDDEN || text === stored || text === withoutEmbedded(name, stored)) return [name, stored];
+    if (!text.includes(HIDDEN)) return [name, text];
+    throw badRequest(
+      `The changed value of ${name} contains ${HIDDEN}. Replace it with the secret, or with a reference to it.`,
+    );
   });
   return Object.fromEntries(entries);
 }
@@ -123,12 +142,16 @@ export function redactor(
   resolved: ConnectorConfig,
   references: ReadonlyMap<string, string>,
 ): (text: string) => string {
-  const passwords = keys.filter(({ type }) => type === 'password').map(({ name }) => resolved[name] ?? '');
-  const inAddresses = Object.values(resolved).flatMap((text) =>
-    [...text.matchAll(IN_ADDRESS)].map((match) => match[2] ?? ''),
-  );
-  const secrets = [...passwords, ...inAddresses, ...references.values()]
-    .filter((value) => value.length >= LEAST_SECRET)
+  const found = [...references.values()];
+  for (const [name, text] of Object.entries(resolved)) {
+    if (isPassword(keys, name)) found.push(text);
+    masked(name, text, (secret) => {
+      found.push(secret, unescape(secret), secret.replace(/^(?:Bearer|Basic) +|^["'{]|["'}]$/g, ''));
+      return HIDDEN;
+    });
+  }
+  const secrets = found
+    .filter((value) => value.length >= LEAST_SECRET && value !== HIDDEN)
     .flatMap((value) => [value, encodeURIComponent(value)])
     .sort((left, right) => right.length - left.length);
   return (text) => secrets.reduce((shown, secret) => shown.replaceAll(secret, HIDDEN), text);

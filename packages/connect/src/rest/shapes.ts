@@ -2,7 +2,7 @@
 import type { ConfigKey, SourcePosition } from '../api.js';
 import { commonKeys } from '../config/connector-keys.js';
 import type { KeyReport } from '../config/keys.js';
-import { HIDDEN, hasReference } from '../config/secrets.js';
+import { HIDDEN, withoutPasswords } from '../config/secrets.js';
 import { isObject } from '../data/schema.js';
 import { badRequest, ConnectError } from '../errors.js';
 import type { OffsetChange } from '../worker/offsets.js';
@@ -53,7 +53,12 @@ export function validationOf(className: string, reports: readonly KeyReport[]): 
       definition: definitions[at],
       value: {
         name: key.name,
-        value: key.type === 'password' && !hasReference(text ?? '') ? HIDDEN : (text ?? null),
+        value:
+          key.type === 'password' && !text
+            ? HIDDEN
+            : text === undefined || text === null
+              ? null
+              : withoutPasswords([key], { [key.name]: text })[key.name],
         recommended_values: [],
         errors,
         visible: true,

@@ -368,13 +368,13 @@ export class Operations {
 
   #shown(properties: ConnectorConfig): ConnectorConfig {
     const plugin = this.#plugin(properties);
-    return plugin === undefined ? properties : withoutPasswords(allKeys(plugin.connector, properties), properties);
+    return withoutPasswords(plugin === undefined ? [] : allKeys(plugin.connector, properties), properties);
   }
 
   #shownTask(name: string, config: ConnectorConfig): ConnectorConfig {
     const { properties } = this.#stored(name);
     const plugin = this.#plugin(properties);
-    return plugin === undefined ? config : withoutPasswords(allKeys(plugin.connector, properties), config);
+    return withoutPasswords(plugin === undefined ? [] : allKeys(plugin.connector, properties), config);
   }
 }
 

@@ -51,7 +51,10 @@ export const changes: Readonly<Record<string, Change>> = {
   ),
   'delete-user': change(z.strictObject({ name: text }), async ({ client }, { name: user }) => {
     const [found] = await usersOf(client, [user]);
-    const ops = (found?.mechanisms ?? []).map((key) => ({ key, op: 'delete' as const }));
+    const ops = [...(found?.mechanisms ?? []), ...(found?.groups ? ['groups'] : [])].map((key) => ({
+      key,
+      op: 'delete' as const,
+    }));
     await client.admin().incrementalAlterConfigs([{ resource: { type: 'user', name: user }, ops }]);
   }),
   'add-rule': change(z.strictObject({ rule, allow: z.boolean() }), ({ client }, given) =>
@@ -86,6 +89,7 @@ function usersOf(client: Client, names: readonly string[]) {
       .describeUsers({ names: [...names] }, options);
     return users.map((user) => ({
       name: user.name,
+      groups: user.groups?.names,
       mechanisms: user.credentials.map(({ mechanism }) => mechanism),
     }));
   });

@@ -55,8 +55,8 @@ export async function login(user: string, parts: LoginParts): Promise<LoggedIn> 
   try {
     const byScram = scram !== undefined && (plain === undefined || (access.usesScram?.(user) ?? true));
     const identity = byScram
-      ? await proveByScram(scram.begin(user), parts)
-      : await proveByPassword(user, plain?.begin() as SaslExchange, parts);
+      ? await proveByScram(scram.begin(user, peer.address), parts)
+      : await proveByPassword(user, plain?.begin(user, peer.address) as SaslExchange, parts);
     return { principal: identity?.principal ?? ANONYMOUS_PRINCIPAL, identity };
   } catch (error) {
     if (error instanceof PostgresError) throw error;

@@ -12,6 +12,7 @@ import { fromKafkaSpelling } from '@barnabas/common/text';
 import { BarnabasError, CLUSTER_NAME, OPERATIONS, PATTERN_TYPES, RESOURCE_TYPES, ruleKey } from '@barnabas/protocol';
 import type { AccessRule, Operation, PatternType, ResourceType } from '@barnabas/protocol';
 import { tenantPrincipal } from '../tenant-principal.js';
+import { groupPrincipal } from './user-groups.js';
 
 export { CLUSTER_NAME, OPERATIONS, PATTERN_TYPES, RESOURCE_TYPES, ruleKey } from '@barnabas/protocol';
 export type { AccessRule, Operation, PatternType, ResourceType } from '@barnabas/protocol';
@@ -70,7 +71,8 @@ export function parseRule(key: string, effect: string): AccessRule {
   isOneOf(patternType, PATTERN_TYPES);
   isOneOf(operation, OPERATIONS);
   isOneOf(effect, ['ALLOW', 'DENY']);
-  if (!/^[A-Za-z]+:.+$/.test(principal)) return reject('the principal must be User:name, or User:* for all users');
+  if (!/^[A-Za-z]+:.+$/.test(principal))
+    return reject('the principal must be User:name, Group:name, or User:* for all users');
   if (resourceType === 'CLUSTER' && resourceName !== CLUSTER_NAME)
     return reject(`the cluster resource must be named ${CLUSTER_NAME}`);
   const rule = { resourceType, patternType, resourceName, principal, host, operation, allow: effect === 'ALLOW' };
@@ -114,15 +116,22 @@ export class AclAuthorizer {
     }
   }
 
-  decide(principal: string, host: string, access: Access, settings: AccessSettings): AccessDecision {
-    if (isSuperUser(principal, settings.superUsers)) {
-      return { allowed: true, rule: undefined, reason: `${principal} is in super.users` };
-    }
+  /** `groups` are the names of the groups that the principal belongs to. */
+  decide(
+    principal: string,
+    host: string,
+    access: Access,
+    settings: AccessSettings,
+    groups: readonly string[] = [],
+  ): AccessDecision {
+    const ofGroups = groups.map(groupPrincipal);
+    const superUser = [principal, ...ofGroups].find((one) => isSuperUser(one, settings.superUsers));
+    if (superUser !== undefined) return { allowed: true, rule: undefined, reason: `${superUser} is in super.users` };
     const { operation, resourceType, resourceName } = access;
     const rules = this.#aclsFor(resourceType, resourceName);
     const tenant = this.tenants?.ofUser(principal);
     const principals = [principal, 'User:*', ...(tenant === undefined ? [] : [tenantPrincipal(tenant.name)])];
-    principals.push(...(this.#kafkaPrincipals.get(principal) ?? []));
+    principals.push(...ofGroups, ...(this.#kafkaPrincipals.get(principal) ?? []));
     const matches = (rule: AccessRule) =>
       principals.includes(rule.principal) && (rule.host === host || rule.host === '*');
     const isFor = (rule: AccessRule) => rule.operation === operation || rule.operation === 'ALL';

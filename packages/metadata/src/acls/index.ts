@@ -3,3 +3,4 @@ export * from './authorizer.js';
 export { delegationTokenOf } from './delegation-token.js';
 export type { DelegationToken } from './delegation-token.js';
 export { DELEGATION_TOKEN, formatDelegationToken } from './delegation-token.js';
+export { groupPrincipal, groupsOfUser, USER_GROUPS } from './user-groups.js';

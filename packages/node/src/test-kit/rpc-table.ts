@@ -224,6 +224,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     expireDelegationToken: [{ tokenId: GONE }],
     describeDelegationTokens: [{}],
   }),
+  ...rows(v1.SecurityServiceDefinition, { describeSecurity: [{}, 'DESCRIBE CLUSTER'] }),
   ...rows(v1.AuthorizationServiceDefinition, {
     describeAcls: [{}, 'DESCRIBE CLUSTER'],
     explainAccess: [

@@ -10,6 +10,7 @@ export * from '../gen/barnabas/v1/log_service.js';
 export * from '../gen/barnabas/v1/metadata_service.js';
 export * from '../gen/barnabas/v1/record.js';
 export * from '../gen/barnabas/v1/schema_service.js';
+export * from '../gen/barnabas/v1/security_service.js';
 export * from '../gen/barnabas/v1/share_service.js';
 export * from '../gen/barnabas/v1/sql_service.js';
 export * from '../gen/barnabas/v1/streams_group.js';

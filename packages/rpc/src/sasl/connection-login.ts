@@ -23,8 +23,11 @@ export interface SaslExchange {
 export interface SaslMechanism {
   /** The registered name, such as `SCRAM-SHA-256`. */
   readonly name: string;
-  /** Pass `user` if the protocol has already named the user, so that SCRAM messages need not. */
-  begin(user?: string): SaslExchange;
+  /**
+   * Pass `user` if the protocol has already named the user, so that SCRAM messages need not. `address` is the client's,
+   * for reporting failures.
+   */
+  begin(user?: string, address?: string): SaslExchange;
 }
 
 const NOTHING = Buffer.alloc(0);

@@ -26,15 +26,15 @@ export class CredentialsAuthenticator implements Authenticator {
   readonly #checking = new Map<string, Promise<Identity>>();
 
   /**
-   * `onChecked` is called for each credential check (with the user, if a password is rejected) and for each call
-   * without credentials, but not for cache hits.
+   * `onChecked` is called for each credential check and for each call without credentials, but not for cache hits.
+   * If credentials are rejected, it also receives the claimed user and the client's address.
    */
   constructor(
     private readonly mechanisms: readonly Mechanism[],
-    private readonly onChecked: (isTaken: boolean, user?: string) => void = () => {},
+    private readonly onChecked: (isTaken: boolean, user?: string, address?: string) => void = () => {},
   ) {}
 
-  authenticate(authorization: string | undefined): Identity | Promise<Identity> {
+  authenticate(authorization: string | undefined, address?: string): Identity | Promise<Identity> {
     if (authorization === undefined) {
       this.onChecked(false);
       throw noCredentials();
@@ -45,7 +45,7 @@ export class CredentialsAuthenticator implements Authenticator {
     this.#verified.delete(key);
     const running = this.#checking.get(key);
     if (running !== undefined) return running;
-    if (this.#checking.size >= MAX_CHECKS) return this.#whenFree(authorization);
+    if (this.#checking.size >= MAX_CHECKS) return this.#whenFree(authorization, address);
     const check = this.#check(authorization, key)
       .then(
         (identity) => {
@@ -53,7 +53,7 @@ export class CredentialsAuthenticator implements Authenticator {
           return identity;
         },
         (error: unknown) => {
-          this.onChecked(false, claimedUser(authorization));
+          this.onChecked(false, claimedUser(authorization), address);
           throw error;
         },
       )
@@ -62,9 +62,9 @@ export class CredentialsAuthenticator implements Authenticator {
     return check;
   }
 
-  async #whenFree(authorization: string): Promise<Identity> {
+  async #whenFree(authorization: string, address: string | undefined): Promise<Identity> {
     await Promise.race([...this.#checking.values()].map((check) => check.catch(() => {})));
-    return await this.authenticate(authorization);
+    return await this.authenticate(authorization, address);
   }
 
   async #check(authorization: string, key: string): Promise<Identity> {
@@ -83,5 +83,6 @@ export class CredentialsAuthenticator implements Authenticator {
 /** Returns the user name in a `Basic` header, which holds `user:password` in base64. */
 function claimedUser(authorization: string): string | undefined {
   const [, value] = /^basic +(\S+)$/i.exec(authorization) ?? [];
-  return value === undefined ? undefined : Buffer.from(value, 'base64').toString('utf8').split(':', 1)[0];
+  // Without a colon, the whole value may be a secret.
+  return value === undefined ? undefined : /^([^:]*):/.exec(Buffer.from(value, 'base64').toString('utf8'))?.[1];
 }

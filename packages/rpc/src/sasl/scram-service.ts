@@ -9,6 +9,10 @@
  * The two calls may reach different nodes, so the client carries the first two messages as `state`. The state needs no
  * signature, because the client's proof covers both messages, and the server's nonce includes the time of the first
  * step. It must not be signed with a key derived from the credential: anyone could then guess the password offline.
+ *
+ * Replays: a process accepts each exchange once, on all its listeners together. Processes share no memory, so another
+ * one accepts it until it expires, but the token depends only on the exchange, so no new one can be obtained. The nonce
+ * of a connection's exchange has no time, so that exchange cannot be replayed as a call.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -23,10 +27,15 @@ import type { ScramUsers } from './plain.js';
 import { MIN_ITERATIONS, SCRAM_MECHANISMS } from './scram-credential.js';
 import type { ScramCredential, ScramMechanism } from './scram-credential.js';
 import { readClientFirst, serverFinal, serverFirst } from './scram-exchange.js';
+import { UsedExchanges } from './used-exchanges.js';
 
 /** Adds enumeration of all users in the metadata log. */
 export interface ScramDirectory extends ScramUsers {
   users(): Iterable<string>;
+  /** The groups assigned to a user. */
+  groupsOf?(user: string): readonly string[];
+  /** A key for made-up facts about unknown users. All listeners and nodes must agree on them, as they do on real ones. */
+  decoyKey?(): string;
 }
 
 export interface ScramServiceOptions {
@@ -39,7 +48,7 @@ export interface ScramServiceOptions {
   /** Epoch milliseconds. */
   readonly now?: () => number;
   /** Called when an authentication call fails. `user` is the claimed user name, if the exchange got that far. */
-  readonly onRefused?: (user?: string) => void;
+  readonly onRefused?: (user?: string, address?: string) => void;
 }
 
 const STEP_TIMEOUT_MS = 30_000;
@@ -49,12 +58,17 @@ const PREFIX = 'scram.';
 /** The time of the first step, at the end of the nonce in the server-first-message. */
 const ISSUED_AT = /^r=[^,]*~(\d+),/;
 
+const USED = new UsedExchanges();
+const PROCESS_DECOY_KEY = randomBytes(32);
+
 interface Step {
   readonly mechanism: ScramMechanism;
   readonly user: string;
   readonly header: string;
   readonly clientFirstBare: string;
   readonly serverFirst: string;
+  /** The time of the first step, in epoch milliseconds. */
+  readonly issuedAtMs: number;
 }
 
 /** The state that the client carries between the two calls. It is untrusted until the client's proof is verified. */
@@ -72,13 +86,12 @@ interface Token {
 export class ScramService implements Mechanism {
   readonly scheme = 'bearer';
   readonly registration: ServiceRegistration;
-  readonly #secret = randomBytes(32);
 
   constructor(private readonly options: ScramServiceOptions) {
     const registration = service(v1.AuthenticationServiceDefinition, {
-      authenticate: (request) =>
+      authenticate: (request, context) =>
         this.#authenticate(request).catch((error: unknown) => {
-          options.onRefused?.(this.#claimedUser(request));
+          options.onRefused?.(this.#claimedUser(request), context.caller.address);
           throw error;
         }),
       describeUsers: async ({ names }) => ({ users: this.#describe(names) }),
@@ -108,7 +121,7 @@ export class ScramService implements Mechanism {
       const answer = async (bytes: Buffer): Promise<SaslResponse> => {
         const message = bytes.toString('utf8');
         if (step === undefined) {
-          step = this.#begin(mechanism, message, knownUser);
+          step = this.#begin(mechanism, message, 'connection', knownUser);
           return { message: Buffer.from(step.serverFirst), isDone: false };
         }
         const { text, credential } = this.#finish(step, message);
@@ -143,21 +156,22 @@ export class ScramService implements Mechanism {
     }
   }
 
-  #begin(mechanism: ScramMechanism, message: string, knownUser?: string): Step {
+  #begin(mechanism: ScramMechanism, message: string, over: 'calls' | 'connection', knownUser?: string): Step {
     const client = readClientFirst(message, knownUser);
-    const nonce = `${randomBytes(18).toString('base64')}~${Math.floor(this.#now())}`;
+    const issuedAtMs = Math.floor(this.#now());
+    const nonce = randomBytes(18).toString('base64') + (over === 'calls' ? `~${issuedAtMs}` : '');
     const response = serverFirst(
       client,
-      this.#credential(client.user, mechanism) ?? this.#fakeCredential(client.user),
+      this.#credential(client.user, mechanism) ?? this.#fakeCredential(client.user, mechanism),
       nonce,
     );
     const { user, header, bare } = client;
-    return { mechanism, user, header, clientFirstBare: bare, serverFirst: response };
+    return { mechanism, user, header, clientFirstBare: bare, serverFirst: response, issuedAtMs };
   }
 
   #finish(step: Step, message: string): { readonly text: string; readonly credential: ScramCredential } {
     const credential = this.#credential(step.user, step.mechanism);
-    const ageMs = this.#now() - Number(ISSUED_AT.exec(step.serverFirst)?.[1]);
+    const ageMs = this.#now() - step.issuedAtMs;
     if (Number.isNaN(ageMs)) throw notAuthenticated();
     if (Math.abs(ageMs) > STEP_TIMEOUT_MS) {
       throw new BarnabasError(
@@ -172,7 +186,7 @@ export class ScramService implements Mechanism {
   }
 
   #first(mechanism: ScramMechanism, message: string): v1.AuthenticateResponse {
-    const step = this.#begin(mechanism, message);
+    const step = this.#begin(mechanism, message, 'calls');
     const state: State = { clientFirst: message, serverFirst: step.serverFirst };
     return { message: step.serverFirst, state: write(state), token: '', lifetimeMs: 0 };
   }
@@ -180,7 +194,13 @@ export class ScramService implements Mechanism {
   #second(mechanism: ScramMechanism, message: string, state: string): v1.AuthenticateResponse {
     const step = { ...readState(state), mechanism };
     const { text: response, credential } = this.#finish(step, message);
-    const token: Token = { user: step.user, mechanism, until: this.#now() + TOKEN_LIFETIME_MS };
+    if (!USED.use(`${step.clientFirstBare},${step.serverFirst}`, step.issuedAtMs + STEP_TIMEOUT_MS, this.#now())) {
+      throw new BarnabasError(
+        'SASL_AUTHENTICATION_FAILED',
+        'This SCRAM exchange has already been completed. Start a new exchange with a new nonce.',
+      );
+    }
+    const token: Token = { user: step.user, mechanism, until: step.issuedAtMs + TOKEN_LIFETIME_MS };
     const text = write(token);
     return {
       message: response,
@@ -202,7 +222,11 @@ export class ScramService implements Mechanism {
           .map(({ mechanism, iterations }) => ({ mechanism, iterations }))
           .sort((one, other) => (one.mechanism < other.mechanism ? -1 : 1)),
       }))
-      .filter(({ credentials }) => credentials.length > 0)
+      .map((user): v1.User => {
+        const groups = [...(users.groupsOf?.(user.name) ?? [])];
+        return groups.length === 0 ? user : { ...user, groups: { names: groups } };
+      })
+      .filter(({ credentials, groups }) => credentials.length > 0 || groups !== undefined)
       .sort((one, other) => (one.name < other.name ? -1 : 1));
   }
 
@@ -210,10 +234,11 @@ export class ScramService implements Mechanism {
     return this.options.users.credentialsOf(user).find((one) => one.mechanism === mechanism);
   }
 
-  /** Gives an unknown user a stable salt, just as a real user has. */
-  #fakeCredential(user: string): Pick<ScramCredential, 'salt' | 'iterations'> {
+  /** Gives an unknown user a stable salt for each mechanism, just as a real user has. */
+  #fakeCredential(user: string, mechanism: ScramMechanism): Pick<ScramCredential, 'salt' | 'iterations'> {
+    const key = this.options.users.decoyKey?.() ?? PROCESS_DECOY_KEY;
     return {
-      salt: createHmac('sha256', this.#secret).update(user).digest().subarray(0, 16),
+      salt: createHmac('sha256', key).update(`${mechanism} ${user}`).digest().subarray(0, 16),
       iterations: MIN_ITERATIONS,
     };
   }
@@ -228,7 +253,13 @@ function readState(text: string): Omit<Step, 'mechanism'> {
   const state = read<State>(text);
   if (typeof state.clientFirst !== 'string' || typeof state.serverFirst !== 'string') throw notAuthenticated();
   const { user, header, bare } = readClientFirst(state.clientFirst);
-  return { user, header, clientFirstBare: bare, serverFirst: state.serverFirst };
+  return {
+    user,
+    header,
+    clientFirstBare: bare,
+    serverFirst: state.serverFirst,
+    issuedAtMs: Number(ISSUED_AT.exec(state.serverFirst)?.[1]),
+  };
 }
 
 function unknown(mechanism: ScramMechanism): ScramCredential {

@@ -2,9 +2,12 @@
 import type { BarnabasClient } from '@barnabas/client';
 import type { v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
+import type { Creator } from './ownership.js';
 
 export interface Caller {
   readonly principal: string;
+  /** The caller's address and the groups in its token. Absent if ACLs are disabled. */
+  readonly origin?: { readonly address: string; readonly groups?: readonly string[] | undefined } | undefined;
   /** A client that acts with the caller's permissions. */
   readonly client: BarnabasClient;
   readonly log: ServiceClient<v1.LogServiceDefinition>;
@@ -16,3 +19,6 @@ export interface Caller {
   /** Aborted when the caller stops waiting. */
   readonly signal: AbortSignal;
 }
+
+/** The fields with which a definition records its creator. */
+export const creatorOf = ({ principal, origin }: Caller): Creator => ({ principal, ...origin });

@@ -43,6 +43,9 @@ export interface Definition {
   /** The statement as written. */
   readonly statement: string;
   readonly principal: string;
+  /** The creator's address and the groups in its token, if ACLs were enabled. They select ACLs like the principal. */
+  readonly address?: string | undefined;
+  readonly groups?: readonly string[] | undefined;
   readonly query: RunningQuery | undefined;
 }
 

@@ -30,6 +30,7 @@ import { catalogOf } from './catalog.js';
 import { Definitions, keyOf, textOfQuery } from './definitions.js';
 import type { Definition } from './definitions.js';
 import { insertSelect, setPaused, terminate } from './kept-queries.js';
+import { mayUseName } from './ownership.js';
 import { QueryLags } from './query-lag.js';
 import { schemaDecoder } from './schema-decoder.js';
 import { runSelect } from './select.js';
@@ -184,6 +185,7 @@ export class SqlEngine {
       text,
       definitions,
       schemas,
+      ownership: this.#parts.ownership,
       newId: this.#parts.newId,
       change: (decide) => this.#state.change(decide),
     };
@@ -259,12 +261,16 @@ export class SqlEngine {
     });
   }
 
-  /** Hides the streams and tables whose topics the caller may not see. */
-  async #visible({ client }: Caller): Promise<readonly Definition[]> {
+  /** Hides the streams and tables whose topics the caller may not see, and those that usurp a name. */
+  async #visible({ client, principal }: Caller): Promise<readonly Definition[]> {
     const all = await this.#state.read((state) => state.all);
     if (all.length === 0) return all;
-    const topics = new Set((await client.admin().listTopics()).map(({ name }) => name));
-    return all.filter(({ relation }) => topics.has(relation.topic));
+    const topics = new Set((await client.admin().listTopics({ internal: true })).map(({ name }) => name));
+    const isLegitimate = (one: Definition): boolean =>
+      one.into !== undefined ||
+      one.principal === principal ||
+      mayUseName(one, one.relation.name, one.relation.topic, this.#parts.ownership);
+    return all.filter((one) => topics.has(one.relation.topic) && isLegitimate(one));
   }
 
   async *#show(

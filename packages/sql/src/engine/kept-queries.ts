@@ -9,9 +9,11 @@ import { KEY_FORMATS, VALUE_FORMATS } from '../planning/relation.js';
 import type { Relation } from '../planning/relation.js';
 import { relationOf, rowsOf } from '../planning/sink.js';
 import { plan } from '../planning/union.js';
+import { creatorOf } from './caller.js';
 import type { Caller } from './caller.js';
 import { NOT_FOR_OLDER_NODES, keyOf, recordOf, statementOf } from './definitions.js';
 import type { Definition, Definitions } from './definitions.js';
+import { assertMayUseName } from './ownership.js';
 import { WithProperties } from './properties.js';
 import { find, missing, mustBeAllowed, mustBeUnchanged, replicasOf } from './statement-parts.js';
 import type { Of, StatementParts } from './statement-parts.js';
@@ -58,7 +60,7 @@ export async function queried(statement: Of<'create'>, parts: StatementParts): P
   return {
     relation: { ...made, partitions, schemaVersion },
     statement: parts.text,
-    principal: parts.caller.principal,
+    ...creatorOf(parts.caller),
     query,
   };
 }
@@ -122,13 +124,14 @@ export async function insertSelect(statement: Of<'insert-select'>, parts: Statem
   } as const;
   const schemaVersion = await versionFor(target, caller.client, at);
   const wanted = given.text('query_id');
+  if (wanted !== undefined) assertMayUseName(creatorOf(caller), wanted, target.topic, parts.ownership);
   const name = await parts.change((state) => {
     mustBeUnchanged([into, ...query.reads], parts, state);
     const free = wanted ?? freeName(`insert_into_${keyOf(into)}`, state);
     if (state.named(free) !== undefined)
       throw new SqlError(`${free} already exists; set query_id to give the query another name`, at);
     const relation = { ...target, name: free, schemaVersion };
-    const definition = { relation, into: keyOf(into), statement: parts.text, principal: caller.principal, query };
+    const definition = { relation, into: keyOf(into), statement: parts.text, ...creatorOf(caller), query };
     return { records: [recordOf(definition)], answer: free };
   });
   return `started query ${name}, which inserts into ${target.name}; stop it with TERMINATE ${name}`;

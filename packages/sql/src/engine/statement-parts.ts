@@ -7,6 +7,7 @@ import type { SchemaDecoder } from '../planning/formats.js';
 import type { Caller } from './caller.js';
 import { keyOf } from './definitions.js';
 import type { Definition, Definitions } from './definitions.js';
+import type { Ownership } from './ownership.js';
 import type { WithProperties } from './properties.js';
 
 export interface StatementParts {
@@ -16,6 +17,8 @@ export interface StatementParts {
   readonly definitions: readonly Definition[];
   readonly schemas: SchemaDecoder;
   readonly change: <T>(decide: (state: Definitions) => StateDecision<T>) => Promise<T>;
+  /** Undefined if ACLs are disabled. */
+  readonly ownership?: Ownership | undefined;
   /** Generates query ids. */
   readonly newId: () => string;
 }

@@ -7,10 +7,12 @@ import { keySerde, valueSerde } from '../planning/formats.js';
 import { KEY_FORMATS, VALUE_FORMATS } from '../planning/relation.js';
 import type { Relation, RelationColumn } from '../planning/relation.js';
 import { VARCHAR } from '../values/types.js';
+import { creatorOf } from './caller.js';
 import type { Caller } from './caller.js';
 import { keyOf, recordOf } from './definitions.js';
 import type { Definition, Definitions } from './definitions.js';
 import { queried } from './kept-queries.js';
+import { assertMayUseName, mayUseName } from './ownership.js';
 import { WithProperties } from './properties.js';
 import { sampleColumns } from './sampling.js';
 import { find, missing, mustBeAllowed, mustBeUnchanged, mustBeUnused, replicasOf } from './statement-parts.js';
@@ -21,6 +23,8 @@ export async function create(statement: Of<'create'>, parts: StatementParts): Pr
   const { name, of, as: select, replaces, ifNotExists } = statement;
   const known = find(parts, name);
   if (known !== undefined && ifNotExists) return `${known.relation.kind} ${known.relation.name} already exists`;
+  const ownTopic = new WithProperties(statement.properties).text('topic') ?? name;
+  assertMayUseName(creatorOf(parts.caller), name, ownTopic, parts.ownership);
   const taken = (): BarnabasError =>
     new BarnabasError(
       'INVALID_REQUEST',
@@ -29,6 +33,10 @@ export async function create(statement: Of<'create'>, parts: StatementParts): Pr
   const mustBeFree = (state: Definitions): void => {
     const before = state.named(name);
     if (before === undefined) return;
+    // A definition that holds a name against the rules yields to a user who is entitled to it, unless a query reads it.
+    if (!mayUseName(before, name, before.relation.topic, parts.ownership) && before.query === undefined) {
+      return mustBeUnused(parts, state, name);
+    }
     // REPLACE cannot overwrite a definition that the caller may not see.
     if (!replaces || known === undefined) throw taken();
     mustBeAllowed(parts, before);
@@ -72,7 +80,7 @@ async function defined(statement: Of<'create'>, parts: StatementParts): Promise<
     timestamp: timestampOf(columns, given),
   };
   checkColumns(relation, at);
-  return { relation, statement: parts.text, principal: parts.caller.principal, query: undefined };
+  return { relation, statement: parts.text, ...creatorOf(parts.caller), query: undefined };
 }
 
 function timestampOf(columns: readonly RelationColumn[], given: WithProperties): string | undefined {

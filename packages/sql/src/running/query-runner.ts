@@ -12,6 +12,8 @@ import type { StreamsOptions } from '@barnabas/streams';
 import { parseStatements } from '../language/parser.js';
 import { textOfQuery } from '../engine/definitions.js';
 import type { Definition, Definitions } from '../engine/definitions.js';
+import { revokedRight } from '../engine/ownership.js';
+import type { Ownership } from '../engine/ownership.js';
 import { encoderOf } from '../engine/value-schemas.js';
 import type { RowEncoder, SchemaDecoder } from '../planning/formats.js';
 import { rowsOf, writeTo } from '../planning/sink.js';
@@ -23,6 +25,8 @@ export interface QueryRunnerParts {
   /** Options with which each query creates an equivalent client. */
   readonly clientOptions: StreamsOptions['client'];
   readonly schemas: SchemaDecoder;
+  /** Undefined if ACLs are disabled. */
+  readonly ownership?: Ownership | undefined;
   readonly stateDirectory: string;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -51,11 +55,13 @@ export const applicationOf = ({ relation, query }: Definition): string =>
 export class QueryRunner {
   readonly #running = new Map<string, RunningQuery>();
   readonly #ending = new Map<string, Promise<void>>();
+  /** Why queries may not run, by application id. */
+  #revoked: ReadonlyMap<string, string> = new Map();
   #isClosed = false;
 
   constructor(private readonly parts: QueryRunnerParts) {}
 
-  /** Starts new queries, and stops those that were removed, paused or changed. */
+  /** Starts new queries, and stops those that were removed, paused or changed, or whose creator lost a right. */
   follow(definitions: Definitions): void {
     if (this.#isClosed) return;
     const wanted = new Map(
@@ -65,6 +71,17 @@ export class QueryRunner {
           : [[applicationOf(definition), definition] as const],
       ),
     );
+    const revoked = new Map<string, string>();
+    for (const [id, definition] of wanted) {
+      const reason = revokedRight(definition, definitions, this.parts.ownership);
+      if (reason === undefined) continue;
+      wanted.delete(id);
+      revoked.set(id, reason);
+      if (this.#revoked.has(id)) continue;
+      const facts = { query: definition.relation.name, reason, action: 'restore the permission, or drop the query' };
+      this.parts.logger.warn('Stopping a query whose creator has lost a permission', facts);
+    }
+    this.#revoked = revoked;
     for (const id of this.#running.keys()) if (!wanted.has(id)) void this.#end(id);
     for (const [id, definition] of wanted) {
       if (this.#running.has(id)) continue;
@@ -75,6 +92,8 @@ export class QueryRunner {
 
   stateOf(definition: Definition): QueryState {
     if (definition.query?.isPaused === true) return { state: 'PAUSED', skipped: 0, problem: undefined };
+    const problem = this.#revoked.get(applicationOf(definition));
+    if (problem !== undefined) return { state: 'FAILED', skipped: 0, problem };
     return this.#running.get(applicationOf(definition))?.state ?? { state: 'STARTING', skipped: 0, problem: undefined };
   }
 

@@ -71,6 +71,7 @@ export async function userState(
   const isThere = password !== undefined && mechanisms.includes(password.mechanism);
   return {
     mechanisms,
+    groups: users[0]?.groups?.names,
     passwordHolds: isThere ? await logsIn(client, name, password) : undefined,
     quotas: Object.fromEntries(Object.entries(quotas[0]?.quotas ?? {}).map(([key, value]) => [key, String(value)])),
     rules: rules

@@ -100,6 +100,12 @@ const user: ObjectField = {
       },
       among: { names: ['secretKeyRef', 'file', 'env', 'none'], min: 1, max: 1 },
     },
+    groups: {
+      type: 'list',
+      maxItems: 1_000,
+      doc: 'Groups of the user, to which ACLs for Group:NAME apply. The user leaves groups that are not listed.',
+      items: text('Name of a group.'),
+    },
     quotas: settings('Per-node quotas of the user. Quotas that are not listed are removed.', quotaConfig),
     acls: {
       type: 'list',
@@ -237,7 +243,7 @@ const TABLE = {
     spec: user,
     deletionPolicy: 'Delete',
     columns: [],
-    doc: 'A user of a Barnabas cluster, with its quotas and ACLs.',
+    doc: 'A user of a Barnabas cluster, with its groups, quotas and ACLs.',
   },
   ClientQuota: {
     plural: 'clientquotas',

@@ -1,5 +1,5 @@
 /**
- * Users: a password, quotas and ACLs. An undeclared part is left unchanged, and a declared part is replaced in full.
+ * Users: a password, groups, quotas and ACLs. An undeclared part is left unchanged, and a declared part is replaced in full.
  */
 import type { AccessRule } from '@barnabas/metadata/acls';
 import { quotaConfig } from '@barnabas/metadata';
@@ -14,6 +14,7 @@ import type { Mechanism, Plan, Step, Texts } from './plan.js';
 /** A user spec whose password reference has been resolved. */
 export interface UserSpec {
   readonly password?: { readonly mechanism: Mechanism; readonly value: string };
+  readonly groups?: readonly string[];
   readonly quotas?: Values;
   readonly acls?: readonly RuleWords[];
 }
@@ -23,6 +24,8 @@ export interface UserState {
   readonly mechanisms: readonly Mechanism[];
   /** Whether the declared password is the current one, or undefined if the listener cannot verify it. */
   readonly passwordHolds: boolean | undefined;
+  /** Absent if the user has none. */
+  readonly groups?: readonly string[] | undefined;
   readonly quotas: Texts;
   readonly rules: readonly AccessRule[];
 }
@@ -30,7 +33,8 @@ export interface UserState {
 export const principalOf = (user: string): string => `User:${user}`;
 
 export function planUser(name: string, spec: UserSpec, state: UserState): Plan {
-  const exists = state.mechanisms.length + state.rules.length + Object.keys(state.quotas).length > 0;
+  const groups = state.groups ?? [];
+  const exists = state.mechanisms.length + groups.length + state.rules.length + Object.keys(state.quotas).length > 0;
   const { password } = spec;
   const hasCredential = password !== undefined && state.mechanisms.includes(password.mechanism);
   const isUnknown = hasCredential && state.passwordHolds === undefined;
@@ -47,6 +51,7 @@ export function planUser(name: string, spec: UserSpec, state: UserState): Plan {
             change: `${hasCredential ? 'new' : 'initial'} password for ${password.mechanism}`,
           },
         ]),
+    ...(spec.groups === undefined ? [] : groupsStep(name, spec.groups, groups)),
     ...(quotas === undefined
       ? []
       : settingsStep(
@@ -60,6 +65,14 @@ export function planUser(name: string, spec: UserSpec, state: UserState): Plan {
 
 const NOT_TRIED =
   'the password was not compared, because this listener does not support SCRAM; use --reset-passwords to set it again';
+
+function groupsStep(name: string, declared: readonly string[], actual: readonly string[]): readonly Step[] {
+  const wanted = [...new Set(declared.flatMap((text) => text.split(',').flatMap((one) => one.trim() || [])))].sort();
+  if (wanted.join() === actual.join()) return [];
+  const op = wanted.length === 0 ? { key: 'groups', op: 'delete' as const } : { key: 'groups', value: wanted.join() };
+  const change = `groups ${actual.join(', ') || '(none)'} -> ${wanted.join(', ') || '(none)'}`;
+  return [{ do: 'alterConfigs', resource: { type: 'user', name }, ops: [op], change }];
+}
 
 function rulesStep(name: string, words: readonly RuleWords[], actual: readonly AccessRule[]): readonly Step[] {
   const wanted = byKey(words.flatMap((one) => rulesOf(principalOf(name), one, (problem) => new Error(problem))));
@@ -78,9 +91,9 @@ function rulesStep(name: string, words: readonly RuleWords[], actual: readonly A
   return [{ do: 'alterConfigs', resource: { type: 'acl', name: '' }, ops, change }];
 }
 
-/** Removes the user's credentials, quotas and ACLs. */
+/** Removes the user's credentials, groups, quotas and ACLs. */
 export function planUserRemoval(name: string, state: UserState): Plan {
-  const empty = planUser(name, { quotas: {}, acls: [] }, state);
+  const empty = planUser(name, { groups: [], quotas: {}, acls: [] }, state);
   const ops = state.mechanisms.map((key) => ({ key, op: 'delete' as const }));
   const resource = { type: 'user' as const, name };
   const credentials: readonly Step[] =

@@ -62,6 +62,10 @@ export class FollowedView implements ClusterView, MetadataPublisher {
     return this.#parts.source.image.clusterId;
   }
 
+  featureLevel(name: string): number {
+    return this.#parts.source.image.features.get(name) ?? 0;
+  }
+
   get brokers(): ReadonlyMap<number, BrokerNode> {
     return this.#brokers;
   }

@@ -40,8 +40,15 @@ export class ThinTransaction {
   #committedRequests: Uint8Array | undefined;
   #isReused = false;
 
-  /** With `idle`, the producer is taken from that cache, and returned to it after a commit. */
-  constructor(router: ClusterRouter, idle?: IdleProducers) {
+  /**
+   * With `idle`, the producer is taken from that cache, and returned to it after a commit. Request ids are scoped to
+   * `principal`.
+   */
+  constructor(
+    router: ClusterRouter,
+    idle?: IdleProducers,
+    private readonly principal?: string,
+  ) {
     this.#router = router;
     this.#idle = idle;
   }
@@ -64,7 +71,7 @@ export class ThinTransaction {
           : 'Only the first message of a stream may have a transactional_id or a request_id. Use one stream for each transaction.',
       );
     }
-    const identity = (this.#identity ??= new RequestIdentity(message));
+    const identity = (this.#identity ??= new RequestIdentity(message, this.principal));
     identity.add(message, isFirst);
     if (isFirst) await this.#begin(message);
     if (await this.#isDuplicate(identity)) return message.commit ? DUPLICATE : undefined;

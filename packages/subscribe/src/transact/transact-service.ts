@@ -1,9 +1,10 @@
 /** Serves Transact and TransactStream on one node, and aborts the open transactions when the node stops. */
 import type { InvariantError } from '@barnabas/common';
 import type { ClusterRouter } from '@barnabas/client/internals';
+import { requestScope } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import type { Handlers } from '@barnabas/rpc';
+import type { CallContext, Handlers } from '@barnabas/rpc';
 import { IdleProducers } from './idle-producers.js';
 import { ThinTransaction } from './thin-transaction.js';
 import { TransactSession } from './transact-session.js';
@@ -30,11 +31,11 @@ export class TransactService {
   }
 
   readonly handlers: TransactHandlers = {
-    transact: async (request, { signal }) => {
-      if (request.requestId === undefined) return this.#transact(request, signal);
+    transact: async (request, context) => {
+      if (request.requestId === undefined) return this.#transact(request, context);
       // A retry waits for the attempt that is still running here. Otherwise the two would fence each other.
       const key = JSON.stringify([request.transactionalId, request.requestId]);
-      const attempt = (): Promise<v1.TransactResponse> => this.#transact(request, signal);
+      const attempt = (): Promise<v1.TransactResponse> => this.#transact(request, context);
       const running = this.#inFlight.get(key)?.then(attempt, attempt) ?? attempt();
       this.#inFlight.set(key, running);
       try {
@@ -43,9 +44,9 @@ export class TransactService {
         if (this.#inFlight.get(key) === running) this.#inFlight.delete(key);
       }
     },
-    transactStream: (stream) => {
+    transactStream: (stream, context) => {
       const session: TransactSession = new TransactSession(stream, {
-        transaction: this.#begin(),
+        transaction: this.#begin(context),
         onFault: this.#parts.onFault,
         onClosed: () => this.#sessions.delete(session),
       });
@@ -60,11 +61,11 @@ export class TransactService {
     this.#idle.close();
   }
 
-  async #transact(request: v1.TransactRequest, signal: AbortSignal): Promise<v1.TransactResponse> {
+  async #transact(request: v1.TransactRequest, context: CallContext): Promise<v1.TransactResponse> {
     for (;;) {
       // A new producer for a caller that has given up would fence that caller's next call.
-      if (signal.aborted) throw new BarnabasError('REQUEST_TIMED_OUT', 'The caller cancelled the transaction.');
-      const transaction = this.#begin(this.#idle);
+      if (context.signal.aborted) throw new BarnabasError('REQUEST_TIMED_OUT', 'The caller cancelled the transaction.');
+      const transaction = this.#begin(context, this.#idle);
       try {
         const ended = await transaction.take({ ...request, commit: true });
         return ended ?? { committed: false, preparedState: '' };
@@ -77,8 +78,9 @@ export class TransactService {
     }
   }
 
-  #begin(idle?: IdleProducers): ThinTransaction {
+  #begin({ caller }: CallContext, idle?: IdleProducers): ThinTransaction {
     if (this.#refusal !== undefined) throw this.#refusal;
-    return new ThinTransaction(this.#parts.router, idle);
+    const { router } = this.#parts;
+    return new ThinTransaction(router, idle, requestScope(caller.principal, router.view));
   }
 }

@@ -7,6 +7,7 @@
  * SUBTRACT on a key that is not a list), POLICY_VIOLATION.
  */
 import {
+  ACCESS_METADATA_VERSION,
   CLIENT_METRICS_METADATA_VERSION,
   checkedConfigValue,
   checkGroupConfig,
@@ -21,6 +22,7 @@ import {
   USERS_METADATA_VERSION,
 } from '@barnabas/metadata';
 import type { ConfigResource, MetadataImage } from '@barnabas/metadata';
+import { USER_GROUPS } from '@barnabas/metadata/acls';
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { planConfigChange } from './config-effects.js';
 import { Plan, reply, rejection } from './decision.js';
@@ -29,6 +31,7 @@ import { MAX_CONFIG_RESOURCES_PER_REQUEST, MAX_CONFIG_VALUE_LENGTH } from './lim
 import { checkLink } from './mirror-control.js';
 import type { ControllerSettings } from './settings.js';
 import { checkTenant } from './tenant-control.js';
+import { entriesRemovedWith } from './user-removal.js';
 
 const MAX_GROUP_ID_LENGTH = 255;
 
@@ -64,6 +67,17 @@ export function alterConfigs(
         checkGroupConfig(after);
       }
       if (changed.type === 'tenant') checkTenant(before, changed.name, after);
+      if (changed.type === 'user') {
+        if (after.has(USER_GROUPS)) checkVersion(before, ACCESS_METADATA_VERSION, 'Groups of users');
+        // Tokens first, each as a unit: a user may have more of them than fit in one.
+        const removed = new Map<string, internal.MetadataRecord[]>();
+        for (const { user: name, key } of entriesRemovedWith(before, changed.name, after)) {
+          removed.set(name, [...(removed.get(name) ?? []), configRecord({ type: 'user', name }, key, undefined)]);
+        }
+        records.push(...(removed.get(changed.name) ?? []));
+        removed.delete(changed.name);
+        plan.addAll([...removed.values()]);
+      }
       // As in Kafka, the policy covers only topics and brokers. Caller permissions have their own rules.
       if (changed.type === 'topic' || changed.type === 'broker') {
         policies?.alterConfig({ resource: changed, configs: changesOf(records) });

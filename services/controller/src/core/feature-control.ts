@@ -12,6 +12,7 @@
  * Errors: FEATURE_UPDATE_FAILED, INVALID_REQUEST (duplicate feature, negative level, no updates).
  */
 import {
+  ACCESS_METADATA_VERSION,
   METADATA_VERSION,
   CLIENT_METRICS_METADATA_VERSION,
   TENANTS_METADATA_VERSION,
@@ -25,6 +26,7 @@ import {
   USERS_METADATA_VERSION,
 } from '@barnabas/metadata';
 import type { FeatureRangeImage, MetadataImage, PartitionImage } from '@barnabas/metadata';
+import { USER_GROUPS } from '@barnabas/metadata/acls';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import { Plan, reply } from './decision.js';
@@ -109,6 +111,8 @@ function checkDirection(image: MetadataImage, { name, level, allowDowngrade }: v
 }
 
 function callersIn({ configs }: MetadataImage, level: number): string | undefined {
+  if (level < ACCESS_METADATA_VERSION && [...configs.users].some(([, entries]) => entries.has(USER_GROUPS)))
+    return 'users have groups. Remove them with "barnabas users groups NAME --clear" first.';
   if (level < TENANTS_METADATA_VERSION && configs.tenants.size > 0) return 'tenants exist. Delete them first.';
   if (level < CLIENT_METRICS_METADATA_VERSION && configs.clientMetrics.size > 0)
     return 'client metrics subscriptions exist. Delete their keys first.';

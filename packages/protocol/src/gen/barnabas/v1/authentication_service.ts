@@ -48,6 +48,17 @@ export interface User {
   name: string;
   /** One credential per mechanism. */
   credentials: UserCredential[];
+  /**
+   * The groups assigned to the user; absent if there are none. A user that has groups is listed even without
+   * credentials. Set them with the key `groups` of the user's configuration, which requires metadata.version 7.
+   */
+  groups?: UserGroups | undefined;
+}
+
+/** The groups that a user belongs to. */
+export interface UserGroups {
+  /** Group names, as in the principal `Group:name`. */
+  names: string[];
 }
 
 /** The non-secret properties of a credential. */
@@ -294,7 +305,7 @@ export const DescribeUsersResponse = {
 };
 
 function createBaseUser(): User {
-  return { name: "", credentials: [] };
+  return { name: "", credentials: [], groups: undefined };
 }
 
 export const User = {
@@ -304,6 +315,9 @@ export const User = {
     }
     for (const v of message.credentials) {
       UserCredential.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.groups !== undefined) {
+      UserGroups.encode(message.groups, writer.uint32(26).fork()).ldelim();
     }
     return writer;
   },
@@ -329,6 +343,13 @@ export const User = {
 
           message.credentials.push(UserCredential.decode(reader, reader.uint32()));
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.groups = UserGroups.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -345,6 +366,54 @@ export const User = {
     const message = createBaseUser();
     message.name = object.name ?? "";
     message.credentials = object.credentials?.map((e) => UserCredential.fromPartial(e)) || [];
+    message.groups = (object.groups !== undefined && object.groups !== null)
+      ? UserGroups.fromPartial(object.groups)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseUserGroups(): UserGroups {
+  return { names: [] };
+}
+
+export const UserGroups = {
+  encode(message: UserGroups, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): UserGroups {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseUserGroups();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<UserGroups>): UserGroups {
+    return UserGroups.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UserGroups>): UserGroups {
+    const message = createBaseUserGroups();
+    message.names = object.names?.map((e) => e) || [];
     return message;
   },
 };

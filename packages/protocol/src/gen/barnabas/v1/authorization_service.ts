@@ -25,7 +25,7 @@ export interface AccessRule {
   patternType: string;
   /** A name, a name prefix, or `*` with LITERAL to match all. The cluster resource is named kafka-cluster. */
   resourceName: string;
-  /** `User:name`, or `User:*` for everyone. */
+  /** `User:name`, `Group:name`, `Tenant:name`, or `User:*` for everyone. */
   principal: string;
   /** The client's address, or `*`. */
   host: string;
@@ -47,6 +47,14 @@ export interface ExplainAccessRequest {
   resourceType: string;
   /** The resource's name. */
   resourceName: string;
+  /** The groups that the principal's OAuth token would claim. The groups assigned to a user in the cluster always apply. */
+  groups?: ClaimedGroups | undefined;
+}
+
+/** The groups in an OAuth token. */
+export interface ClaimedGroups {
+  /** Group names, without `Group:`. */
+  names: string[];
 }
 
 /** The authorization decision and its reason. */
@@ -252,7 +260,7 @@ export const AccessRule = {
 };
 
 function createBaseExplainAccessRequest(): ExplainAccessRequest {
-  return { principal: "", host: "", operation: "", resourceType: "", resourceName: "" };
+  return { principal: "", host: "", operation: "", resourceType: "", resourceName: "", groups: undefined };
 }
 
 export const ExplainAccessRequest = {
@@ -271,6 +279,9 @@ export const ExplainAccessRequest = {
     }
     if (message.resourceName !== "") {
       writer.uint32(42).string(message.resourceName);
+    }
+    if (message.groups !== undefined) {
+      ClaimedGroups.encode(message.groups, writer.uint32(50).fork()).ldelim();
     }
     return writer;
   },
@@ -317,6 +328,13 @@ export const ExplainAccessRequest = {
 
           message.resourceName = reader.string();
           continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.groups = ClaimedGroups.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -336,6 +354,54 @@ export const ExplainAccessRequest = {
     message.operation = object.operation ?? "";
     message.resourceType = object.resourceType ?? "";
     message.resourceName = object.resourceName ?? "";
+    message.groups = (object.groups !== undefined && object.groups !== null)
+      ? ClaimedGroups.fromPartial(object.groups)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseClaimedGroups(): ClaimedGroups {
+  return { names: [] };
+}
+
+export const ClaimedGroups = {
+  encode(message: ClaimedGroups, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ClaimedGroups {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseClaimedGroups();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ClaimedGroups>): ClaimedGroups {
+    return ClaimedGroups.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ClaimedGroups>): ClaimedGroups {
+    const message = createBaseClaimedGroups();
+    message.names = object.names?.map((e) => e) || [];
     return message;
   },
 };

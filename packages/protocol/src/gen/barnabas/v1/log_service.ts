@@ -44,7 +44,8 @@ export interface ProduceRequest {
     | undefined;
   /**
    * Makes Produce with records idempotent. The client chooses a unique id for each request and reuses it for retries,
-   * to any node. For at least 10 minutes, a retry writes no duplicates and returns the original offsets. 1 to 255
+   * to any node. For at least 10 minutes, a retry writes no duplicates and returns the original offsets. Ids are
+   * scoped to the principal, and different records under a used id are rejected with INVALID_REQUEST. 1 to 255
    * characters. Requires acks ALL, and the records for one partition must fit in one batch (MESSAGE_TOO_LARGE).
    */
   requestId?:
