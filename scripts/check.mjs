@@ -71,7 +71,8 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(checks)) {
     cwd: root,
     encoding: 'utf8',
     maxBuffer: 1 << 28,
-    shell: process.platform === 'win32',
+    // The programs in node_modules/.bin are batch files on Windows.
+    shell: process.platform === 'win32' && command !== process.execPath,
   });
   const seconds = ((Date.now() - started) / 1000).toFixed(1);
   const good = result.status === 0;

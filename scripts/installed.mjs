@@ -5,10 +5,20 @@ import path from 'node:path';
 
 export const installRecord = (root) => path.join(root, 'node_modules', '.package-lock.json');
 
+function lockedPackages(root) {
+  const text = fs.readFileSync(path.join(root, 'package-lock.json'), 'utf8');
+  try {
+    return JSON.parse(text).packages;
+  } catch {
+    throw new Error('package-lock.json is not valid JSON. Restore it with "git checkout package-lock.json".');
+  }
+}
+
 function installedPackages(root) {
   try {
     return JSON.parse(fs.readFileSync(installRecord(root), 'utf8')).packages ?? {};
-  } catch {
+  } catch (error) {
+    if (error.code === 'EACCES') throw error;
     return {};
   }
 }
@@ -18,7 +28,7 @@ function installedPackages(root) {
  * `withTools`, so a built clone still runs after `npm prune --omit=dev`.
  */
 export function missingPackage(root, { withTools }) {
-  const locked = JSON.parse(fs.readFileSync(path.join(root, 'package-lock.json'), 'utf8')).packages;
+  const locked = lockedPackages(root);
   const installed = installedPackages(root);
   const has = (place) =>
     installed[place]?.version === locked[place]?.version && fs.existsSync(path.join(root, place, 'package.json'));
@@ -27,6 +37,7 @@ export function missingPackage(root, { withTools }) {
     if (!place.includes('node_modules/') || entry.link || entry.optional) continue;
     if ((entry.dev || entry.devOptional) && !withTools) continue;
     if (!has(place)) return place;
+    if (entry.dev) continue;
     // Native code comes in one optional package per platform and C library. npm installs the one that fits.
     const natives = Object.keys(entry.optionalDependencies ?? {})
       .map((name) => `node_modules/${name}`)
@@ -34,4 +45,21 @@ export function missingPackage(root, { withTools }) {
     if (natives.length > 0 && !natives.some(has)) return natives[0];
   }
   return undefined;
+}
+
+/** Workspaces that node_modules does not link to: new ones, and those of a copy that did not preserve symbolic links. */
+export function unlinkedWorkspaces(root) {
+  return ['packages', 'services']
+    .flatMap((parent) => fs.readdirSync(path.join(root, parent)).map((name) => path.join(root, parent, name)))
+    .filter((folder) => fs.existsSync(path.join(folder, 'package.json')))
+    .map((folder) => ({ folder, link: path.join(root, 'node_modules', '@barnabas', path.basename(folder)) }))
+    .filter(
+      ({ folder, link }) => !fs.existsSync(link) || fs.realpathSync.native(link) !== fs.realpathSync.native(folder),
+    );
+}
+
+export function linkWorkspace({ folder, link }) {
+  fs.rmSync(link, { recursive: true, force: true });
+  fs.mkdirSync(path.dirname(link), { recursive: true });
+  fs.symlinkSync(path.relative(path.dirname(link), folder), link, 'junction');
 }

@@ -6,6 +6,7 @@ import { builtinModules } from 'node:module';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { npmCommand } from './npm.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 /** Loaded with the first batch that takes them: a platform without one of these has the rest. */
@@ -95,10 +96,8 @@ export function pack(name, out) {
       bundleDependencies: own,
     });
     fs.copyFileSync(path.join(root, 'LICENSE'), path.join(stage, 'LICENSE'));
-    const packed = execFileSync('npm', ['pack', '--pack-destination', path.resolve(out), '--loglevel=error'], {
-      cwd: stage,
-      encoding: 'utf8',
-    });
+    const args = ['pack', '--pack-destination', path.resolve(out), '--loglevel=error'];
+    const packed = execFileSync(...npmCommand(args, { cwd: stage, encoding: 'utf8' }));
     return path.join(path.resolve(out), packed.trim().split('\n').at(-1) ?? '');
   } finally {
     fs.rmSync(stage, { recursive: true, force: true });

@@ -4,7 +4,9 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { recordCommit } from './commit.mjs';
 import { compiler } from './compiler.mjs';
+import { setUp } from './setup.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 
@@ -12,16 +14,24 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const SHIPPED = ['packages/cli', 'packages/streams', 'packages/connectors'];
 
 if (process.env.BARNABAS_SETUP === undefined) {
+  // The image is built from the shipped sources only.
+  const isClone = fs.existsSync(path.join(root, 'test'));
+  const isPacking = process.env.npm_command === 'pack';
+  if (isClone && (isPacking || fs.existsSync(compiler))) await setUp({ withTools: isPacking });
   if (fs.existsSync(compiler)) {
     const { status } = spawnSync(process.execPath, [compiler, '-b', ...SHIPPED], {
       cwd: root,
       stdio: ['ignore', process.stderr, process.stderr],
     });
+    if (status === 0) recordCommit(root);
     process.exit(status ?? 1);
   }
   // `npm install --omit=dev` in a clone that is compiled needs no compiler.
   if (!fs.existsSync(path.join(root, 'packages', 'cli', 'dist', 'bin.js'))) {
-    console.error('Cannot build Barnabas: the compiler is a development dependency. Install without --omit=dev.');
+    console.error(
+      'Cannot build Barnabas: the compiler is a development dependency, which --omit=dev and NODE_ENV=production ' +
+        'leave out. Run "npm run build", which installs it.',
+    );
     process.exit(1);
   }
 }

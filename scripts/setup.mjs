@@ -1,135 +1,143 @@
-// Makes a fresh clone ready, once, and shows that it is doing so: installs the locked
-// dependencies when package-lock.json has changed since the last install, compiles when a
-// source is newer than the last build. When nothing changed it costs a few milliseconds.
-// The barnabas command starts without a check of types, which takes most of the time.
-// Needs nothing but Node and npm. `--build` forces the compile, and `--no-types` skips the type check.
-import { spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
+// Makes a clone ready: installs the locked dependencies if they are missing, and compiles the sources that have changed.
+// A clone that is ready needs no write access, so it also runs from a read-only place and as another user.
+// Needs nothing but Node.js and npm. `--build` forces the type check, and `--no-types` skips it.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
+import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import requireSupportedNode from '../bin/supported-node.cjs';
+import { buildState } from './build-state.mjs';
+import { recordCommit } from './commit.mjs';
 import { compiler } from './compiler.mjs';
-import { missingPackage } from './installed.mjs';
-import { writeOtlpProtos } from './otlp-protos.mjs';
+import { installRecord, linkWorkspace, missingPackage, unlinkedWorkspaces } from './installed.mjs';
+import { npmCommand } from './npm.mjs';
+import { withLock } from './setup-lock.mjs';
+import { transpile } from './transpile.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
-const buildStamp = path.join(root, 'node_modules', '.barnabas-build');
 const typesStamp = path.join(root, 'node_modules', '.barnabas-types');
-/** The barnabas command imports this file, and starts without declarations. */
-const isProgram = path.resolve(process.argv[1] ?? '') === fileURLToPath(import.meta.url);
-const checksTypes = isProgram && !process.argv.includes('--no-types');
-const lock = path.join(root, '.setup-lock');
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
+const NO_ACCESS = ['EACCES', 'EPERM', 'EROFS'];
+/** The explicit options override NODE_ENV=production and the user's npm configuration. */
+const NPM_CI = ['ci', '--include=dev', '--include=optional', '--no-audit', '--no-fund', '--loglevel=error'];
 
-function say(text) {
-  process.stderr.write(`[set-up] ${text}\n`);
-}
+const say = (text) => process.stderr.write(`[set-up] ${text}\n`);
+const secondsSince = (started) => Math.round((Date.now() - started) / 1000);
 
-function run(title, command, args, environment = {}) {
+/** Runs a program, and forwards signals to it so that it does not outlive an interrupted set-up. */
+async function run(title, [command, args, options], remedy, registerChild) {
   say(title);
   const started = Date.now();
-  const shell = process.platform === 'win32';
-  const env = { ...process.env, ...environment };
-  const result = spawnSync(command, args, { cwd: root, env, stdio: ['ignore', process.stderr, process.stderr], shell });
-  if (result.status !== 0) {
-    say(`${title} failed: ${command} ${args.join(' ')} ended with ${result.status ?? result.error?.message}`);
-    fs.rmSync(lock, { recursive: true, force: true });
-    process.exit(1);
-  }
-  say(`done in ${Math.round((Date.now() - started) / 1000)} s`);
-}
-
-function read(file) {
+  const child = spawn(command, args, { ...options, cwd: root, stdio: ['ignore', process.stderr, process.stderr] });
+  let interruption;
+  const forward = (signal) => child.kill((interruption = signal));
+  for (const signal of SIGNALS) process.on(signal, forward);
   try {
-    return fs.readFileSync(file, 'utf8');
-  } catch {
-    return '';
-  }
-}
-
-const isInstalled = () => missingPackage(root, { withTools: true }) === undefined;
-
-/** One line per source with its size and time: cheap to make, and it also notices deletions. */
-function sourceFingerprint() {
-  const hash = createHash('sha256');
-  const visit = (directory) => {
-    for (const entry of fs.readdirSync(directory, { withFileTypes: true })) {
-      if (entry.name === 'node_modules' || entry.name === 'dist') continue;
-      const file = path.join(directory, entry.name);
-      if (entry.isDirectory()) visit(file);
-      else if (/\.(ts|json|proto|txt)$/.test(entry.name)) {
-        const stat = fs.statSync(file);
-        hash.update(`${file} ${stat.size} ${stat.mtimeMs}\n`);
-      }
+    registerChild(child.pid);
+    const [status, signal] = await once(child, 'exit').catch((error) => {
+      throw new Error(`Cannot run ${command} (${error.code}). Install it, and check that it is on the PATH.`);
+    });
+    if (interruption !== undefined) {
+      const message = `Interrupted by ${interruption}. Run the command again to complete the set-up.`;
+      throw Object.assign(new Error(message), { exitCode: 128 + os.constants.signals[interruption] });
     }
-  };
-  for (const top of ['packages', 'services', 'proto', 'test']) visit(path.join(root, top));
-  hash.update(read(path.join(root, 'tsconfig.base.json')));
-  return hash.digest('hex');
-}
-
-/** Two set-ups at once (npm start beside npm test) would trip over each other's node_modules. */
-async function withLock(work) {
-  for (let told = false; ; ) {
-    try {
-      fs.mkdirSync(lock);
-      fs.writeFileSync(path.join(lock, 'pid'), String(process.pid));
-      break;
-    } catch (error) {
-      if (error.code !== 'EEXIST') throw error;
-      const pid = Number(read(path.join(lock, 'pid')));
-      let alive = true;
-      try {
-        if (pid > 0) process.kill(pid, 0);
-      } catch {
-        alive = false;
-      }
-      if (!alive) fs.rmSync(lock, { recursive: true, force: true });
-      else {
-        if (!told) say(`waiting for another set-up (pid ${pid || '?'}) to finish`);
-        told = true;
-        await new Promise((resolve) => setTimeout(resolve, 200));
-      }
-    }
-  }
-  try {
-    await work();
+    if (status !== 0) throw new Error(`Failed while ${title}: ${signal ?? `exit status ${status}`}. ${remedy}`);
   } finally {
-    fs.rmSync(lock, { recursive: true, force: true });
+    for (const signal of SIGNALS) process.off(signal, forward);
+  }
+  say(`done in ${secondsSince(started)} s`);
+}
+
+async function install(registerChild) {
+  // npm deletes the old packages in no particular order, so an interruption could leave its record behind.
+  fs.rmSync(installRecord(root), { force: true });
+  // BARNABAS_SETUP makes scripts/prepare.mjs leave the compilation to this script.
+  const command = npmCommand(NPM_CI, { env: { ...process.env, BARNABAS_SETUP: '1' } });
+  const remedy = 'Fix the error that npm reports above, then run the command again.';
+  await run('installing dependencies (npm ci)', command, remedy, registerChild);
+  const missing = missingPackage(root, { withTools: true });
+  if (missing !== undefined) {
+    throw new Error(
+      `npm did not install ${missing}. Check "npm config list" for dry-run, os, cpu or install-strategy.`,
+    );
   }
 }
 
-const [major, minor] = process.versions.node.split('.').map(Number);
-if (major < 20 || (major === 20 && minor < 12)) {
-  say(`Barnabas needs Node 20.12 or newer; this is ${process.versions.node}. Install a newer Node and try again.`);
-  process.exit(1);
+const hasCheckedTypes = (state) => fs.existsSync(typesStamp) && fs.readFileSync(typesStamp, 'utf8') === state.digest();
+
+/** Updates that a built clone can run without. */
+function ifWritable(update) {
+  try {
+    update();
+  } catch (error) {
+    if (![...NO_ACCESS, 'ENOSPC', 'EDQUOT'].includes(error.code)) throw error;
+  }
 }
 
-const force = process.argv.includes('--build');
-const ready = () => {
-  if (!isInstalled()) return false;
-  const fingerprint = sourceFingerprint();
-  return read(buildStamp) === fingerprint && (!checksTypes || read(typesStamp) === fingerprint);
-};
-
-if (force || !ready()) {
-  await withLock(async () => {
-    if (!isInstalled()) {
-      const args = ['ci', '--include=dev', '--include=optional', '--no-audit', '--no-fund', '--loglevel=error'];
-      // scripts/prepare.mjs leaves the compile to us.
-      run('installing dependencies (npm ci), once', 'npm', args, { BARNABAS_SETUP: '1' });
-    }
-    writeOtlpProtos(root);
-    const fingerprint = sourceFingerprint();
-    if (read(buildStamp) !== fingerprint) {
+async function makeReady({ withTools = false, types = 'skip' }) {
+  const needsTypes = (state) => types === 'force' || (types === 'check' && !hasCheckedTypes(state));
+  const needsInstall = (state) =>
+    missingPackage(root, { withTools: withTools || state.stale.length > 0 }) !== undefined;
+  const found = buildState(root);
+  if (found.isBuilt && !needsInstall(found) && !needsTypes(found)) {
+    if (!found.isRecordCurrent) ifWritable(found.save);
+    ifWritable(() => unlinkedWorkspaces(root).forEach(linkWorkspace));
+    ifWritable(() => recordCommit(root));
+    return;
+  }
+  const onWait = (pids) => say(`waiting for another set-up (pid ${pids[0] ?? 'unknown'}) to finish`);
+  await withLock(root, onWait, async (registerChild) => {
+    const state = buildState(root);
+    if (needsInstall(state)) await install(registerChild);
+    unlinkedWorkspaces(root).forEach(linkWorkspace);
+    if (!state.isBuilt) {
       const started = Date.now();
-      const { transpile } = await import('./transpile.mjs');
-      say(`compiled ${await transpile(root)} files in ${Math.round((Date.now() - started) / 1000)} s`);
-      fs.writeFileSync(buildStamp, fingerprint);
+      fs.rmSync(typesStamp, { force: true });
+      say(`compiled ${await transpile(root)} files in ${secondsSince(started)} s`);
     }
-    if (force || (checksTypes && read(typesStamp) !== fingerprint)) {
+    recordCommit(root);
+    if (needsTypes(state)) {
+      fs.rmSync(typesStamp, { force: true });
       // The programs of test/ and all that they use. Jest's tests are checked by `npm run check`.
-      run('checking types', process.execPath, [compiler, '-b', 'test']);
-      fs.writeFileSync(typesStamp, fingerprint);
+      await run('checking types', [process.execPath, [compiler, '-b', 'test']], 'Fix the errors above.', registerChild);
+      fs.writeFileSync(typesStamp, state.digest());
     }
   });
+}
+
+function explain(error) {
+  if (NO_ACCESS.includes(error.code)) {
+    return (
+      `Cannot set up ${root}: no access to ${error.path} (${error.code}). Run "npm run build" there as a user who ` +
+      'can write to it. Other users then need only read access.'
+    );
+  }
+  if (['ENOSPC', 'EDQUOT'].includes(error.code)) {
+    return `Cannot set up ${root}: the disk is full (${error.code}). Free some space, then run the command again.`;
+  }
+  if (error.code === undefined) return error.message;
+  return `Cannot set up ${root}: ${error.message}\nRestore missing files with git, or delete node_modules and try again.`;
+}
+
+/**
+ * Exits the process if the set-up fails. `withTools` requires the development dependencies even if nothing needs
+ * compiling, and `types` is 'skip', 'check' or 'force'.
+ */
+export async function setUp(options = {}) {
+  requireSupportedNode();
+  try {
+    await makeReady(options);
+  } catch (error) {
+    say(explain(error));
+    if (process.env.BARNABAS_DEBUG) say(error.stack);
+    process.exit(error.exitCode ?? 1);
+  }
+}
+
+const program = process.argv[1] ?? '';
+if (fs.existsSync(program) && fs.realpathSync(program) === fileURLToPath(import.meta.url)) {
+  const types = process.argv.includes('--build') ? 'force' : process.argv.includes('--no-types') ? 'skip' : 'check';
+  await setUp({ withTools: true, types });
 }

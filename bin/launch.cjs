@@ -1,0 +1,26 @@
+// Starts one of the commands, in a clone or in an installed package. Uses only syntax that old Node.js releases can parse.
+// CommonJS, and nothing before this line, because libuv sizes its thread pool at its first use and loading an ES module
+// is one: see packages/node/src/runtime-tuning.ts.
+if (process.env.UV_THREADPOOL_SIZE === undefined) process.env.UV_THREADPOOL_SIZE = '16';
+
+const { existsSync } = require('fs');
+const path = require('path');
+
+const root = path.join(__dirname, '..');
+
+function fail(error) {
+  const [reason] = String(error.message).split('\n');
+  console.error(`barnabas: Cannot load the program in ${root}: ${reason}`);
+  console.error('Check that this user can read it, or install it again. BARNABAS_DEBUG=1 prints details.');
+  if (process.env.BARNABAS_DEBUG) console.error(error);
+  process.exit(1);
+}
+
+/** Calls `start` once the program is installed and compiled. */
+module.exports = function launch(start) {
+  require('./supported-node.cjs')();
+  // Only a clone has the script that installs and compiles.
+  const isClone = existsSync(path.join(root, 'scripts', 'setup.mjs'));
+  const ready = isClone ? import('../scripts/setup.mjs').then(({ setUp }) => setUp()) : Promise.resolve();
+  ready.then(start).catch(fail);
+};
