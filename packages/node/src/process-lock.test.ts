@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { DirectoryInUseError, lockWhenFree } from './process-lock.js';
@@ -17,6 +17,18 @@ test('waits until the process that has a directory has ended, but not for ever',
     (await locking).release();
   } finally {
     other.kill();
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test('without start times, takes over a lock from before the last boot even if its pid is in use', async () => {
+  const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-lock-'));
+  try {
+    writeFileSync(path.join(directory, '.lock'), JSON.stringify({ pid: process.ppid, startTime: null }));
+    await expect(lockWhenFree(directory, 0)).rejects.toThrow(DirectoryInUseError);
+    utimesSync(path.join(directory, '.lock'), 0, 0);
+    (await lockWhenFree(directory, 0)).release();
+  } finally {
     rmSync(directory, { recursive: true });
   }
 });

@@ -5,7 +5,8 @@
  * Because pids are reused, the file also records the owner's start time. The lock exists to give a clear error message:
  * the data is protected by LevelDB's own lock on each database, which the kernel releases when the process exits.
  */
-import { linkSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { constants, copyFileSync, linkSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { uptime } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -40,7 +41,8 @@ export function lockDirectory(directory: string): ProcessLock {
     for (let attempt = 0; ; attempt++) {
       if (tryLink(draft, file)) break;
       const owner = readOwner(file);
-      if (owner !== undefined && (isRunning(owner) || attempt > 10)) throw new DirectoryInUseError(directory, owner);
+      if (owner !== undefined && (isRunning(owner, file) || attempt > 10))
+        throw new DirectoryInUseError(directory, owner);
       removeStale(file, draft);
     }
   } finally {
@@ -71,17 +73,28 @@ export async function lockWhenFree(directory: string, waitMs: number): Promise<P
 
 /** The process that holds a directory's lock, if any. Has no side effects. */
 export function ownerOf(directory: string): LockOwner | undefined {
-  const owner = readOwner(path.join(directory, '.lock'));
-  return owner !== undefined && isRunning(owner) ? owner : undefined;
+  const file = path.join(directory, '.lock');
+  const owner = readOwner(file);
+  return owner !== undefined && isRunning(owner, file) ? owner : undefined;
 }
 
 function tryLink(draft: string, file: string): boolean {
   try {
-    linkSync(draft, file);
+    linkOrCopy(draft, file);
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
     throw error;
+  }
+}
+
+/** Some file systems have no hard links, such as exFAT and the shared folders of virtual machines. */
+function linkOrCopy(draft: string, file: string): void {
+  try {
+    linkSync(draft, file);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EEXIST') throw error;
+    copyFileSync(draft, file, constants.COPYFILE_EXCL);
   }
 }
 
@@ -104,7 +117,7 @@ function removeStale(file: string, draft: string): void {
   rmSync(`${draft}.stale`, { force: true });
 }
 
-function isRunning(owner: LockOwner): boolean {
+function isRunning(owner: LockOwner, file: string): boolean {
   try {
     process.kill(owner.pid, 0);
   } catch (error) {
@@ -114,7 +127,9 @@ function isRunning(owner: LockOwner): boolean {
   const stat = statOf(owner.pid);
   // A zombie has exited, but its parent has not reaped it yet.
   if (stat?.state === 'Z' || stat?.state === 'X') return false;
-  return owner.startTime === null || stat?.startTime === owner.startTime;
+  if (owner.startTime !== null) return stat?.startTime === owner.startTime;
+  // Without /proc (macOS, Windows), at least a lock from before the last boot is known to be stale.
+  return (statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0) >= Date.now() - uptime() * 1000;
 }
 
 /** Fields 3 and 22 of /proc/PID/stat; the command's name before them may hold spaces and parentheses. */

@@ -34,9 +34,9 @@ const SECURITY_KEY = /^(security|ssl|sasl)\./;
 
 /** The user's own directory comes first. Relative paths are ignored, as the XDG specification requires. */
 export function profileDirectories(environment: Variables): readonly string[] {
-  const { HOME = '', XDG_CONFIG_HOME = '', XDG_CONFIG_DIRS = '' } = environment;
+  const { USERPROFILE = '', HOME = USERPROFILE, XDG_CONFIG_HOME = '', XDG_CONFIG_DIRS = '' } = environment;
   const own = path.isAbsolute(XDG_CONFIG_HOME) ? XDG_CONFIG_HOME : HOME === '' ? '' : path.join(HOME, '.config');
-  const shared = (XDG_CONFIG_DIRS === '' ? '/etc/xdg' : XDG_CONFIG_DIRS).split(':');
+  const shared = (XDG_CONFIG_DIRS === '' ? '/etc/xdg' : XDG_CONFIG_DIRS).split(path.delimiter);
   return [own, ...shared]
     .filter((root) => path.isAbsolute(root))
     .map((root) => path.join(root, 'barnabas', 'profiles'));
@@ -110,7 +110,7 @@ export function writeProfile(
   if (!isName(name))
     throw new UsageError(`Invalid profile name ${JSON.stringify(name)}. Use letters, digits, - and _.`);
   const [directory] = profileDirectories(environment);
-  const hasOwn = environment['HOME'] !== undefined || environment['XDG_CONFIG_HOME'] !== undefined;
+  const hasOwn = ['HOME', 'USERPROFILE', 'XDG_CONFIG_HOME'].some((name) => environment[name] !== undefined);
   if (directory === undefined || !hasOwn)
     throw new CliError('Cannot locate the profile directory. Set HOME or XDG_CONFIG_HOME.');
   connectionOf({ name, file: '', settings });

@@ -2,15 +2,15 @@
  * A command's interface to its process, which lets tests run commands in-process. Only processTerminal() accesses
  * `process`.
  */
-import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
+import { onStopSignal } from '@barnabas/common/stop-signals';
 
 export interface Terminal {
   readonly stdin: Readable;
   readonly stdout: Writable;
   readonly stderr: Writable;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Aborted by the first Ctrl-C or SIGTERM, which asks the command to stop gracefully. */
+  /** Aborted by the first Ctrl-C, SIGTERM or SIGHUP, which asks the command to stop gracefully. */
   readonly interrupted: AbortSignal;
   /** Whether standard input is interactive. */
   readonly stdinIsTerminal?: boolean;
@@ -24,15 +24,10 @@ export interface ProcessTerminal extends Terminal {
   release(): void;
 }
 
-/** The real process. The first SIGINT or SIGTERM aborts `interrupted`; the second ends the process at once. */
+/** The real process. The first stop signal aborts `interrupted`; the second ends the process at once. */
 export function processTerminal(): ProcessTerminal {
   const interruption = new AbortController();
-  const onSignal = (signal: NodeJS.Signals) => {
-    if (interruption.signal.aborted) process.exit(128 + constants.signals[signal]);
-    interruption.abort(signal);
-  };
-  const signals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM'];
-  for (const signal of signals) process.on(signal, onSignal);
+  const release = onStopSignal((signal) => interruption.abort(signal));
   // A closed standard error must not end a command with an exception: there is nowhere left to report it.
   process.stderr.on('error', ignore);
   return {
@@ -44,9 +39,7 @@ export function processTerminal(): ProcessTerminal {
     stdinIsTerminal: process.stdin.isTTY,
     stdoutIsTerminal: process.stdout.isTTY,
     stderrIsTerminal: process.stderr.isTTY,
-    release() {
-      for (const signal of signals) process.off(signal, onSignal);
-    },
+    release,
   };
 }
 

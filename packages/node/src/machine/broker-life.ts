@@ -4,6 +4,7 @@ import path from 'node:path';
 import { deferred } from '@barnabas/common';
 import { PrometheusMetrics, createPinoLogger } from '@barnabas/common/node';
 import { EXIT_FAILED, EXIT_OK } from '@barnabas/common/exit';
+import { STOP_SIGNALS } from '@barnabas/common/stop-signals';
 import { NodeLogLevel } from '../log-level.js';
 import { lockWhenFree } from '../process-lock.js';
 import type { ProcessLock } from '../process-lock.js';
@@ -37,7 +38,7 @@ export function liveAsBroker(): void {
     }
   });
   process.on('disconnect', () => stopRequested.resolve(GRACE_OF_ORPHANS_MS));
-  for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => stopRequested.resolve(GRACE_MS));
+  for (const signal of STOP_SIGNALS) process.on(signal, () => stopRequested.resolve(GRACE_MS));
 }
 
 async function live(order: StartOrder, metrics: PrometheusMetrics, stopRequested: Promise<number>): Promise<number> {

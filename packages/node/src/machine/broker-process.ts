@@ -56,6 +56,7 @@ export function startBrokerProcess(order: BrokerOrder & { readonly order: 'start
     serialization: 'advanced',
     env: { ...process.env, UV_THREADPOOL_SIZE: process.env['UV_THREADPOOL_SIZE'] ?? THREAD_POOL_SIZE },
     detached: true,
+    windowsHide: true,
   });
   child.stderr?.pipe(wholeLines()).pipe(process.stderr, { end: false });
   const broker = new SpawnedBroker(child);

@@ -1,7 +1,7 @@
 /** Connects one role to its process: arguments, signals, the ready line and the exit status. */
-import { constants } from 'node:os';
 import { CliError, EXIT_FAILED, EXIT_OK, EXIT_USAGE } from '@barnabas/common/exit';
 import { createPinoLogger } from '@barnabas/common/node';
+import { onStopSignal } from '@barnabas/common/stop-signals';
 import { NodeLogLevel } from '../log-level.js';
 import { layersOf } from '../node-flags.js';
 import { readyReport } from '../ready-report.js';
@@ -24,7 +24,7 @@ export async function runService(role: RoleName, args: readonly string[]): Promi
     const logger = createPinoLogger({ level: () => logLevel.now });
     return await runNode({
       node: { roles: [role], dataDir: flags.dataDir, layers: layersOf(flags, process.env), logger, logLevel },
-      stopRequested: firstSignal().then(() => graceMs),
+      stopRequested: new Promise((resolve) => onStopSignal(() => resolve(graceMs))),
       graceMs,
       drainMs,
       onReady: (node) => void process.stdout.write(`${JSON.stringify(readyReport(node))}\n`),
@@ -34,18 +34,4 @@ export async function runService(role: RoleName, args: readonly string[]): Promi
     if (error instanceof CliError) return error.exitCode;
     return error instanceof Error && error.name === 'ConfigError' ? EXIT_USAGE : EXIT_FAILED;
   }
-}
-
-/** The first SIGINT or SIGTERM requests a graceful shutdown. The second ends the process immediately. */
-function firstSignal(): Promise<void> {
-  return new Promise((resolve) => {
-    let isStopping = false;
-    for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-      process.on(signal, () => {
-        if (isStopping) process.exit(128 + constants.signals[signal]);
-        isStopping = true;
-        resolve();
-      });
-    }
-  });
 }

@@ -49,6 +49,7 @@ export class NodeProcess implements SupervisedNode {
         stdio: ['pipe', 'pipe', log],
         env: { ...process.env, UV_THREADPOOL_SIZE: process.env['UV_THREADPOOL_SIZE'] ?? THREAD_POOL_SIZE },
         detached: true,
+        windowsHide: true,
       });
       // Ignore errors from writing to a dead child. Its exit is handled instead.
       child.stdin?.on('error', () => {});
@@ -63,7 +64,9 @@ export class NodeProcess implements SupervisedNode {
   /** Requests a graceful shutdown, and kills the node if it exceeds its grace period. */
   async stop(graceMs: number): Promise<void> {
     if (this.#isOver) return;
-    this.#child.kill('SIGTERM');
+    // On Windows, any signal kills the process at once.
+    if (process.platform === 'win32') this.#child.stdin?.end();
+    else this.#child.kill('SIGTERM');
     const timer = setTimeout(() => this.kill(), graceMs + KILL_AFTER_GRACE_MS);
     await this.exited;
     clearTimeout(timer);
