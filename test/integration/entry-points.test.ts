@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
+import { BUILD_VERSION } from '@barnabas/common/build-info';
 import { generateClusterId } from '@barnabas/node/cluster-id';
 import { NodeProcess, repository } from '../support/node-process.js';
 
@@ -25,7 +26,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-test('a controller, a broker and a gateway accept and return records, and exit with status 0 on SIGTERM', async () => {
+test('a controller, a broker and a gateway accept and return records, and exit with status 0 on a signal', async () => {
   const controller = start('controller', 1);
   const { roles } = await controller.ready;
   const quorum = `--set=controller.quorum.bootstrap.servers=${roles['controller']}`;
@@ -37,6 +38,11 @@ test('a controller, a broker and a gateway accept and return records, and exit w
   const values = ['one', 'two', 'three'];
   const read: string[] = [];
   try {
+    expect(await client.admin().describeNodes()).toEqual([
+      { role: 'controller', id: 1, address: roles['controller'], version: BUILD_VERSION },
+      { role: 'broker', id: 2, address: reports[1].roles['broker'], version: BUILD_VERSION },
+      { role: 'gateway', id: -1, address: reports[2].roles['gateway'], version: BUILD_VERSION },
+    ]);
     const producer = client.producer();
     await Promise.all(values.map((value) => producer.send({ topic: 'greetings', partition: 0, value })));
     const consumer = client.consumer();
@@ -46,5 +52,7 @@ test('a controller, a broker and a gateway accept and return records, and exit w
     await client.close();
   }
   expect(read).toEqual(values);
-  for (const node of [gateway, broker, controller]) expect(await node.stop()).toBe(0);
+  process.kill(reports[1].pid, 'SIGHUP');
+  expect((await broker.exited).code).toBe(0);
+  for (const node of [gateway, controller]) expect(await node.stop()).toBe(0);
 }, 120_000);

@@ -40,7 +40,7 @@ describe('usage', () => {
 
   test('the version is the package’s', async () => {
     const { code, out } = await run(['--version']);
-    expect([code, out]).toEqual([0, `${VERSION}\n`]);
+    expect([code, out.replace(/\+[0-9a-f]{12}/, '')]).toEqual([0, `${VERSION}\n`]);
   });
 
   test.each([

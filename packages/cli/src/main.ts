@@ -7,6 +7,7 @@
  */
 import { CommanderError } from 'commander';
 import type { Command } from 'commander';
+import { BUILD_VERSION } from '@barnabas/common/build-info';
 import type { Action, CommandContext, Connect } from './command-context.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, explain } from './errors.js';
 import { mustAnswer } from './reachability.js';
@@ -20,7 +21,6 @@ import type { TableView } from './terminal/byte-output.js';
 import { painter } from './terminal/colours.js';
 import { processTerminal } from './terminal/terminal.js';
 import type { Terminal } from './terminal/terminal.js';
-import { VERSION } from './version.js';
 
 const HOLD_MS = 2 ** 30;
 /** How long to keep waiting for the cluster after Ctrl-C. */
@@ -52,7 +52,7 @@ async function runMain(argv: readonly string[], terminal: Terminal, connect: Con
   /** Resolved lazily, because commands that use no cluster need no profile. */
   let target: (() => Target) | undefined;
   const program = createProgram({
-    version: VERSION,
+    version: BUILD_VERSION,
     writeOut: (text) => output.text(text),
     writeError,
     json: argv.includes('--json'),

@@ -67,7 +67,7 @@ export interface ProgramOptions {
 export function createProgram({ version, run, writeOut, writeError, json }: ProgramOptions): Command {
   const program = new Command('barnabas')
     .description("A distributed commit log with Kafka's model, served over gRPC.")
-    .version(version)
+    .version(version, '-V, --version', 'print the version and the commit')
     .addOption(
       new Option('-b, --bootstrap <host:port>', 'address of a gateway or broker')
         .env('BARNABAS_BOOTSTRAP')

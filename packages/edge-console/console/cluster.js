@@ -55,6 +55,17 @@ export async function overviewPage(_, { signal, reload }) {
         [...voters.map((one) => ({ ...one, votes: true })), ...observers],
       ),
     ),
+    'value' in all.nodes && [
+      element('h2', {}, 'Versions'),
+      table(
+        [
+          ['Node', ({ role, id }) => (id < 0 ? role : `${role} ${id}`)],
+          ['Address', ({ address }) => address, 'data line wide'],
+          ['Version', ({ version }) => version || 'unknown', 'data line'],
+        ],
+        all.nodes.value,
+      ),
+    ],
   ];
 }
 

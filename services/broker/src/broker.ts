@@ -12,6 +12,7 @@
  * An invariant violation, or a permanent rejection by the controller, terminates the role (`failed`). A failed log
  * takes only its own partition offline.
  */
+import { BUILD_VERSION } from '@barnabas/common/build-info';
 import { deferred } from '@barnabas/common';
 import { openLogDisks } from '@barnabas/log';
 import { LogReaders } from '@barnabas/log-service';
@@ -281,7 +282,8 @@ class Broker implements Role {
   async #start(bound: BoundAddress): Promise<void> {
     const assignors = await loadAssignors(this.options.config['group.consumer.assignors'], this.#environment.logger);
     this.#follower.failed.catch(this.#fail);
-    this.#follower.start();
+    const id = this.options.config['node.id'];
+    this.#follower.start({ role: v1.NodeRole.BROKER, id, address: '', version: BUILD_VERSION });
     await this.#metadataLoaded();
     const node = await this.#openNode(assignors);
     const { clusterId } = this.#follower.image;

@@ -1,4 +1,5 @@
 /** Three controllers over real Raft in one process: followers and callers find the leader. */
+import { BUILD_VERSION } from '@barnabas/common/build-info';
 import { systemClock } from '@barnabas/common/node';
 import { announcedFeatures } from '@barnabas/metadata';
 import { ControllerClient, ControllerDirectory, MetadataFollower } from '@barnabas/metadata/follower';
@@ -138,4 +139,28 @@ test('a controller that does not lead says who does', async () => {
   });
   const known = await channel.client(internal.ControllerServiceDefinition).describeQuorum({});
   expect(known).toMatchObject({ leaderId: leader, clusterId: CLUSTER_ID });
+});
+
+test('DescribeNodes lists the followers of every controller, and no version for a controller that is down', async () => {
+  const client = new ControllerClient({ connector, controllers: new ControllerDirectory(voters), ...environment });
+  const gateways = voters.map(({ id }) => ({
+    role: v1.NodeRole.GATEWAY,
+    id: -1,
+    address: `g:${id}`,
+    version: `${id}`,
+  }));
+  for (const [index, gateway] of gateways.entries()) {
+    const controllers = new ControllerDirectory(voters.slice(index, index + 1));
+    const follower = new MetadataFollower({ connector, controllers, nodeId: -1, ...environment });
+    follower.start(gateway);
+    ends.push(() => follower.stop());
+    await follower.ready;
+  }
+  await follow(1);
+  const earlier = { role: v1.NodeRole.GATEWAY, id: -1, address: '', version: '' };
+  expect((await client.describeNodes({})).nodes.slice(3)).toEqual([earlier, ...gateways]);
+
+  await stop(3);
+  const { nodes } = await client.describeNodes({});
+  expect(nodes.slice(0, 3).map(({ version }) => version)).toEqual([BUILD_VERSION, BUILD_VERSION, '']);
 });

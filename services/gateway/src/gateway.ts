@@ -7,6 +7,9 @@
  *         accepted requests -> abort the rest.
  * The role fails (`failed`) on a broken invariant, or if the controllers belong to another cluster.
  */
+import { hostname } from 'node:os';
+import { BUILD_VERSION } from '@barnabas/common/build-info';
+import { formatAddress } from '@barnabas/common/config';
 import { BatchForwarder } from '@barnabas/client/internals';
 import { deferred, InvariantError } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
@@ -279,9 +282,9 @@ class GatewayRole implements Gateway {
     return new GatewaySet(member, this.#controller, this.#environment);
   }
 
-  async start(_bound: BoundAddress): Promise<void> {
+  async start(bound: BoundAddress): Promise<void> {
     this.#follower.failed.catch((error: unknown) => this.#fail(error));
-    this.#follower.start();
+    this.#follower.start(describeSelf(bound));
     // Serve HTTP while metadata loads, so that health probes reach the gateway from the start.
     const http = this.#options.isEmbedded === true ? undefined : await this.#serveHttp();
     if (this.#stopping !== undefined) {
@@ -403,4 +406,10 @@ function closed(): BarnabasError {
 
 function stopping(): BarnabasError {
   return new BarnabasError('BROKER_NOT_AVAILABLE', 'This gateway is shutting down. Retry on another gateway.');
+}
+
+/** A gateway without a port is an internal part of another role, and is not listed as a node. */
+function describeSelf({ host, port }: BoundAddress): v1.NodeVersion {
+  const address = formatAddress({ host: ['0.0.0.0', '::'].includes(host) ? hostname() : host, port });
+  return { role: port === 0 ? v1.NodeRole.UNSPECIFIED : v1.NodeRole.GATEWAY, id: -1, address, version: BUILD_VERSION };
 }

@@ -300,6 +300,63 @@ func (ElectionType) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{3}
 }
 
+// The role of a node.
+type NodeRole int32
+
+const (
+	// Not a role that DescribeNodes lists.
+	NodeRole_NODE_ROLE_UNSPECIFIED NodeRole = 0
+	// A voter or observer of the metadata quorum.
+	NodeRole_NODE_ROLE_CONTROLLER NodeRole = 1
+	// A broker.
+	NodeRole_NODE_ROLE_BROKER NodeRole = 2
+	// A gateway.
+	NodeRole_NODE_ROLE_GATEWAY NodeRole = 3
+)
+
+// Enum value maps for NodeRole.
+var (
+	NodeRole_name = map[int32]string{
+		0: "NODE_ROLE_UNSPECIFIED",
+		1: "NODE_ROLE_CONTROLLER",
+		2: "NODE_ROLE_BROKER",
+		3: "NODE_ROLE_GATEWAY",
+	}
+	NodeRole_value = map[string]int32{
+		"NODE_ROLE_UNSPECIFIED": 0,
+		"NODE_ROLE_CONTROLLER":  1,
+		"NODE_ROLE_BROKER":      2,
+		"NODE_ROLE_GATEWAY":     3,
+	}
+)
+
+func (x NodeRole) Enum() *NodeRole {
+	p := new(NodeRole)
+	*p = x
+	return p
+}
+
+func (x NodeRole) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NodeRole) Descriptor() protoreflect.EnumDescriptor {
+	return file_barnabas_v1_admin_service_proto_enumTypes[4].Descriptor()
+}
+
+func (NodeRole) Type() protoreflect.EnumType {
+	return &file_barnabas_v1_admin_service_proto_enumTypes[4]
+}
+
+func (x NodeRole) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NodeRole.Descriptor instead.
+func (NodeRole) EnumDescriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{4}
+}
+
 // An action on mirror topics.
 type MirrorAction int32
 
@@ -346,11 +403,11 @@ func (x MirrorAction) String() string {
 }
 
 func (MirrorAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_barnabas_v1_admin_service_proto_enumTypes[4].Descriptor()
+	return file_barnabas_v1_admin_service_proto_enumTypes[5].Descriptor()
 }
 
 func (MirrorAction) Type() protoreflect.EnumType {
-	return &file_barnabas_v1_admin_service_proto_enumTypes[4]
+	return &file_barnabas_v1_admin_service_proto_enumTypes[5]
 }
 
 func (x MirrorAction) Number() protoreflect.EnumNumber {
@@ -359,7 +416,7 @@ func (x MirrorAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorAction.Descriptor instead.
 func (MirrorAction) EnumDescriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{4}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{5}
 }
 
 // The state of a mirror topic.
@@ -403,11 +460,11 @@ func (x MirrorState) String() string {
 }
 
 func (MirrorState) Descriptor() protoreflect.EnumDescriptor {
-	return file_barnabas_v1_admin_service_proto_enumTypes[5].Descriptor()
+	return file_barnabas_v1_admin_service_proto_enumTypes[6].Descriptor()
 }
 
 func (MirrorState) Type() protoreflect.EnumType {
-	return &file_barnabas_v1_admin_service_proto_enumTypes[5]
+	return &file_barnabas_v1_admin_service_proto_enumTypes[6]
 }
 
 func (x MirrorState) Number() protoreflect.EnumNumber {
@@ -416,7 +473,7 @@ func (x MirrorState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorState.Descriptor instead.
 func (MirrorState) EnumDescriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{5}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{6}
 }
 
 // Requests the creation of topics.
@@ -4055,6 +4112,164 @@ func (x *TransferQuorumLeadershipResponse) GetLeaderId() int32 {
 	return 0
 }
 
+// Requests the versions of all nodes.
+type DescribeNodesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeNodesRequest) Reset() {
+	*x = DescribeNodesRequest{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNodesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNodesRequest) ProtoMessage() {}
+
+func (x *DescribeNodesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNodesRequest.ProtoReflect.Descriptor instead.
+func (*DescribeNodesRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{57}
+}
+
+// The nodes of the cluster.
+type DescribeNodesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All controllers, all registered brokers and the connected gateways, sorted by role and id. A process with several
+	// roles has one entry for each.
+	Nodes         []*NodeVersion `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeNodesResponse) Reset() {
+	*x = DescribeNodesResponse{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNodesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNodesResponse) ProtoMessage() {}
+
+func (x *DescribeNodesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNodesResponse.ProtoReflect.Descriptor instead.
+func (*DescribeNodesResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *DescribeNodesResponse) GetNodes() []*NodeVersion {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+// A node and the version that it runs.
+type NodeVersion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node's role.
+	Role NodeRole `protobuf:"varint,1,opt,name=role,proto3,enum=barnabas.v1.NodeRole" json:"role,omitempty"`
+	// The node.id; -1 for a gateway.
+	Id int32 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	// The node's host:port; empty if unknown.
+	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	// The release and the commit, such as `1.2.3+0123456789ab`. Empty if the node is down, or if it or the controller
+	// that it follows runs a release that does not report versions.
+	Version       string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeVersion) Reset() {
+	*x = NodeVersion{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeVersion) ProtoMessage() {}
+
+func (x *NodeVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeVersion.ProtoReflect.Descriptor instead.
+func (*NodeVersion) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *NodeVersion) GetRole() NodeRole {
+	if x != nil {
+		return x.Role
+	}
+	return NodeRole_NODE_ROLE_UNSPECIFIED
+}
+
+func (x *NodeVersion) GetId() int32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *NodeVersion) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *NodeVersion) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
 // Requests the feature levels.
 type DescribeFeaturesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4064,7 +4279,7 @@ type DescribeFeaturesRequest struct {
 
 func (x *DescribeFeaturesRequest) Reset() {
 	*x = DescribeFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4076,7 +4291,7 @@ func (x *DescribeFeaturesRequest) String() string {
 func (*DescribeFeaturesRequest) ProtoMessage() {}
 
 func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4089,7 +4304,7 @@ func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{57}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{60}
 }
 
 // The cluster's features.
@@ -4103,7 +4318,7 @@ type DescribeFeaturesResponse struct {
 
 func (x *DescribeFeaturesResponse) Reset() {
 	*x = DescribeFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4115,7 +4330,7 @@ func (x *DescribeFeaturesResponse) String() string {
 func (*DescribeFeaturesResponse) ProtoMessage() {}
 
 func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4128,7 +4343,7 @@ func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{58}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DescribeFeaturesResponse) GetFeatures() []*Feature {
@@ -4155,7 +4370,7 @@ type Feature struct {
 
 func (x *Feature) Reset() {
 	*x = Feature{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4167,7 +4382,7 @@ func (x *Feature) String() string {
 func (*Feature) ProtoMessage() {}
 
 func (x *Feature) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4180,7 +4395,7 @@ func (x *Feature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feature.ProtoReflect.Descriptor instead.
 func (*Feature) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{59}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Feature) GetName() string {
@@ -4226,7 +4441,7 @@ type UpdateFeaturesRequest struct {
 
 func (x *UpdateFeaturesRequest) Reset() {
 	*x = UpdateFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4238,7 +4453,7 @@ func (x *UpdateFeaturesRequest) String() string {
 func (*UpdateFeaturesRequest) ProtoMessage() {}
 
 func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4251,7 +4466,7 @@ func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{60}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *UpdateFeaturesRequest) GetUpdates() []*FeatureUpdate {
@@ -4290,7 +4505,7 @@ type FeatureUpdate struct {
 
 func (x *FeatureUpdate) Reset() {
 	*x = FeatureUpdate{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4302,7 +4517,7 @@ func (x *FeatureUpdate) String() string {
 func (*FeatureUpdate) ProtoMessage() {}
 
 func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4315,7 +4530,7 @@ func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureUpdate.ProtoReflect.Descriptor instead.
 func (*FeatureUpdate) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{61}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *FeatureUpdate) GetName() string {
@@ -4351,7 +4566,7 @@ type UpdateFeaturesResponse struct {
 
 func (x *UpdateFeaturesResponse) Reset() {
 	*x = UpdateFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4363,7 +4578,7 @@ func (x *UpdateFeaturesResponse) String() string {
 func (*UpdateFeaturesResponse) ProtoMessage() {}
 
 func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4376,7 +4591,7 @@ func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *UpdateFeaturesResponse) GetMetadataOffset() int64 {
@@ -4403,7 +4618,7 @@ type AlterMirrorsRequest struct {
 
 func (x *AlterMirrorsRequest) Reset() {
 	*x = AlterMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4415,7 +4630,7 @@ func (x *AlterMirrorsRequest) String() string {
 func (*AlterMirrorsRequest) ProtoMessage() {}
 
 func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4428,7 +4643,7 @@ func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AlterMirrorsRequest) GetLink() string {
@@ -4472,7 +4687,7 @@ type AlterMirrorsResponse struct {
 
 func (x *AlterMirrorsResponse) Reset() {
 	*x = AlterMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4699,7 @@ func (x *AlterMirrorsResponse) String() string {
 func (*AlterMirrorsResponse) ProtoMessage() {}
 
 func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4712,7 @@ func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AlterMirrorsResponse) GetResults() []*AlterMirrorsResult {
@@ -4527,7 +4742,7 @@ type AlterMirrorsResult struct {
 
 func (x *AlterMirrorsResult) Reset() {
 	*x = AlterMirrorsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4539,7 +4754,7 @@ func (x *AlterMirrorsResult) String() string {
 func (*AlterMirrorsResult) ProtoMessage() {}
 
 func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4552,7 +4767,7 @@ func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResult.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AlterMirrorsResult) GetTopic() string {
@@ -4580,7 +4795,7 @@ type DescribeMirrorsRequest struct {
 
 func (x *DescribeMirrorsRequest) Reset() {
 	*x = DescribeMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4592,7 +4807,7 @@ func (x *DescribeMirrorsRequest) String() string {
 func (*DescribeMirrorsRequest) ProtoMessage() {}
 
 func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4605,7 +4820,7 @@ func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DescribeMirrorsRequest) GetLinks() []string {
@@ -4628,7 +4843,7 @@ type DescribeMirrorsResponse struct {
 
 func (x *DescribeMirrorsResponse) Reset() {
 	*x = DescribeMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4640,7 +4855,7 @@ func (x *DescribeMirrorsResponse) String() string {
 func (*DescribeMirrorsResponse) ProtoMessage() {}
 
 func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4653,7 +4868,7 @@ func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DescribeMirrorsResponse) GetLinks() []*MirrorLink {
@@ -4692,7 +4907,7 @@ type MirrorLink struct {
 
 func (x *MirrorLink) Reset() {
 	*x = MirrorLink{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4704,7 +4919,7 @@ func (x *MirrorLink) String() string {
 func (*MirrorLink) ProtoMessage() {}
 
 func (x *MirrorLink) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4717,7 +4932,7 @@ func (x *MirrorLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorLink.ProtoReflect.Descriptor instead.
 func (*MirrorLink) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *MirrorLink) GetName() string {
@@ -4781,7 +4996,7 @@ type MirrorTopic struct {
 
 func (x *MirrorTopic) Reset() {
 	*x = MirrorTopic{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4793,7 +5008,7 @@ func (x *MirrorTopic) String() string {
 func (*MirrorTopic) ProtoMessage() {}
 
 func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4806,7 +5021,7 @@ func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTopic.ProtoReflect.Descriptor instead.
 func (*MirrorTopic) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *MirrorTopic) GetTopic() string {
@@ -4864,7 +5079,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4876,7 +5091,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4889,7 +5104,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *MirrorPartition) GetSourceEpochs() []*SourceEpoch {
@@ -4940,7 +5155,7 @@ type SourceEpoch struct {
 
 func (x *SourceEpoch) Reset() {
 	*x = SourceEpoch{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4952,7 +5167,7 @@ func (x *SourceEpoch) String() string {
 func (*SourceEpoch) ProtoMessage() {}
 
 func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4965,7 +5180,7 @@ func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceEpoch.ProtoReflect.Descriptor instead.
 func (*SourceEpoch) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SourceEpoch) GetLeaderEpoch() int32 {
@@ -4995,7 +5210,7 @@ type DescribeClientQuotasRequest struct {
 
 func (x *DescribeClientQuotasRequest) Reset() {
 	*x = DescribeClientQuotasRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5007,7 +5222,7 @@ func (x *DescribeClientQuotasRequest) String() string {
 func (*DescribeClientQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5020,7 +5235,7 @@ func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DescribeClientQuotasRequest) GetFilters() []*ClientQuotaFilter {
@@ -5055,7 +5270,7 @@ type ClientQuotaFilter struct {
 
 func (x *ClientQuotaFilter) Reset() {
 	*x = ClientQuotaFilter{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5067,7 +5282,7 @@ func (x *ClientQuotaFilter) String() string {
 func (*ClientQuotaFilter) ProtoMessage() {}
 
 func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5080,7 +5295,7 @@ func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaFilter.ProtoReflect.Descriptor instead.
 func (*ClientQuotaFilter) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ClientQuotaFilter) GetEntityType() string {
@@ -5144,7 +5359,7 @@ type DescribeClientQuotasResponse struct {
 
 func (x *DescribeClientQuotasResponse) Reset() {
 	*x = DescribeClientQuotasResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5156,7 +5371,7 @@ func (x *DescribeClientQuotasResponse) String() string {
 func (*DescribeClientQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5169,7 +5384,7 @@ func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *DescribeClientQuotasResponse) GetQuotas() []*ClientQuota {
@@ -5192,7 +5407,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5204,7 +5419,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5217,7 +5432,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ClientQuota) GetEntity() []*ClientQuotaEntityPart {
@@ -5247,7 +5462,7 @@ type ClientQuotaEntityPart struct {
 
 func (x *ClientQuotaEntityPart) Reset() {
 	*x = ClientQuotaEntityPart{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5259,7 +5474,7 @@ func (x *ClientQuotaEntityPart) String() string {
 func (*ClientQuotaEntityPart) ProtoMessage() {}
 
 func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5272,7 +5487,7 @@ func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaEntityPart.ProtoReflect.Descriptor instead.
 func (*ClientQuotaEntityPart) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ClientQuotaEntityPart) GetEntityType() string {
@@ -5304,7 +5519,7 @@ type DescribeLogDirsRequest struct {
 
 func (x *DescribeLogDirsRequest) Reset() {
 	*x = DescribeLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5316,7 +5531,7 @@ func (x *DescribeLogDirsRequest) String() string {
 func (*DescribeLogDirsRequest) ProtoMessage() {}
 
 func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5329,7 +5544,7 @@ func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DescribeLogDirsRequest) GetBrokerIds() []int32 {
@@ -5364,7 +5579,7 @@ type DescribeLogDirsResponse struct {
 
 func (x *DescribeLogDirsResponse) Reset() {
 	*x = DescribeLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5376,7 +5591,7 @@ func (x *DescribeLogDirsResponse) String() string {
 func (*DescribeLogDirsResponse) ProtoMessage() {}
 
 func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5389,7 +5604,7 @@ func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DescribeLogDirsResponse) GetBrokers() []*BrokerLogDirs {
@@ -5416,7 +5631,7 @@ type BrokerLogDirs struct {
 
 func (x *BrokerLogDirs) Reset() {
 	*x = BrokerLogDirs{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5428,7 +5643,7 @@ func (x *BrokerLogDirs) String() string {
 func (*BrokerLogDirs) ProtoMessage() {}
 
 func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5441,7 +5656,7 @@ func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerLogDirs.ProtoReflect.Descriptor instead.
 func (*BrokerLogDirs) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *BrokerLogDirs) GetBrokerId() int32 {
@@ -5483,7 +5698,7 @@ type CleanupStatus struct {
 
 func (x *CleanupStatus) Reset() {
 	*x = CleanupStatus{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5495,7 +5710,7 @@ func (x *CleanupStatus) String() string {
 func (*CleanupStatus) ProtoMessage() {}
 
 func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5508,7 +5723,7 @@ func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CleanupStatus.ProtoReflect.Descriptor instead.
 func (*CleanupStatus) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CleanupStatus) GetStalled() []*StalledCleanup {
@@ -5537,7 +5752,7 @@ type StalledCleanup struct {
 
 func (x *StalledCleanup) Reset() {
 	*x = StalledCleanup{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5549,7 +5764,7 @@ func (x *StalledCleanup) String() string {
 func (*StalledCleanup) ProtoMessage() {}
 
 func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5562,7 +5777,7 @@ func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StalledCleanup.ProtoReflect.Descriptor instead.
 func (*StalledCleanup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *StalledCleanup) GetTask() string {
@@ -5619,7 +5834,7 @@ type LogDir struct {
 
 func (x *LogDir) Reset() {
 	*x = LogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5631,7 +5846,7 @@ func (x *LogDir) String() string {
 func (*LogDir) ProtoMessage() {}
 
 func (x *LogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5644,7 +5859,7 @@ func (x *LogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDir.ProtoReflect.Descriptor instead.
 func (*LogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *LogDir) GetPath() string {
@@ -5699,7 +5914,7 @@ type LogDirReplica struct {
 
 func (x *LogDirReplica) Reset() {
 	*x = LogDirReplica{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5711,7 +5926,7 @@ func (x *LogDirReplica) String() string {
 func (*LogDirReplica) ProtoMessage() {}
 
 func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5724,7 +5939,7 @@ func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDirReplica.ProtoReflect.Descriptor instead.
 func (*LogDirReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *LogDirReplica) GetTopic() string {
@@ -5766,7 +5981,7 @@ type AlterReplicaLogDirsRequest struct {
 
 func (x *AlterReplicaLogDirsRequest) Reset() {
 	*x = AlterReplicaLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5778,7 +5993,7 @@ func (x *AlterReplicaLogDirsRequest) String() string {
 func (*AlterReplicaLogDirsRequest) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5791,7 +6006,7 @@ func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AlterReplicaLogDirsRequest) GetReplicas() []*ReplicaLogDir {
@@ -5818,7 +6033,7 @@ type ReplicaLogDir struct {
 
 func (x *ReplicaLogDir) Reset() {
 	*x = ReplicaLogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5830,7 +6045,7 @@ func (x *ReplicaLogDir) String() string {
 func (*ReplicaLogDir) ProtoMessage() {}
 
 func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5843,7 +6058,7 @@ func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLogDir.ProtoReflect.Descriptor instead.
 func (*ReplicaLogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ReplicaLogDir) GetTopic() string {
@@ -5885,7 +6100,7 @@ type AlterReplicaLogDirsResponse struct {
 
 func (x *AlterReplicaLogDirsResponse) Reset() {
 	*x = AlterReplicaLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5897,7 +6112,7 @@ func (x *AlterReplicaLogDirsResponse) String() string {
 func (*AlterReplicaLogDirsResponse) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5910,7 +6125,7 @@ func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *AlterReplicaLogDirsResponse) GetResults() []*AlterReplicaLogDirsResult {
@@ -5933,7 +6148,7 @@ type AlterReplicaLogDirsResult struct {
 
 func (x *AlterReplicaLogDirsResult) Reset() {
 	*x = AlterReplicaLogDirsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5945,7 +6160,7 @@ func (x *AlterReplicaLogDirsResult) String() string {
 func (*AlterReplicaLogDirsResult) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5958,7 +6173,7 @@ func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResult.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *AlterReplicaLogDirsResult) GetReplica() *ReplicaLogDir {
@@ -6249,7 +6464,15 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\n" +
 	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"?\n" +
 	" TransferQuorumLeadershipResponse\x12\x1b\n" +
-	"\tleader_id\x18\x01 \x01(\x05R\bleaderId\"\x19\n" +
+	"\tleader_id\x18\x01 \x01(\x05R\bleaderId\"\x16\n" +
+	"\x14DescribeNodesRequest\"G\n" +
+	"\x15DescribeNodesResponse\x12.\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x18.barnabas.v1.NodeVersionR\x05nodes\"|\n" +
+	"\vNodeVersion\x12)\n" +
+	"\x04role\x18\x01 \x01(\x0e2\x15.barnabas.v1.NodeRoleR\x04role\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x05R\x02id\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\tR\aversion\"\x19\n" +
 	"\x17DescribeFeaturesRequest\"L\n" +
 	"\x18DescribeFeaturesResponse\x120\n" +
 	"\bfeatures\x18\x01 \x03(\v2\x14.barnabas.v1.FeatureR\bfeatures\"}\n" +
@@ -6420,7 +6643,12 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\fElectionType\x12\x1d\n" +
 	"\x19ELECTION_TYPE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ELECTION_TYPE_PREFERRED\x10\x01\x12\x19\n" +
-	"\x15ELECTION_TYPE_UNCLEAN\x10\x02*\x95\x01\n" +
+	"\x15ELECTION_TYPE_UNCLEAN\x10\x02*l\n" +
+	"\bNodeRole\x12\x19\n" +
+	"\x15NODE_ROLE_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14NODE_ROLE_CONTROLLER\x10\x01\x12\x14\n" +
+	"\x10NODE_ROLE_BROKER\x10\x02\x12\x15\n" +
+	"\x11NODE_ROLE_GATEWAY\x10\x03*\x95\x01\n" +
 	"\fMirrorAction\x12\x1d\n" +
 	"\x19MIRROR_ACTION_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15MIRROR_ACTION_PROMOTE\x10\x01\x12\x17\n" +
@@ -6431,7 +6659,7 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x18MIRROR_STATE_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16MIRROR_STATE_MIRRORING\x10\x01\x12\x17\n" +
 	"\x13MIRROR_STATE_PAUSED\x10\x02\x12\x19\n" +
-	"\x15MIRROR_STATE_PROMOTED\x10\x032\xde\x11\n" +
+	"\x15MIRROR_STATE_PROMOTED\x10\x032\xb6\x12\n" +
 	"\fAdminService\x12S\n" +
 	"\fCreateTopics\x12 .barnabas.v1.CreateTopicsRequest\x1a!.barnabas.v1.CreateTopicsResponse\x12S\n" +
 	"\fDeleteTopics\x12 .barnabas.v1.DeleteTopicsRequest\x1a!.barnabas.v1.DeleteTopicsResponse\x12_\n" +
@@ -6449,7 +6677,8 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x0eDescribeQuorum\x12\".barnabas.v1.DescribeQuorumRequest\x1a#.barnabas.v1.DescribeQuorumResponse\x12G\n" +
 	"\bAddVoter\x12\x1c.barnabas.v1.AddVoterRequest\x1a\x1d.barnabas.v1.AddVoterResponse\x12P\n" +
 	"\vRemoveVoter\x12\x1f.barnabas.v1.RemoveVoterRequest\x1a .barnabas.v1.RemoveVoterResponse\x12w\n" +
-	"\x18TransferQuorumLeadership\x12,.barnabas.v1.TransferQuorumLeadershipRequest\x1a-.barnabas.v1.TransferQuorumLeadershipResponse\x12_\n" +
+	"\x18TransferQuorumLeadership\x12,.barnabas.v1.TransferQuorumLeadershipRequest\x1a-.barnabas.v1.TransferQuorumLeadershipResponse\x12V\n" +
+	"\rDescribeNodes\x12!.barnabas.v1.DescribeNodesRequest\x1a\".barnabas.v1.DescribeNodesResponse\x12_\n" +
 	"\x10DescribeFeatures\x12$.barnabas.v1.DescribeFeaturesRequest\x1a%.barnabas.v1.DescribeFeaturesResponse\x12Y\n" +
 	"\x0eUpdateFeatures\x12\".barnabas.v1.UpdateFeaturesRequest\x1a#.barnabas.v1.UpdateFeaturesResponse\x12S\n" +
 	"\fAlterMirrors\x12 .barnabas.v1.AlterMirrorsRequest\x1a!.barnabas.v1.AlterMirrorsResponse\x12\\\n" +
@@ -6470,237 +6699,245 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_admin_service_proto_rawDescData
 }
 
-var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
+var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
 	(AlterConfigOpType)(0),                      // 2: barnabas.v1.AlterConfigOpType
 	(ElectionType)(0),                           // 3: barnabas.v1.ElectionType
-	(MirrorAction)(0),                           // 4: barnabas.v1.MirrorAction
-	(MirrorState)(0),                            // 5: barnabas.v1.MirrorState
-	(*CreateTopicsRequest)(nil),                 // 6: barnabas.v1.CreateTopicsRequest
-	(*NewTopic)(nil),                            // 7: barnabas.v1.NewTopic
-	(*MirrorSource)(nil),                        // 8: barnabas.v1.MirrorSource
-	(*ReplicaAssignment)(nil),                   // 9: barnabas.v1.ReplicaAssignment
-	(*CreateTopicsResponse)(nil),                // 10: barnabas.v1.CreateTopicsResponse
-	(*CreateTopicsResult)(nil),                  // 11: barnabas.v1.CreateTopicsResult
-	(*DescribeTenantsRequest)(nil),              // 12: barnabas.v1.DescribeTenantsRequest
-	(*DescribeTenantsResponse)(nil),             // 13: barnabas.v1.DescribeTenantsResponse
-	(*Tenant)(nil),                              // 14: barnabas.v1.Tenant
-	(*DeleteTopicsRequest)(nil),                 // 15: barnabas.v1.DeleteTopicsRequest
-	(*DeleteTopicsResponse)(nil),                // 16: barnabas.v1.DeleteTopicsResponse
-	(*DeleteTopicsResult)(nil),                  // 17: barnabas.v1.DeleteTopicsResult
-	(*CreatePartitionsRequest)(nil),             // 18: barnabas.v1.CreatePartitionsRequest
-	(*NewPartitions)(nil),                       // 19: barnabas.v1.NewPartitions
-	(*CreatePartitionsResponse)(nil),            // 20: barnabas.v1.CreatePartitionsResponse
-	(*CreatePartitionsResult)(nil),              // 21: barnabas.v1.CreatePartitionsResult
-	(*ConfigResource)(nil),                      // 22: barnabas.v1.ConfigResource
-	(*DescribeConfigsRequest)(nil),              // 23: barnabas.v1.DescribeConfigsRequest
-	(*DescribeConfigsResponse)(nil),             // 24: barnabas.v1.DescribeConfigsResponse
-	(*DescribeConfigsResult)(nil),               // 25: barnabas.v1.DescribeConfigsResult
-	(*ConfigEntry)(nil),                         // 26: barnabas.v1.ConfigEntry
-	(*ConfigSynonyms)(nil),                      // 27: barnabas.v1.ConfigSynonyms
-	(*ConfigSynonym)(nil),                       // 28: barnabas.v1.ConfigSynonym
-	(*IncrementalAlterConfigsRequest)(nil),      // 29: barnabas.v1.IncrementalAlterConfigsRequest
-	(*AlterConfigsResource)(nil),                // 30: barnabas.v1.AlterConfigsResource
-	(*AlterConfigOp)(nil),                       // 31: barnabas.v1.AlterConfigOp
-	(*IncrementalAlterConfigsResponse)(nil),     // 32: barnabas.v1.IncrementalAlterConfigsResponse
-	(*IncrementalAlterConfigsResult)(nil),       // 33: barnabas.v1.IncrementalAlterConfigsResult
-	(*AlterPartitionReassignmentsRequest)(nil),  // 34: barnabas.v1.AlterPartitionReassignmentsRequest
-	(*PartitionReassignment)(nil),               // 35: barnabas.v1.PartitionReassignment
-	(*AlterPartitionReassignmentsResponse)(nil), // 36: barnabas.v1.AlterPartitionReassignmentsResponse
-	(*PartitionReassignmentResult)(nil),         // 37: barnabas.v1.PartitionReassignmentResult
-	(*TopicPartitions)(nil),                     // 38: barnabas.v1.TopicPartitions
-	(*ListPartitionReassignmentsRequest)(nil),   // 39: barnabas.v1.ListPartitionReassignmentsRequest
-	(*ListPartitionReassignmentsResponse)(nil),  // 40: barnabas.v1.ListPartitionReassignmentsResponse
-	(*OngoingReassignment)(nil),                 // 41: barnabas.v1.OngoingReassignment
-	(*ElectLeadersRequest)(nil),                 // 42: barnabas.v1.ElectLeadersRequest
-	(*ElectLeadersResponse)(nil),                // 43: barnabas.v1.ElectLeadersResponse
-	(*ElectLeadersResult)(nil),                  // 44: barnabas.v1.ElectLeadersResult
-	(*DescribeReplicasRequest)(nil),             // 45: barnabas.v1.DescribeReplicasRequest
-	(*DescribeReplicasResponse)(nil),            // 46: barnabas.v1.DescribeReplicasResponse
-	(*DescribeReplicasResult)(nil),              // 47: barnabas.v1.DescribeReplicasResult
-	(*MirrorProgress)(nil),                      // 48: barnabas.v1.MirrorProgress
-	(*ReplicaState)(nil),                        // 49: barnabas.v1.ReplicaState
-	(*DecommissionBrokerRequest)(nil),           // 50: barnabas.v1.DecommissionBrokerRequest
-	(*DecommissionBrokerResponse)(nil),          // 51: barnabas.v1.DecommissionBrokerResponse
-	(*UnregisterBrokerRequest)(nil),             // 52: barnabas.v1.UnregisterBrokerRequest
-	(*UnregisterBrokerResponse)(nil),            // 53: barnabas.v1.UnregisterBrokerResponse
-	(*DescribeQuorumRequest)(nil),               // 54: barnabas.v1.DescribeQuorumRequest
-	(*DescribeQuorumResponse)(nil),              // 55: barnabas.v1.DescribeQuorumResponse
-	(*QuorumReplica)(nil),                       // 56: barnabas.v1.QuorumReplica
-	(*AddVoterRequest)(nil),                     // 57: barnabas.v1.AddVoterRequest
-	(*AddVoterResponse)(nil),                    // 58: barnabas.v1.AddVoterResponse
-	(*RemoveVoterRequest)(nil),                  // 59: barnabas.v1.RemoveVoterRequest
-	(*RemoveVoterResponse)(nil),                 // 60: barnabas.v1.RemoveVoterResponse
-	(*TransferQuorumLeadershipRequest)(nil),     // 61: barnabas.v1.TransferQuorumLeadershipRequest
-	(*TransferQuorumLeadershipResponse)(nil),    // 62: barnabas.v1.TransferQuorumLeadershipResponse
-	(*DescribeFeaturesRequest)(nil),             // 63: barnabas.v1.DescribeFeaturesRequest
-	(*DescribeFeaturesResponse)(nil),            // 64: barnabas.v1.DescribeFeaturesResponse
-	(*Feature)(nil),                             // 65: barnabas.v1.Feature
-	(*UpdateFeaturesRequest)(nil),               // 66: barnabas.v1.UpdateFeaturesRequest
-	(*FeatureUpdate)(nil),                       // 67: barnabas.v1.FeatureUpdate
-	(*UpdateFeaturesResponse)(nil),              // 68: barnabas.v1.UpdateFeaturesResponse
-	(*AlterMirrorsRequest)(nil),                 // 69: barnabas.v1.AlterMirrorsRequest
-	(*AlterMirrorsResponse)(nil),                // 70: barnabas.v1.AlterMirrorsResponse
-	(*AlterMirrorsResult)(nil),                  // 71: barnabas.v1.AlterMirrorsResult
-	(*DescribeMirrorsRequest)(nil),              // 72: barnabas.v1.DescribeMirrorsRequest
-	(*DescribeMirrorsResponse)(nil),             // 73: barnabas.v1.DescribeMirrorsResponse
-	(*MirrorLink)(nil),                          // 74: barnabas.v1.MirrorLink
-	(*MirrorTopic)(nil),                         // 75: barnabas.v1.MirrorTopic
-	(*MirrorPartition)(nil),                     // 76: barnabas.v1.MirrorPartition
-	(*SourceEpoch)(nil),                         // 77: barnabas.v1.SourceEpoch
-	(*DescribeClientQuotasRequest)(nil),         // 78: barnabas.v1.DescribeClientQuotasRequest
-	(*ClientQuotaFilter)(nil),                   // 79: barnabas.v1.ClientQuotaFilter
-	(*DescribeClientQuotasResponse)(nil),        // 80: barnabas.v1.DescribeClientQuotasResponse
-	(*ClientQuota)(nil),                         // 81: barnabas.v1.ClientQuota
-	(*ClientQuotaEntityPart)(nil),               // 82: barnabas.v1.ClientQuotaEntityPart
-	(*DescribeLogDirsRequest)(nil),              // 83: barnabas.v1.DescribeLogDirsRequest
-	(*DescribeLogDirsResponse)(nil),             // 84: barnabas.v1.DescribeLogDirsResponse
-	(*BrokerLogDirs)(nil),                       // 85: barnabas.v1.BrokerLogDirs
-	(*CleanupStatus)(nil),                       // 86: barnabas.v1.CleanupStatus
-	(*StalledCleanup)(nil),                      // 87: barnabas.v1.StalledCleanup
-	(*LogDir)(nil),                              // 88: barnabas.v1.LogDir
-	(*LogDirReplica)(nil),                       // 89: barnabas.v1.LogDirReplica
-	(*AlterReplicaLogDirsRequest)(nil),          // 90: barnabas.v1.AlterReplicaLogDirsRequest
-	(*ReplicaLogDir)(nil),                       // 91: barnabas.v1.ReplicaLogDir
-	(*AlterReplicaLogDirsResponse)(nil),         // 92: barnabas.v1.AlterReplicaLogDirsResponse
-	(*AlterReplicaLogDirsResult)(nil),           // 93: barnabas.v1.AlterReplicaLogDirsResult
-	nil,                                         // 94: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 95: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 96: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 97: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 98: barnabas.v1.Error
+	(NodeRole)(0),                               // 4: barnabas.v1.NodeRole
+	(MirrorAction)(0),                           // 5: barnabas.v1.MirrorAction
+	(MirrorState)(0),                            // 6: barnabas.v1.MirrorState
+	(*CreateTopicsRequest)(nil),                 // 7: barnabas.v1.CreateTopicsRequest
+	(*NewTopic)(nil),                            // 8: barnabas.v1.NewTopic
+	(*MirrorSource)(nil),                        // 9: barnabas.v1.MirrorSource
+	(*ReplicaAssignment)(nil),                   // 10: barnabas.v1.ReplicaAssignment
+	(*CreateTopicsResponse)(nil),                // 11: barnabas.v1.CreateTopicsResponse
+	(*CreateTopicsResult)(nil),                  // 12: barnabas.v1.CreateTopicsResult
+	(*DescribeTenantsRequest)(nil),              // 13: barnabas.v1.DescribeTenantsRequest
+	(*DescribeTenantsResponse)(nil),             // 14: barnabas.v1.DescribeTenantsResponse
+	(*Tenant)(nil),                              // 15: barnabas.v1.Tenant
+	(*DeleteTopicsRequest)(nil),                 // 16: barnabas.v1.DeleteTopicsRequest
+	(*DeleteTopicsResponse)(nil),                // 17: barnabas.v1.DeleteTopicsResponse
+	(*DeleteTopicsResult)(nil),                  // 18: barnabas.v1.DeleteTopicsResult
+	(*CreatePartitionsRequest)(nil),             // 19: barnabas.v1.CreatePartitionsRequest
+	(*NewPartitions)(nil),                       // 20: barnabas.v1.NewPartitions
+	(*CreatePartitionsResponse)(nil),            // 21: barnabas.v1.CreatePartitionsResponse
+	(*CreatePartitionsResult)(nil),              // 22: barnabas.v1.CreatePartitionsResult
+	(*ConfigResource)(nil),                      // 23: barnabas.v1.ConfigResource
+	(*DescribeConfigsRequest)(nil),              // 24: barnabas.v1.DescribeConfigsRequest
+	(*DescribeConfigsResponse)(nil),             // 25: barnabas.v1.DescribeConfigsResponse
+	(*DescribeConfigsResult)(nil),               // 26: barnabas.v1.DescribeConfigsResult
+	(*ConfigEntry)(nil),                         // 27: barnabas.v1.ConfigEntry
+	(*ConfigSynonyms)(nil),                      // 28: barnabas.v1.ConfigSynonyms
+	(*ConfigSynonym)(nil),                       // 29: barnabas.v1.ConfigSynonym
+	(*IncrementalAlterConfigsRequest)(nil),      // 30: barnabas.v1.IncrementalAlterConfigsRequest
+	(*AlterConfigsResource)(nil),                // 31: barnabas.v1.AlterConfigsResource
+	(*AlterConfigOp)(nil),                       // 32: barnabas.v1.AlterConfigOp
+	(*IncrementalAlterConfigsResponse)(nil),     // 33: barnabas.v1.IncrementalAlterConfigsResponse
+	(*IncrementalAlterConfigsResult)(nil),       // 34: barnabas.v1.IncrementalAlterConfigsResult
+	(*AlterPartitionReassignmentsRequest)(nil),  // 35: barnabas.v1.AlterPartitionReassignmentsRequest
+	(*PartitionReassignment)(nil),               // 36: barnabas.v1.PartitionReassignment
+	(*AlterPartitionReassignmentsResponse)(nil), // 37: barnabas.v1.AlterPartitionReassignmentsResponse
+	(*PartitionReassignmentResult)(nil),         // 38: barnabas.v1.PartitionReassignmentResult
+	(*TopicPartitions)(nil),                     // 39: barnabas.v1.TopicPartitions
+	(*ListPartitionReassignmentsRequest)(nil),   // 40: barnabas.v1.ListPartitionReassignmentsRequest
+	(*ListPartitionReassignmentsResponse)(nil),  // 41: barnabas.v1.ListPartitionReassignmentsResponse
+	(*OngoingReassignment)(nil),                 // 42: barnabas.v1.OngoingReassignment
+	(*ElectLeadersRequest)(nil),                 // 43: barnabas.v1.ElectLeadersRequest
+	(*ElectLeadersResponse)(nil),                // 44: barnabas.v1.ElectLeadersResponse
+	(*ElectLeadersResult)(nil),                  // 45: barnabas.v1.ElectLeadersResult
+	(*DescribeReplicasRequest)(nil),             // 46: barnabas.v1.DescribeReplicasRequest
+	(*DescribeReplicasResponse)(nil),            // 47: barnabas.v1.DescribeReplicasResponse
+	(*DescribeReplicasResult)(nil),              // 48: barnabas.v1.DescribeReplicasResult
+	(*MirrorProgress)(nil),                      // 49: barnabas.v1.MirrorProgress
+	(*ReplicaState)(nil),                        // 50: barnabas.v1.ReplicaState
+	(*DecommissionBrokerRequest)(nil),           // 51: barnabas.v1.DecommissionBrokerRequest
+	(*DecommissionBrokerResponse)(nil),          // 52: barnabas.v1.DecommissionBrokerResponse
+	(*UnregisterBrokerRequest)(nil),             // 53: barnabas.v1.UnregisterBrokerRequest
+	(*UnregisterBrokerResponse)(nil),            // 54: barnabas.v1.UnregisterBrokerResponse
+	(*DescribeQuorumRequest)(nil),               // 55: barnabas.v1.DescribeQuorumRequest
+	(*DescribeQuorumResponse)(nil),              // 56: barnabas.v1.DescribeQuorumResponse
+	(*QuorumReplica)(nil),                       // 57: barnabas.v1.QuorumReplica
+	(*AddVoterRequest)(nil),                     // 58: barnabas.v1.AddVoterRequest
+	(*AddVoterResponse)(nil),                    // 59: barnabas.v1.AddVoterResponse
+	(*RemoveVoterRequest)(nil),                  // 60: barnabas.v1.RemoveVoterRequest
+	(*RemoveVoterResponse)(nil),                 // 61: barnabas.v1.RemoveVoterResponse
+	(*TransferQuorumLeadershipRequest)(nil),     // 62: barnabas.v1.TransferQuorumLeadershipRequest
+	(*TransferQuorumLeadershipResponse)(nil),    // 63: barnabas.v1.TransferQuorumLeadershipResponse
+	(*DescribeNodesRequest)(nil),                // 64: barnabas.v1.DescribeNodesRequest
+	(*DescribeNodesResponse)(nil),               // 65: barnabas.v1.DescribeNodesResponse
+	(*NodeVersion)(nil),                         // 66: barnabas.v1.NodeVersion
+	(*DescribeFeaturesRequest)(nil),             // 67: barnabas.v1.DescribeFeaturesRequest
+	(*DescribeFeaturesResponse)(nil),            // 68: barnabas.v1.DescribeFeaturesResponse
+	(*Feature)(nil),                             // 69: barnabas.v1.Feature
+	(*UpdateFeaturesRequest)(nil),               // 70: barnabas.v1.UpdateFeaturesRequest
+	(*FeatureUpdate)(nil),                       // 71: barnabas.v1.FeatureUpdate
+	(*UpdateFeaturesResponse)(nil),              // 72: barnabas.v1.UpdateFeaturesResponse
+	(*AlterMirrorsRequest)(nil),                 // 73: barnabas.v1.AlterMirrorsRequest
+	(*AlterMirrorsResponse)(nil),                // 74: barnabas.v1.AlterMirrorsResponse
+	(*AlterMirrorsResult)(nil),                  // 75: barnabas.v1.AlterMirrorsResult
+	(*DescribeMirrorsRequest)(nil),              // 76: barnabas.v1.DescribeMirrorsRequest
+	(*DescribeMirrorsResponse)(nil),             // 77: barnabas.v1.DescribeMirrorsResponse
+	(*MirrorLink)(nil),                          // 78: barnabas.v1.MirrorLink
+	(*MirrorTopic)(nil),                         // 79: barnabas.v1.MirrorTopic
+	(*MirrorPartition)(nil),                     // 80: barnabas.v1.MirrorPartition
+	(*SourceEpoch)(nil),                         // 81: barnabas.v1.SourceEpoch
+	(*DescribeClientQuotasRequest)(nil),         // 82: barnabas.v1.DescribeClientQuotasRequest
+	(*ClientQuotaFilter)(nil),                   // 83: barnabas.v1.ClientQuotaFilter
+	(*DescribeClientQuotasResponse)(nil),        // 84: barnabas.v1.DescribeClientQuotasResponse
+	(*ClientQuota)(nil),                         // 85: barnabas.v1.ClientQuota
+	(*ClientQuotaEntityPart)(nil),               // 86: barnabas.v1.ClientQuotaEntityPart
+	(*DescribeLogDirsRequest)(nil),              // 87: barnabas.v1.DescribeLogDirsRequest
+	(*DescribeLogDirsResponse)(nil),             // 88: barnabas.v1.DescribeLogDirsResponse
+	(*BrokerLogDirs)(nil),                       // 89: barnabas.v1.BrokerLogDirs
+	(*CleanupStatus)(nil),                       // 90: barnabas.v1.CleanupStatus
+	(*StalledCleanup)(nil),                      // 91: barnabas.v1.StalledCleanup
+	(*LogDir)(nil),                              // 92: barnabas.v1.LogDir
+	(*LogDirReplica)(nil),                       // 93: barnabas.v1.LogDirReplica
+	(*AlterReplicaLogDirsRequest)(nil),          // 94: barnabas.v1.AlterReplicaLogDirsRequest
+	(*ReplicaLogDir)(nil),                       // 95: barnabas.v1.ReplicaLogDir
+	(*AlterReplicaLogDirsResponse)(nil),         // 96: barnabas.v1.AlterReplicaLogDirsResponse
+	(*AlterReplicaLogDirsResult)(nil),           // 97: barnabas.v1.AlterReplicaLogDirsResult
+	nil,                                         // 98: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 99: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 100: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 101: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 102: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
-	7,  // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
-	9,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	94, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
-	8,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
-	11, // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	98, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
-	14, // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	95, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
-	17, // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	98, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
-	19, // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
-	9,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	21, // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	98, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
-	0,  // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
-	22, // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
-	25, // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
-	22, // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	26, // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	98, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
-	1,  // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
-	27, // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
-	28, // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
-	1,  // 23: barnabas.v1.ConfigSynonym.source:type_name -> barnabas.v1.ConfigSource
-	30, // 24: barnabas.v1.IncrementalAlterConfigsRequest.resources:type_name -> barnabas.v1.AlterConfigsResource
-	22, // 25: barnabas.v1.AlterConfigsResource.resource:type_name -> barnabas.v1.ConfigResource
-	31, // 26: barnabas.v1.AlterConfigsResource.ops:type_name -> barnabas.v1.AlterConfigOp
-	2,  // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
-	33, // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
-	22, // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	98, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
-	35, // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
-	37, // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	98, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
-	38, // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	41, // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
-	3,  // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
-	38, // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	44, // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	98, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
-	38, // 40: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	47, // 41: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
-	49, // 42: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	98, // 43: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
-	48, // 44: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	98, // 45: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	98, // 46: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
-	37, // 47: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
-	56, // 48: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
-	56, // 49: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
-	65, // 50: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
-	67, // 51: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
-	4,  // 52: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
-	71, // 53: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	98, // 54: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
-	74, // 55: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
-	75, // 56: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	96, // 57: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
-	8,  // 58: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
-	5,  // 59: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
-	76, // 60: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
-	77, // 61: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
-	79, // 62: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
-	81, // 63: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
-	82, // 64: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	97, // 65: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
-	85, // 66: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
-	88, // 67: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	98, // 68: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
-	86, // 69: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
-	87, // 70: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
-	89, // 71: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
-	91, // 72: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
-	93, // 73: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
-	91, // 74: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	98, // 75: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
-	6,  // 76: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	15, // 77: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	18, // 78: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	23, // 79: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	29, // 80: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	78, // 81: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	12, // 82: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	34, // 83: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	39, // 84: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	42, // 85: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	45, // 86: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	50, // 87: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	52, // 88: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	54, // 89: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	57, // 90: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	59, // 91: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	61, // 92: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	63, // 93: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	66, // 94: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	69, // 95: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	72, // 96: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	83, // 97: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	90, // 98: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	10, // 99: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	16, // 100: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	20, // 101: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	24, // 102: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	32, // 103: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	80, // 104: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	13, // 105: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	36, // 106: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	40, // 107: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	43, // 108: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	46, // 109: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	51, // 110: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	53, // 111: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	55, // 112: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	58, // 113: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	60, // 114: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	62, // 115: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	64, // 116: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	68, // 117: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	70, // 118: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	73, // 119: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	84, // 120: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	92, // 121: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	99, // [99:122] is the sub-list for method output_type
-	76, // [76:99] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	8,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
+	10,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
+	98,  // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	9,   // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
+	12,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
+	102, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	15,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
+	99,  // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	18,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
+	102, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	20,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
+	10,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
+	22,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
+	102, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	0,   // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
+	23,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
+	26,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
+	23,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
+	27,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
+	102, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	1,   // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
+	28,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
+	29,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
+	1,   // 23: barnabas.v1.ConfigSynonym.source:type_name -> barnabas.v1.ConfigSource
+	31,  // 24: barnabas.v1.IncrementalAlterConfigsRequest.resources:type_name -> barnabas.v1.AlterConfigsResource
+	23,  // 25: barnabas.v1.AlterConfigsResource.resource:type_name -> barnabas.v1.ConfigResource
+	32,  // 26: barnabas.v1.AlterConfigsResource.ops:type_name -> barnabas.v1.AlterConfigOp
+	2,   // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
+	34,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
+	23,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
+	102, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	36,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
+	38,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
+	102, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	39,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	42,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
+	3,   // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
+	39,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	45,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
+	102, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	39,  // 40: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	48,  // 41: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
+	50,  // 42: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
+	102, // 43: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	49,  // 44: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
+	102, // 45: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	102, // 46: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	38,  // 47: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
+	57,  // 48: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
+	57,  // 49: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
+	66,  // 50: barnabas.v1.DescribeNodesResponse.nodes:type_name -> barnabas.v1.NodeVersion
+	4,   // 51: barnabas.v1.NodeVersion.role:type_name -> barnabas.v1.NodeRole
+	69,  // 52: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
+	71,  // 53: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
+	5,   // 54: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
+	75,  // 55: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
+	102, // 56: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	78,  // 57: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
+	79,  // 58: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
+	100, // 59: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	9,   // 60: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
+	6,   // 61: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
+	80,  // 62: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
+	81,  // 63: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
+	83,  // 64: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
+	85,  // 65: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
+	86,  // 66: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
+	101, // 67: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	89,  // 68: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
+	92,  // 69: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
+	102, // 70: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	90,  // 71: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
+	91,  // 72: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
+	93,  // 73: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
+	95,  // 74: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
+	97,  // 75: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
+	95,  // 76: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
+	102, // 77: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	7,   // 78: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	16,  // 79: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	19,  // 80: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	24,  // 81: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	30,  // 82: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	82,  // 83: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	13,  // 84: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	35,  // 85: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	40,  // 86: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	43,  // 87: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	46,  // 88: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	51,  // 89: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	53,  // 90: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	55,  // 91: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	58,  // 92: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	60,  // 93: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	62,  // 94: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	64,  // 95: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
+	67,  // 96: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	70,  // 97: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	73,  // 98: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	76,  // 99: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	87,  // 100: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	94,  // 101: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	11,  // 102: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	17,  // 103: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	21,  // 104: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	25,  // 105: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	33,  // 106: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	84,  // 107: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	14,  // 108: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	37,  // 109: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	41,  // 110: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	44,  // 111: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	47,  // 112: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	52,  // 113: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	54,  // 114: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	56,  // 115: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	59,  // 116: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	61,  // 117: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	63,  // 118: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	65,  // 119: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
+	68,  // 120: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	72,  // 121: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	74,  // 122: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	77,  // 123: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	88,  // 124: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	96,  // 125: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	102, // [102:126] is the sub-list for method output_type
+	78,  // [78:102] is the sub-list for method input_type
+	78,  // [78:78] is the sub-list for extension type_name
+	78,  // [78:78] is the sub-list for extension extendee
+	0,   // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -6715,23 +6952,23 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[14].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[20].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[41].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[68].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[70].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[73].OneofWrappers = []any{
+	file_barnabas_v1_admin_service_proto_msgTypes[71].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[73].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[76].OneofWrappers = []any{
 		(*ClientQuotaFilter_Name)(nil),
 		(*ClientQuotaFilter_Default)(nil),
 	}
-	file_barnabas_v1_admin_service_proto_msgTypes[76].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[77].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[79].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[80].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[82].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[85].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   92,
+			NumEnums:      7,
+			NumMessages:   95,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

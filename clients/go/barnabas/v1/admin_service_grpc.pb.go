@@ -36,6 +36,7 @@ const (
 	AdminService_AddVoter_FullMethodName                    = "/barnabas.v1.AdminService/AddVoter"
 	AdminService_RemoveVoter_FullMethodName                 = "/barnabas.v1.AdminService/RemoveVoter"
 	AdminService_TransferQuorumLeadership_FullMethodName    = "/barnabas.v1.AdminService/TransferQuorumLeadership"
+	AdminService_DescribeNodes_FullMethodName               = "/barnabas.v1.AdminService/DescribeNodes"
 	AdminService_DescribeFeatures_FullMethodName            = "/barnabas.v1.AdminService/DescribeFeatures"
 	AdminService_UpdateFeatures_FullMethodName              = "/barnabas.v1.AdminService/UpdateFeatures"
 	AdminService_AlterMirrors_FullMethodName                = "/barnabas.v1.AdminService/AlterMirrors"
@@ -89,6 +90,8 @@ type AdminServiceClient interface {
 	RemoveVoter(ctx context.Context, in *RemoveVoterRequest, opts ...grpc.CallOption) (*RemoveVoterResponse, error)
 	// Transfers leadership of the quorum to another voter.
 	TransferQuorumLeadership(ctx context.Context, in *TransferQuorumLeadershipRequest, opts ...grpc.CallOption) (*TransferQuorumLeadershipResponse, error)
+	// Lists the controllers, brokers and gateways with the version that each runs. Requires DESCRIBE on the cluster.
+	DescribeNodes(ctx context.Context, in *DescribeNodesRequest, opts ...grpc.CallOption) (*DescribeNodesResponse, error)
 	// Lists features, their current levels, and the levels that all nodes support (KIP-584).
 	DescribeFeatures(ctx context.Context, in *DescribeFeaturesRequest, opts ...grpc.CallOption) (*DescribeFeaturesResponse, error)
 	// Upgrades or downgrades feature levels.
@@ -283,6 +286,16 @@ func (c *adminServiceClient) TransferQuorumLeadership(ctx context.Context, in *T
 	return out, nil
 }
 
+func (c *adminServiceClient) DescribeNodes(ctx context.Context, in *DescribeNodesRequest, opts ...grpc.CallOption) (*DescribeNodesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeNodesResponse)
+	err := c.cc.Invoke(ctx, AdminService_DescribeNodes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminServiceClient) DescribeFeatures(ctx context.Context, in *DescribeFeaturesRequest, opts ...grpc.CallOption) (*DescribeFeaturesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DescribeFeaturesResponse)
@@ -388,6 +401,8 @@ type AdminServiceServer interface {
 	RemoveVoter(context.Context, *RemoveVoterRequest) (*RemoveVoterResponse, error)
 	// Transfers leadership of the quorum to another voter.
 	TransferQuorumLeadership(context.Context, *TransferQuorumLeadershipRequest) (*TransferQuorumLeadershipResponse, error)
+	// Lists the controllers, brokers and gateways with the version that each runs. Requires DESCRIBE on the cluster.
+	DescribeNodes(context.Context, *DescribeNodesRequest) (*DescribeNodesResponse, error)
 	// Lists features, their current levels, and the levels that all nodes support (KIP-584).
 	DescribeFeatures(context.Context, *DescribeFeaturesRequest) (*DescribeFeaturesResponse, error)
 	// Upgrades or downgrades feature levels.
@@ -462,6 +477,9 @@ func (UnimplementedAdminServiceServer) RemoveVoter(context.Context, *RemoveVoter
 }
 func (UnimplementedAdminServiceServer) TransferQuorumLeadership(context.Context, *TransferQuorumLeadershipRequest) (*TransferQuorumLeadershipResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TransferQuorumLeadership not implemented")
+}
+func (UnimplementedAdminServiceServer) DescribeNodes(context.Context, *DescribeNodesRequest) (*DescribeNodesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeNodes not implemented")
 }
 func (UnimplementedAdminServiceServer) DescribeFeatures(context.Context, *DescribeFeaturesRequest) (*DescribeFeaturesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeFeatures not implemented")
@@ -808,6 +826,24 @@ func _AdminService_TransferQuorumLeadership_Handler(srv interface{}, ctx context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AdminService_DescribeNodes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeNodesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).DescribeNodes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_DescribeNodes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).DescribeNodes(ctx, req.(*DescribeNodesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AdminService_DescribeFeatures_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DescribeFeaturesRequest)
 	if err := dec(in); err != nil {
@@ -990,6 +1026,10 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TransferQuorumLeadership",
 			Handler:    _AdminService_TransferQuorumLeadership_Handler,
+		},
+		{
+			MethodName: "DescribeNodes",
+			Handler:    _AdminService_DescribeNodes_Handler,
 		},
 		{
 			MethodName: "DescribeFeatures",

@@ -1,3 +1,4 @@
+import { onMethod } from '@barnabas/client/testing';
 import { FakeClusterCli } from '../test-kit/fake-cluster-cli.js';
 
 let cli: FakeClusterCli;
@@ -31,6 +32,12 @@ test('cluster describe: controllers with who leads, brokers with state and what 
   expect(out).toMatch(/3 +broker-3.fake:7700 +fenced +0 +1\n/);
   expect(out).toMatch(/CONTROLLER +ADDRESS +STATE\n +1 +controller-1.fake:7800 +active\n/);
   expect(await cli.json(['cluster', 'describe'])).toMatchObject({ controllerId: 1, brokers: [{ leaders: 2 }, {}, {}] });
+});
+
+test('cluster describe still works if the versions are not available', async () => {
+  cli.cluster.intercept(onMethod('DescribeNodes', { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' }));
+  const { code, out, err } = await cli.run(['cluster', 'describe']);
+  expect([code, out, err]).toEqual([0, expect.stringContaining('BROKER'), expect.stringContaining('not available')]);
 });
 
 test('brokers list', async () => {

@@ -1,13 +1,20 @@
 /** `barnabas cluster describe` and `barnabas brokers list`. */
-import type { BrokerDescription, ClusterDescription, TopicDescription } from '@barnabas/client';
+import type { Admin, BrokerDescription, ClusterDescription, NodeDescription, TopicDescription } from '@barnabas/client';
+import { toBarnabasError } from '@barnabas/protocol';
 import type { Action, CommandContext } from '../command-context.js';
 import type { TableParts } from '../terminal/table.js';
 
+/** Only the versions need an active controller. The rest of the description must not wait long for one. */
+const VERSIONS_TIMEOUT_MS = 3_000;
+
 export const describeCluster: Action<object> = async (context) => {
-  const { cluster, brokers } = await look(context);
+  const [{ cluster, brokers }, nodes] = await context.withClient(async (client) => {
+    const admin = client.admin();
+    return [await look(admin), await nodesOf(admin, context)] as const;
+  });
   const { output } = context;
   if (context.json) {
-    output.json({ ...cluster, brokers });
+    output.json({ ...cluster, brokers, nodes });
     return undefined;
   }
   const controllers = cluster.controllers.map(({ id, address }) => [
@@ -20,11 +27,32 @@ export const describeCluster: Action<object> = async (context) => {
   output.table(...brokerTable(brokers));
   output.line('');
   output.table(['controller', 'address', 'state'], controllers);
+  if (nodes !== undefined) {
+    output.line('');
+    output.table(
+      ['role', 'id', 'address', 'version'],
+      nodes.map(({ role, id, address, version }) => [
+        role,
+        id < 0 ? '-' : String(id),
+        address || '-',
+        version || 'unknown',
+      ]),
+    );
+  }
   return undefined;
 };
 
+async function nodesOf(admin: Admin, context: CommandContext): Promise<readonly NodeDescription[] | undefined> {
+  try {
+    return await admin.describeNodes({ timeoutMs: VERSIONS_TIMEOUT_MS });
+  } catch (error) {
+    context.note(`the nodes' versions are not available: ${toBarnabasError(error).message}`);
+    return undefined;
+  }
+}
+
 export const listBrokers: Action<object> = async (context) => {
-  const { brokers } = await look(context);
+  const { brokers } = await context.withClient((client) => look(client.admin()));
   if (context.json) context.output.json(brokers);
   else if (brokers.length === 0)
     context.note('no broker has registered; start one with "barnabas start --role broker"');
@@ -42,12 +70,9 @@ interface Looked {
   readonly brokers: readonly CountedBroker[];
 }
 
-function look(context: CommandContext): Promise<Looked> {
-  return context.withClient(async (client) => {
-    const admin = client.admin();
-    const [cluster, topics] = await Promise.all([admin.describeCluster(), admin.listTopics({ internal: true })]);
-    return { cluster, brokers: counted(cluster.brokers, topics) };
-  });
+async function look(admin: Admin): Promise<Looked> {
+  const [cluster, topics] = await Promise.all([admin.describeCluster(), admin.listTopics({ internal: true })]);
+  return { cluster, brokers: counted(cluster.brokers, topics) };
 }
 
 function counted(brokers: readonly BrokerDescription[], topics: readonly TopicDescription[]): readonly CountedBroker[] {

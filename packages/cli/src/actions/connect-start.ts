@@ -1,4 +1,5 @@
 /** `barnabas connect start`: runs a Connect worker until shutdown is requested. */
+import { VERSION } from '@barnabas/common/version';
 import { PrometheusMetrics } from '@barnabas/common/node';
 import { ConnectWorker } from '@barnabas/connect';
 import type { Action } from '../command-context.js';
@@ -9,7 +10,6 @@ import { readConnector, readKeys } from '../connect/connector-files.js';
 import { commandLogger } from '../terminal/log-lines.js';
 import { startProbes } from '../terminal/probes.js';
 import { stopRequest } from '../terminal/stop-request.js';
-import { VERSION } from '../version.js';
 
 interface StartFlags {
   readonly config?: string;

@@ -34,6 +34,7 @@ import {
   describeBroker,
   fromWireDecommission,
   fromWireElection,
+  fromWireNodes,
   fromWireQuorum,
   fromWireReplicas,
   toWireSelection,
@@ -47,6 +48,7 @@ import type {
   Feature,
   FeatureUpdate,
   NewVoter,
+  NodeDescription,
   OngoingReassignment,
   PartitionReassignment,
   PartitionReplicas,
@@ -416,6 +418,11 @@ export class Admin {
   async unregisterBroker(brokerId: number, options: AdminCallOptions = {}): Promise<void> {
     const request = { brokerId, timeoutMs: this.#timeoutMs(options) };
     await this.#admin((stub, call) => stub.unregisterBroker(request, call), options);
+  }
+
+  /** Lists the controllers, brokers and gateways with the version that each runs. */
+  async describeNodes(options: AdminCallOptions = {}): Promise<readonly NodeDescription[]> {
+    return fromWireNodes(await this.#admin((stub, call) => stub.describeNodes({}, call), options));
   }
 
   /** Describes the controllers' Raft quorum, as seen by its leader. */

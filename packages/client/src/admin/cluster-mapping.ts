@@ -7,6 +7,7 @@ import type {
   ElectedLeader,
   ElectionType,
   NewVoter,
+  NodeDescription,
   PartitionReplicas,
   QuorumDescription,
   QuorumReplica,
@@ -57,6 +58,20 @@ export function fromWireDecommission(response: v1.DecommissionBrokerResponse): D
           : errorFromProto(error),
     })),
   };
+}
+
+const NODE_ROLES = new Map<v1.NodeRole, NodeDescription['role']>([
+  [v1.NodeRole.CONTROLLER, 'controller'],
+  [v1.NodeRole.BROKER, 'broker'],
+  [v1.NodeRole.GATEWAY, 'gateway'],
+]);
+
+/** Omits roles that this client does not know. */
+export function fromWireNodes({ nodes }: v1.DescribeNodesResponse): NodeDescription[] {
+  return nodes.flatMap((node) => {
+    const role = NODE_ROLES.get(node.role);
+    return role === undefined ? [] : [{ ...node, role }];
+  });
 }
 
 export function fromWireQuorum(response: v1.DescribeQuorumResponse): QuorumDescription {

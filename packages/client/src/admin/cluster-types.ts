@@ -135,6 +135,17 @@ export interface QuorumReplica {
   readonly lastContactMs: number;
 }
 
+/** A node and the version that it runs. A process with several roles is one node for each. */
+export interface NodeDescription {
+  readonly role: 'controller' | 'broker' | 'gateway';
+  /** The node.id; -1 for a gateway. */
+  readonly id: number;
+  /** The node's `host:port`; empty if unknown. */
+  readonly address: string;
+  /** The release and the commit, such as `1.2.3+0123456789ab`; empty if the node is down or does not report it. */
+  readonly version: string;
+}
+
 export interface QuorumDescription {
   readonly clusterId: string;
   readonly leaderId: number;

@@ -102,6 +102,8 @@ function quorumHandlers(node: FakeNode, { quorum, clusterId, metadataOffset }: F
       }),
     transferQuorumLeadership: (request: v1.TransferQuorumLeadershipRequest) =>
       node.unary('TransferQuorumLeadership', request, () => quorum.transfer(request)),
+    describeNodes: (request: v1.DescribeNodesRequest) =>
+      node.unary('DescribeNodes', request, () => quorum.describeNodes()),
     describeFeatures: (request: v1.DescribeFeaturesRequest) =>
       node.unary('DescribeFeatures', request, () => quorum.describeFeatures()),
     updateFeatures: (request: v1.UpdateFeaturesRequest) =>

@@ -1,6 +1,6 @@
 /** The controllers and features of a fake cluster, as plain tables that tests fill and admin calls change. */
-import { BarnabasError } from '@barnabas/protocol';
-import type { v1 } from '@barnabas/protocol';
+import { VERSION } from '@barnabas/common/version';
+import { BarnabasError, v1 } from '@barnabas/protocol';
 
 export class FakeQuorum {
   leaderId = 1;
@@ -16,6 +16,17 @@ export class FakeQuorum {
     const { leaderId, leaderEpoch, highWatermark, snapshotOffset, voters, observers } = this;
     const members = { voters: [...voters], observers: [...observers] };
     return { clusterId, leaderId, leaderEpoch, highWatermark, snapshotOffset, ...members };
+  }
+
+  /** Lists only the controllers. */
+  describeNodes(): v1.DescribeNodesResponse {
+    const nodes = [...this.voters, ...this.observers].map((one) => ({
+      role: v1.NodeRole.CONTROLLER,
+      id: one.id,
+      address: `${one.host}:${one.port}`,
+      version: VERSION,
+    }));
+    return { nodes };
   }
 
   addVoter({ id, directoryId, host, port }: v1.AddVoterRequest): void {

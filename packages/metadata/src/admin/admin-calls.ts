@@ -89,6 +89,7 @@ const TABLE = {
   addVoter: { by: 'controller', needs: on('ALTER') },
   removeVoter: { by: 'controller', needs: on('ALTER') },
   transferQuorumLeadership: { by: 'controller', needs: on('ALTER') },
+  describeNodes: { by: 'controller', repeatable: true, needs: on('DESCRIBE') },
   describeFeatures: { by: 'controller', repeatable: true, needs: nothing },
   updateFeatures: { by: 'controller', needs: on('ALTER') },
   alterMirrors: { by: 'controller', needs: on('ALTER') },

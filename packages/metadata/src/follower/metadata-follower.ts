@@ -14,6 +14,7 @@ import { Backoff, InvariantError, assert, deferred } from '@barnabas/common';
 import type { Deferred, Logger, Random, Timer, Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { BarnabasError, internal } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
 import type { Connector, MessageStream } from '@barnabas/rpc';
 import { changesBetween } from '../changes.js';
 import type { ImageChanges } from '../changes.js';
@@ -60,6 +61,7 @@ export class MetadataFollower implements MetadataSource {
   #retry: Timer | undefined;
   /** Runs while the followed controller knows no leader. */
   #leaderless: Timer | undefined;
+  #node: v1.NodeVersion | undefined;
   #started = false;
   #over = false;
   readonly #publishers: MetadataPublisher[] = [];
@@ -101,8 +103,10 @@ export class MetadataFollower implements MetadataSource {
     this.#publishers.push(publisher);
   }
 
-  start(): void {
+  /** `node` describes this node to the controllers, for DescribeNodes. */
+  start(node?: v1.NodeVersion): void {
     if (this.#started || this.#over) return;
+    this.#node = node;
     this.#started = true;
     this.#connect();
   }
@@ -126,7 +130,7 @@ export class MetadataFollower implements MetadataSource {
     const { connector, controllers, nodeId } = this.options;
     const controller = controllers.at(this.#next);
     const client = connector.channel(formatAddress(controller)).client(internal.ControllerServiceDefinition);
-    const request = { nodeId, fromOffset: this.#image.offset, clusterId: this.#clusterId };
+    const request = { nodeId, fromOffset: this.#image.offset, clusterId: this.#clusterId, node: this.#node };
     this.#loading = undefined;
     const stream = client.followMetadata(request);
     this.#stream = stream;

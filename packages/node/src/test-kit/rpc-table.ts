@@ -207,6 +207,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     addVoter: [{ id: -1 }, 'ALTER CLUSTER'],
     removeVoter: [{ id: NODE }, 'ALTER CLUSTER'],
     transferQuorumLeadership: [{ to: NODE }, 'ALTER CLUSTER'],
+    describeNodes: [{}, 'DESCRIBE CLUSTER'],
     describeFeatures: [{}],
     updateFeatures: [{ updates: [{ name: GONE, level: 1 }] }, 'ALTER CLUSTER'],
     alterMirrors: [{ link: GONE, topics: [GONE], action: v1.MirrorAction.PAUSE }, 'ALTER CLUSTER'],

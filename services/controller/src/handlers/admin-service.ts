@@ -37,6 +37,7 @@ import {
 } from '../core/index.js';
 import type { Decision } from '../core/index.js';
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
+import { describeNodes } from '../runtime/node-versions.js';
 import { featuresOfQuorum } from '../runtime/quorum-features.js';
 import { timeoutOf } from './deadline.js';
 import { quorumHandlers } from './quorum-service.js';
@@ -93,6 +94,7 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
       );
       return offset();
     },
+    describeNodes: async () => ({ nodes: await describeNodes(runtime, connector) }),
     describeFeatures: async () => ({ features: describeFeatures(await runtime.readCommitted()) }),
     updateFeatures: async (request, context) => {
       runtime.checkActive();

@@ -16,6 +16,7 @@ import { service } from '@barnabas/rpc';
 import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { allocateProducerIds, alterMirrorPartition, alterPartitions, reportOffline } from '../core/index.js';
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
+import { localVersions } from '../runtime/node-versions.js';
 import { timeoutOf } from './deadline.js';
 
 export function controllerService(runtime: ControllerRuntime): ServiceRegistration {
@@ -58,7 +59,10 @@ export function controllerService(runtime: ControllerRuntime): ServiceRegistrati
       runtime.checkActive();
       return runtime.gateways.heard(request, runtime.now());
     },
-    describeQuorum: async () => describeQuorum(runtime),
+    describeQuorum: async ({ withVersions }) => ({
+      ...describeQuorum(runtime),
+      ...(withVersions === true && { versions: localVersions(runtime) }),
+    }),
     followMetadata: (request, stream) => runtime.feeds.add(request, stream),
   };
   return service(internal.ControllerServiceDefinition, handlers);

@@ -10,7 +10,7 @@
  */
 import { snapshotChunks } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import type { ResponseStream } from '@barnabas/rpc';
 import type { Batch } from '../core/index.js';
@@ -36,6 +36,7 @@ export interface QuorumView {
 type Part = internal.FollowMetadataResponse['part'];
 
 interface Feed {
+  readonly node: v1.NodeVersion;
   readonly stream: ResponseStream<internal.FollowMetadataResponse>;
   /** The next offset that the follower wants. */
   offset: number;
@@ -63,10 +64,15 @@ export class MetadataFeeds {
     return this.#feeds.size;
   }
 
+  get followers(): v1.NodeVersion[] {
+    return [...this.#feeds].map(({ node }) => node);
+  }
+
   add(request: internal.FollowMetadataRequest, stream: ResponseStream<internal.FollowMetadataResponse>): void {
     if (this.#isStopped) throw stopping();
     this.#check(request);
     const feed: Feed = {
+      node: request.node ?? earlierRelease(request.nodeId),
       stream,
       offset: request.fromOffset,
       snapshot: undefined,
@@ -179,6 +185,11 @@ export class MetadataFeeds {
     const { voters } = this.options.quorum();
     return voters.map(({ id, host, port }) => `${id}@${host}:${port}`).join();
   }
+}
+
+/** A follower that does not report its version. */
+function earlierRelease(id: number): v1.NodeVersion {
+  return { role: id < 0 ? v1.NodeRole.GATEWAY : v1.NodeRole.BROKER, id, address: '', version: '' };
 }
 
 function stopping(): BarnabasError {

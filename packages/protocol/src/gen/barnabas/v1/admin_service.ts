@@ -100,6 +100,18 @@ export enum ElectionType {
   UNCLEAN = 2,
 }
 
+/** The role of a node. */
+export enum NodeRole {
+  /** UNSPECIFIED - Not a role that DescribeNodes lists. */
+  UNSPECIFIED = 0,
+  /** CONTROLLER - A voter or observer of the metadata quorum. */
+  CONTROLLER = 1,
+  /** BROKER - A broker. */
+  BROKER = 2,
+  /** GATEWAY - A gateway. */
+  GATEWAY = 3,
+}
+
 /** An action on mirror topics. */
 export enum MirrorAction {
   /** UNSPECIFIED - Not allowed. */
@@ -739,6 +751,34 @@ export interface TransferQuorumLeadershipRequest {
 export interface TransferQuorumLeadershipResponse {
   /** The node.id of the current leader. */
   leaderId: number;
+}
+
+/** Requests the versions of all nodes. */
+export interface DescribeNodesRequest {
+}
+
+/** The nodes of the cluster. */
+export interface DescribeNodesResponse {
+  /**
+   * All controllers, all registered brokers and the connected gateways, sorted by role and id. A process with several
+   * roles has one entry for each.
+   */
+  nodes: NodeVersion[];
+}
+
+/** A node and the version that it runs. */
+export interface NodeVersion {
+  /** The node's role. */
+  role: NodeRole;
+  /** The node.id; -1 for a gateway. */
+  id: number;
+  /** The node's host:port; empty if unknown. */
+  address: string;
+  /**
+   * The release and the commit, such as `1.2.3+0123456789ab`. Empty if the node is down, or if it or the controller
+   * that it follows runs a release that does not report versions.
+   */
+  version: string;
 }
 
 /** Requests the feature levels. */
@@ -5105,6 +5145,163 @@ export const TransferQuorumLeadershipResponse = {
   },
 };
 
+function createBaseDescribeNodesRequest(): DescribeNodesRequest {
+  return {};
+}
+
+export const DescribeNodesRequest = {
+  encode(_: DescribeNodesRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DescribeNodesRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDescribeNodesRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DescribeNodesRequest>): DescribeNodesRequest {
+    return DescribeNodesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<DescribeNodesRequest>): DescribeNodesRequest {
+    const message = createBaseDescribeNodesRequest();
+    return message;
+  },
+};
+
+function createBaseDescribeNodesResponse(): DescribeNodesResponse {
+  return { nodes: [] };
+}
+
+export const DescribeNodesResponse = {
+  encode(message: DescribeNodesResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.nodes) {
+      NodeVersion.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DescribeNodesResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDescribeNodesResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.nodes.push(NodeVersion.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DescribeNodesResponse>): DescribeNodesResponse {
+    return DescribeNodesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DescribeNodesResponse>): DescribeNodesResponse {
+    const message = createBaseDescribeNodesResponse();
+    message.nodes = object.nodes?.map((e) => NodeVersion.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseNodeVersion(): NodeVersion {
+  return { role: 0, id: 0, address: "", version: "" };
+}
+
+export const NodeVersion = {
+  encode(message: NodeVersion, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.role !== 0) {
+      writer.uint32(8).int32(message.role);
+    }
+    if (message.id !== 0) {
+      writer.uint32(16).int32(message.id);
+    }
+    if (message.address !== "") {
+      writer.uint32(26).string(message.address);
+    }
+    if (message.version !== "") {
+      writer.uint32(34).string(message.version);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): NodeVersion {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNodeVersion();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.role = reader.int32() as any;
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.id = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.address = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.version = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<NodeVersion>): NodeVersion {
+    return NodeVersion.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeVersion>): NodeVersion {
+    const message = createBaseNodeVersion();
+    message.role = object.role ?? 0;
+    message.id = object.id ?? 0;
+    message.address = object.address ?? "";
+    message.version = object.version ?? "";
+    return message;
+  },
+};
+
 function createBaseDescribeFeaturesRequest(): DescribeFeaturesRequest {
   return {};
 }
@@ -7384,6 +7581,15 @@ export const AdminServiceDefinition = {
       requestType: TransferQuorumLeadershipRequest,
       requestStream: false,
       responseType: TransferQuorumLeadershipResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Lists the controllers, brokers and gateways with the version that each runs. Requires DESCRIBE on the cluster. */
+    describeNodes: {
+      name: "DescribeNodes",
+      requestType: DescribeNodesRequest,
+      requestStream: false,
+      responseType: DescribeNodesResponse,
       responseStream: false,
       options: {},
     },

@@ -7,7 +7,7 @@
 /* eslint-disable */
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
-import { CreateTopicsResult, MirrorSource, SourceEpoch } from "../../v1/admin_service.js";
+import { CreateTopicsResult, MirrorSource, NodeVersion, SourceEpoch } from "../../v1/admin_service.js";
 import { Error } from "../../v1/error.js";
 import { Endpoint, FeatureRange, MetadataRecord } from "./metadata_record.js";
 
@@ -188,6 +188,8 @@ export interface FollowMetadataRequest {
   fromOffset: number;
   /** The follower's cluster id; empty if it is not known yet. */
   clusterId: string;
+  /** The follower's role and version, for DescribeNodes. Absent if its release does not report them. */
+  node?: NodeVersion | undefined;
 }
 
 /** The next part of the metadata log. */
@@ -408,6 +410,8 @@ export interface ReportOfflineReplicasResponse {
 
 /** Requests the state of the quorum. */
 export interface DescribeQuorumRequest {
+  /** Also return the versions of this controller and its followers. Absent means false. */
+  withVersions?: boolean | undefined;
 }
 
 /** The state of the quorum. */
@@ -424,6 +428,16 @@ export interface DescribeQuorumResponse {
   voters: QuorumVoter[];
   /** The feature levels that this controller supports. */
   features: FeatureRange[];
+  /** Present if with_versions was set. */
+  versions?: NodeVersions | undefined;
+}
+
+/** The versions that one controller knows. */
+export interface NodeVersions {
+  /** The controller's own release and commit. */
+  controllerVersion: string;
+  /** The nodes that follow the metadata log from this controller. */
+  followers: NodeVersion[];
 }
 
 /** A voter. */
@@ -1444,7 +1458,7 @@ export const TenantNames = {
 };
 
 function createBaseFollowMetadataRequest(): FollowMetadataRequest {
-  return { nodeId: 0, fromOffset: 0, clusterId: "" };
+  return { nodeId: 0, fromOffset: 0, clusterId: "", node: undefined };
 }
 
 export const FollowMetadataRequest = {
@@ -1457,6 +1471,9 @@ export const FollowMetadataRequest = {
     }
     if (message.clusterId !== "") {
       writer.uint32(26).string(message.clusterId);
+    }
+    if (message.node !== undefined) {
+      NodeVersion.encode(message.node, writer.uint32(82).fork()).ldelim();
     }
     return writer;
   },
@@ -1489,6 +1506,13 @@ export const FollowMetadataRequest = {
 
           message.clusterId = reader.string();
           continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.node = NodeVersion.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1506,6 +1530,9 @@ export const FollowMetadataRequest = {
     message.nodeId = object.nodeId ?? 0;
     message.fromOffset = object.fromOffset ?? 0;
     message.clusterId = object.clusterId ?? "";
+    message.node = (object.node !== undefined && object.node !== null)
+      ? NodeVersion.fromPartial(object.node)
+      : undefined;
     return message;
   },
 };
@@ -2857,11 +2884,14 @@ export const ReportOfflineReplicasResponse = {
 };
 
 function createBaseDescribeQuorumRequest(): DescribeQuorumRequest {
-  return {};
+  return { withVersions: undefined };
 }
 
 export const DescribeQuorumRequest = {
-  encode(_: DescribeQuorumRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+  encode(message: DescribeQuorumRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.withVersions !== undefined) {
+      writer.uint32(80).bool(message.withVersions);
+    }
     return writer;
   },
 
@@ -2872,6 +2902,13 @@ export const DescribeQuorumRequest = {
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
+        case 10:
+          if (tag !== 80) {
+            break;
+          }
+
+          message.withVersions = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2884,14 +2921,15 @@ export const DescribeQuorumRequest = {
   create(base?: DeepPartial<DescribeQuorumRequest>): DescribeQuorumRequest {
     return DescribeQuorumRequest.fromPartial(base ?? {});
   },
-  fromPartial(_: DeepPartial<DescribeQuorumRequest>): DescribeQuorumRequest {
+  fromPartial(object: DeepPartial<DescribeQuorumRequest>): DescribeQuorumRequest {
     const message = createBaseDescribeQuorumRequest();
+    message.withVersions = object.withVersions ?? undefined;
     return message;
   },
 };
 
 function createBaseDescribeQuorumResponse(): DescribeQuorumResponse {
-  return { clusterId: "", leaderId: 0, term: 0, committedOffset: 0, voters: [], features: [] };
+  return { clusterId: "", leaderId: 0, term: 0, committedOffset: 0, voters: [], features: [], versions: undefined };
 }
 
 export const DescribeQuorumResponse = {
@@ -2913,6 +2951,9 @@ export const DescribeQuorumResponse = {
     }
     for (const v of message.features) {
       FeatureRange.encode(v!, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.versions !== undefined) {
+      NodeVersions.encode(message.versions, writer.uint32(82).fork()).ldelim();
     }
     return writer;
   },
@@ -2966,6 +3007,13 @@ export const DescribeQuorumResponse = {
 
           message.features.push(FeatureRange.decode(reader, reader.uint32()));
           continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.versions = NodeVersions.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2986,6 +3034,65 @@ export const DescribeQuorumResponse = {
     message.committedOffset = object.committedOffset ?? 0;
     message.voters = object.voters?.map((e) => QuorumVoter.fromPartial(e)) || [];
     message.features = object.features?.map((e) => FeatureRange.fromPartial(e)) || [];
+    message.versions = (object.versions !== undefined && object.versions !== null)
+      ? NodeVersions.fromPartial(object.versions)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseNodeVersions(): NodeVersions {
+  return { controllerVersion: "", followers: [] };
+}
+
+export const NodeVersions = {
+  encode(message: NodeVersions, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.controllerVersion !== "") {
+      writer.uint32(10).string(message.controllerVersion);
+    }
+    for (const v of message.followers) {
+      NodeVersion.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): NodeVersions {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNodeVersions();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.controllerVersion = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.followers.push(NodeVersion.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<NodeVersions>): NodeVersions {
+    return NodeVersions.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeVersions>): NodeVersions {
+    const message = createBaseNodeVersions();
+    message.controllerVersion = object.controllerVersion ?? "";
+    message.followers = object.followers?.map((e) => NodeVersion.fromPartial(e)) || [];
     return message;
   },
 };

@@ -1,0 +1,56 @@
+/**
+ * DescribeNodes: the version that each node runs. Every broker and gateway reports its version to the controller whose
+ * metadata log it follows, so the active controller asks all controllers. Nothing is stored, so a version is never stale.
+ */
+import { BUILD_VERSION } from '@barnabas/common/build-info';
+import { formatAddress } from '@barnabas/common/config';
+import { internal, v1 } from '@barnabas/protocol';
+import type { Connector } from '@barnabas/rpc';
+import type { ControllerRuntime } from './controller-runtime.js';
+
+/** The response comes from memory, so a controller that takes longer is considered down. */
+const TIMEOUT_MS = 1_000;
+
+/** The version of this controller, and the nodes that follow it. */
+export function localVersions({ feeds }: Pick<ControllerRuntime, 'feeds'>): internal.NodeVersions {
+  return { controllerVersion: BUILD_VERSION, followers: feeds.followers };
+}
+
+export async function describeNodes(runtime: ControllerRuntime, connector: Connector): Promise<v1.NodeVersion[]> {
+  runtime.checkActive();
+  const { voters = [], observers = [], nodeId } = runtime.raft?.status ?? {};
+  const controllers = await Promise.all(
+    [...voters, ...observers].map(async ({ id, endpoint }) => {
+      const versions = id === nodeId ? localVersions(runtime) : await versionsAt(endpoint, connector);
+      return { id, endpoint, versions };
+    }),
+  );
+  const followers = controllers.flatMap(({ versions }) => versions?.followers ?? []);
+  const reported = new Map(followers.map(({ id, version }) => [id, version]));
+  const brokers = [...runtime.timeline.committed.brokers.values()].map(({ id, endpoints: [endpoint] }) => ({
+    role: v1.NodeRole.BROKER,
+    id,
+    address: endpoint === undefined ? '' : formatAddress(endpoint),
+    version: reported.get(id) ?? '',
+  }));
+  return [
+    ...controllers.map(({ id, endpoint, versions }) => ({
+      role: v1.NodeRole.CONTROLLER,
+      id,
+      address: endpoint,
+      version: versions?.controllerVersion ?? '',
+    })),
+    ...brokers,
+    ...followers.filter(({ role }) => role === v1.NodeRole.GATEWAY),
+  ].sort((a, b) => a.role - b.role || a.id - b.id || a.address.localeCompare(b.address));
+}
+
+/** Undefined if the controller is down, or its release does not report versions. */
+async function versionsAt(endpoint: string, connector: Connector): Promise<internal.NodeVersions | undefined> {
+  try {
+    const client = connector.channel(endpoint).client(internal.ControllerServiceDefinition);
+    return (await client.describeQuorum({ withVersions: true }, { timeoutMs: TIMEOUT_MS })).versions;
+  } catch {
+    return undefined;
+  }
+}
