@@ -1,18 +1,23 @@
 # One image with four commands: barnabas, barnabas-broker, barnabas-controller and barnabas-gateway.
-#   docker build -f k8s/Dockerfile -t barnabas:0.2.0 .
-# Node's image is named by its digest, so that each build has the same. For a later one: k8s/README.md#the-image.
+#   docker build -f k8s/Dockerfile --build-arg SOURCE_COMMIT=$(git rev-parse HEAD) -t barnabas:0.2.0 .
+# docs/containers.md shows how to run it. The base image is pinned by digest; to update it, see k8s/README.md#the-image.
 ARG NODE_IMAGE=node:22.23.2-bookworm-slim@sha256:83f487e0a63425e5b4d146fb5e5be574bcbe1b7b843d3ebafdd95eaf7767a7e5
 FROM ${NODE_IMAGE} AS build
 WORKDIR /app
 COPY package.json package-lock.json tsconfig.base.json ./
+COPY bin/ bin/
 COPY scripts/ scripts/
 COPY packages/ packages/
 COPY services/ services/
-# Compiles, too: the prepare script of package.json.
-RUN npm ci --no-audit --no-fund && npm prune --omit=dev --ignore-scripts --no-audit --no-fund && rm -rf packages/*/src services/*/src
+# The commit that `barnabas --version` reports.
+ARG SOURCE_COMMIT
+# The prepare script of package.json compiles the code. Without scripts/, the commands never try to compile it again.
+RUN npm ci --no-audit --no-fund && npm prune --omit=dev --ignore-scripts --no-audit --no-fund && rm -rf scripts packages/*/src services/*/src
 
 FROM ${NODE_IMAGE}
 ENV NODE_ENV=production
+# A published port does not reach the loopback address. This applies only if no listener is configured.
+ENV BARNABAS_DEFAULT_HOST=0.0.0.0
 WORKDIR /app
 COPY --from=build --chown=node:node /app/ ./
 COPY --chown=node:node k8s/barnabas.sh /usr/local/bin/barnabas
@@ -22,6 +27,6 @@ RUN mkdir /var/lib/barnabas && chown node:0 /var/lib/barnabas && chmod g=u /var/
 USER node
 VOLUME /var/lib/barnabas
 EXPOSE 7600 7680 7700 7800
-# exec form: the process gets SIGTERM itself and stops in good order.
+# exec form: the process gets SIGTERM itself and shuts down gracefully.
 ENTRYPOINT ["barnabas"]
 CMD ["start", "--data-dir", "/var/lib/barnabas"]

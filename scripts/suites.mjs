@@ -15,6 +15,7 @@ export const suites = {
     console: ['the web console in Chromium', program('integration/console/main')],
     'k8s:server': ['the chart against a Kubernetes API server', program('integration/k8s/main')],
     'k8s:operator': ['the operator against a Kubernetes API server', program('integration/k8s/operator')],
+    containers: ['the image and compose.yaml in network namespaces', program('integration/containers/main')],
     pods: ["the chart's pods as local processes", program('integration/pods/main')],
   },
   Faults: {

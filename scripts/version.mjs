@@ -32,6 +32,7 @@ function places(root) {
     { file: 'clients/python/pyproject.toml', required: [after('^version = "')] },
     { file: 'k8s/chart/Chart.yaml', required: [after('^version: '), after('^appVersion: ')] },
     { file: 'k8s/Dockerfile', required: [IMAGE] },
+    { file: 'compose.yaml', required: [IMAGE] },
     ...list('k8s/manifests')
       .filter((file) => /(cluster|development)\.yaml$/.test(file))
       .map((file) => ({

@@ -350,6 +350,8 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/barnabas
+            - name: barnabas-tmp
+              mountPath: /tmp
             - name: config
               mountPath: /etc/barnabas
               readOnly: true
@@ -357,6 +359,8 @@ spec:
         - name: config
           configMap:
             name: barnabas-gateway
+        - name: barnabas-tmp
+          emptyDir: {}
         # It keeps nothing.
         - name: data
           emptyDir: {}
@@ -492,6 +496,8 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/barnabas
+            - name: barnabas-tmp
+              mountPath: /tmp
             - name: config
               mountPath: /etc/barnabas
               readOnly: true
@@ -499,6 +505,8 @@ spec:
         - name: config
           configMap:
             name: barnabas-broker
+        - name: barnabas-tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -634,6 +642,8 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/barnabas
+            - name: barnabas-tmp
+              mountPath: /tmp
             - name: config
               mountPath: /etc/barnabas
               readOnly: true
@@ -641,6 +651,8 @@ spec:
         - name: config
           configMap:
             name: barnabas-controller
+        - name: barnabas-tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

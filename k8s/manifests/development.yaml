@@ -152,6 +152,8 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/barnabas
+            - name: barnabas-tmp
+              mountPath: /tmp
             - name: config
               mountPath: /etc/barnabas
               readOnly: true
@@ -159,6 +161,8 @@ spec:
         - name: config
           configMap:
             name: barnabas
+        - name: barnabas-tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -29,6 +29,9 @@ because the controllers are away would not help.
 {{- $encrypts := and $root.Values.encryption.secretName (has .role (list "controller" "broker" "all-in-one")) }}
 {{- $clientsCa := ternary "" (include "barnabas.clientsCa" $root) (has .role (list "controller" "all-in-one")) }}
 {{- $hasUsers := and $root.Values.auth.enabled (ne .role "controller") (ne .role "all-in-one") }}
+{{- /* The root file system is read-only. A directory that the values already mount at /tmp takes precedence. */}}
+{{- $addsTmp := true }}
+{{- range $values.volumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}{{ $addsTmp = false }}{{ end }}{{ end }}
 {{- $secrets := concat (ternary (list $root.Values.auth.secretName) list $hasUsers) (ternary (list $root.Values.encryption.secretName) list (not (empty $encrypts))) }}
 metadata:
   labels:
@@ -168,6 +171,10 @@ spec:
       volumeMounts:
         - name: data
           mountPath: /var/lib/barnabas
+        {{- if $addsTmp }}
+        - name: barnabas-tmp
+          mountPath: /tmp
+        {{- end }}
         - name: config
           mountPath: /etc/barnabas
           readOnly: true
@@ -199,6 +206,10 @@ spec:
     - name: config
       configMap:
         name: {{ .name }}
+    {{- if $addsTmp }}
+    - name: barnabas-tmp
+      emptyDir: {}
+    {{- end }}
     {{- if not .keepsData }}
     # It keeps nothing.
     - name: data

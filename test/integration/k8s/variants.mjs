@@ -14,6 +14,8 @@ export const variants = {
         assert(!labels.some((label) => /version|chart/.test(label)), 'pods restart with each version of the chart');
         assert.equal(spec.securityContext.runAsUser, 1000);
         const [{ livenessProbe }] = spec.containers;
+        const mounts = spec.containers[0].volumeMounts.map(({ mountPath }) => mountPath);
+        assert(mounts.includes('/tmp'), 'backups and SQL need a writable temporary directory');
         assert.equal(livenessProbe?.httpGet.path, '/livez', 'a hung process still accepts connections');
       }
     },
@@ -30,6 +32,16 @@ export const variants = {
     holds({ text }) {
       assert.match(text, /http\.metrics\.require\.credentials: true/);
       assert.match(text, /basicAuth:\s+username: \{ name: "scraper", key: username \}/);
+    },
+  },
+  'own-tmp': {
+    values: [
+      ...['gateway.volumes[0].name=tmp', 'gateway.volumes[0].emptyDir.medium=Memory'],
+      ...['gateway.volumeMounts[0].name=tmp', 'gateway.volumeMounts[0].mountPath=/tmp'],
+    ],
+    holds({ podOf }) {
+      const mounts = podOf('gateway').spec.containers[0].volumeMounts.filter(({ mountPath }) => mountPath === '/tmp');
+      assert.deepEqual(mounts, [{ name: 'tmp', mountPath: '/tmp' }]);
     },
   },
   openshift: {

@@ -155,6 +155,13 @@ async function play(release: Release, pods: Pods, authority: string): Promise<vo
   await release.shell(BACKUP);
   step('a backup was taken, with users');
 
+  // The first step of an upgrade in k8s/README.md.
+  const inGateway = (file: string) => path.join(pods.home('castle-gateway-0'), file);
+  const nodeConfig = inGateway('etc/barnabas/barnabas.yaml');
+  await pods.exec('castle-gateway-0', 'backup', 'create', inGateway('tmp/backup'), '--node-config', nodeConfig);
+  if (!fs.readFileSync(inGateway('tmp/backup/backup.json'), 'utf8').includes('SCRAM')) throw new Error('no users');
+  step("a backup was taken in a gateway's pod");
+
   release.upgrade('broker.replicas=4', 'controller.founders=0');
   await pods.stop('castle-controller-1');
   pods.loseVolume('castle-controller-1');
