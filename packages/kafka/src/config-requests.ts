@@ -2,7 +2,7 @@
  * Kafka's admin requests to read and change configuration. When one node represents all brokers, it reports the
  * configuration of one live broker, and applies changes to all of them.
  */
-import { BarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import { told } from './answering.js';
 import type { Answer } from './answering.js';
 import { numbered, refusedAll } from './apis.js';
@@ -169,7 +169,8 @@ export const listConfigResources: Answer<typeof KEYS.listConfigResources> = asyn
   }
 };
 
-async function alter({ channel, cluster }: AdministrationPorts, changes: readonly Change[], validateOnly: boolean) {
+async function alter(ports: AdministrationPorts, changes: readonly Change[], validateOnly: boolean) {
+  const { channel, cluster } = ports;
   const answers = changes.map(async ({ type, name, ops }) => {
     const change = async (): Promise<v1.Error | undefined> => {
       const resource = { type: typeOf(type), name: type === BROKER && !cluster.hasBrokers ? '' : name };
@@ -177,14 +178,38 @@ async function alter({ channel, cluster }: AdministrationPorts, changes: readonl
       if (ofShares.length > 0) await alterShareSettings(channel, name, { ops: ofShares, validateOnly });
       const others = ops.filter((op) => !ofShares.includes(op) && !clearsDiskThrottle(op));
       if (others.length === 0) return undefined;
-      const request = { resources: [{ resource, ops: others }], validateOnly };
-      const { results } = await channel.client(v1.AdminServiceDefinition).incrementalAlterConfigs(request);
-      return results[0]?.error;
+      const send = async (sent: readonly v1.AlterConfigOp[]): Promise<v1.Error | undefined> => {
+        const request = { resources: [{ resource, ops: [...sent] }], validateOnly };
+        return (await channel.client(v1.AdminServiceDefinition).incrementalAlterConfigs(request)).results[0]?.error;
+      };
+      const error = await send(others);
+      if (type !== BROKER || error === undefined || errorFromProto(error).errorName !== 'INVALID_CONFIG') return error;
+      const dynamic = await withoutStaticKeys(ports, others);
+      return dynamic.length === others.length ? error : send(dynamic);
     };
     const error = await change().catch((thrown: unknown) => refusedAll(thrown).error);
     return { resourceType: type, resourceName: name, ...told(error) };
   });
   return Promise.all(answers);
+}
+
+/**
+ * The controller knows only the dynamic broker keys, but DescribeConfigs also shows the static ones. As in Kafka, deleting
+ * one changes nothing, and setting one throws.
+ */
+async function withoutStaticKeys(
+  ports: AdministrationPorts,
+  ops: readonly v1.AlterConfigOp[],
+): Promise<readonly v1.AlterConfigOp[]> {
+  const broker = { type: BROKER, name: await anyBroker(ports.channel) };
+  const { settings } = await settingsOf(ports, broker, undefined);
+  const isStatic = ({ key }: v1.AlterConfigOp) => settings.some((one) => one.key === key && one.readOnly);
+  const { key } = ops.find((op) => isStatic(op) && op.type !== AlterConfigOpType.DELETE) ?? {};
+  if (key === undefined) return ops.filter((op) => !isStatic(op));
+  const finer = IN_HOURS.get(key.replace(/minutes$/, 'hours'));
+  const remedy =
+    finer === undefined ? "Set it in the broker's configuration and restart the broker." : `Set ${finer} instead.`;
+  throw new BarnabasError('INVALID_CONFIG', `Cannot update ${key} dynamically. ${remedy}`, { key });
 }
 
 /**

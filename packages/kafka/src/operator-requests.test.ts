@@ -326,3 +326,26 @@ test('features are told in newer forms alone, and level 0 to clients that know i
   expect(toldIn(3).supportedFeatures).toEqual([{ name: 'metadata.version', minVersion: 1, maxVersion: 6 }]);
   expect(toldIn(0)).toMatchObject({ apiKeys: told.apiKeys, finalizedFeatures: [] });
 });
+
+test('a static broker key that DescribeConfigs shows is not called unknown', async () => {
+  const error = { code: v1.ErrorCode.INVALID_CONFIG, message: 'Unknown configuration key', details: {} };
+  const entries = [v1.ConfigEntry.create({ key: 'log.retention.hours', readOnly: true })];
+  const alter = async (name: string) => {
+    // The same answer serves the request to alter, the metadata request and the request to describe.
+    const failures = [error];
+    const result = {
+      entries,
+      get error() {
+        return failures.pop();
+      },
+    };
+    answer = { results: [result], brokers: [{ id: 1 }] };
+    const configs = [{ name, configOperation: 0, value: '1' }];
+    const resources = [{ resourceType: 4, resourceName: '', configs }];
+    return (await ask(KEYS.incrementalAlterConfigs, { resources })).responses[0]?.errorMessage;
+  };
+  expect(await alter('log.retention.hours')).toBe(
+    'Cannot update log.retention.hours dynamically. Set log.retention.ms instead.',
+  );
+  expect(await alter('log.retention.days')).toBe(error.message);
+});
