@@ -35,6 +35,8 @@ export interface UnsupportedKeys {
   readonly remedy: string;
   /** Matches the values that are accepted because ignoring them changes nothing. An empty value is always accepted. */
   readonly harmless?: RegExp;
+  /** Whether the rest of the configuration makes the value harmless, for example because another key says the same. */
+  readonly isHarmlessWith?: (value: string, config: ConnectorConfig) => boolean;
 }
 
 /** The primitive and composite types of Kafka Connect's data model. */

@@ -53,7 +53,8 @@ export function checkUnsupportedKeys(
     const value = text.trim();
     if (declared.has(name) || value === '') return [];
     const group = groups.find(({ names }) => names.some((pattern) => matches(pattern, name)));
-    if (group === undefined || group.harmless?.test(value) === true) return [];
+    if (group === undefined || group.harmless?.test(value) === true || group.isHarmlessWith?.(value, config) === true)
+      return [];
     const documentation = `Not supported. ${group.remedy}.`;
     // The value may be a credential. The type `password` keeps it out of the response.
     const key = { name, type: 'password', default: '', importance: 'low', documentation } as const;

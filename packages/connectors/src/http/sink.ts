@@ -9,7 +9,7 @@ import { contentOf } from '../objects/formats.js';
 import type { Content } from '../objects/formats.js';
 import { fileName } from '../objects/names.js';
 import { toJson } from '../shared/json.js';
-import { Settings, atLeast, oneOf, sameForAll } from '../shared/settings.js';
+import { Settings, atLeast, oneOf, oneOfAnyCase, sameForAll } from '../shared/settings.js';
 import { RefusedError, UnhandledError, requestKeys, send } from './client.js';
 
 const keys: readonly ConfigKey[] = [
@@ -20,7 +20,7 @@ const keys: readonly ConfigKey[] = [
     default: 'POST',
     importance: 'medium',
     documentation: 'The HTTP method.',
-    validate: oneOf('POST', 'PUT', 'PATCH'),
+    validate: oneOfAnyCase('POST', 'PUT', 'PATCH'),
   },
   contentKey,
   {
@@ -167,7 +167,7 @@ class HttpSinkTask implements SinkTask {
     const body =
       format === 'array' ? `[${values.join(',')}]` : format === 'lines' ? `${values.join('\n')}\n` : values.join('');
     await send(
-      { url: settings.text('http.url'), method: settings.text('http.method'), headers, body },
+      { url: settings.text('http.url'), method: settings.choice('http.method').toUpperCase(), headers, body },
       settings,
       context,
       mostUnhandled,

@@ -202,7 +202,7 @@ class CdcTask implements SourceTask {
   }
 
   get #readsRows(): boolean {
-    return this.#settings.text('snapshot.mode') === 'initial';
+    return this.#settings.choice('snapshot.mode') === 'initial';
   }
 
   get #database(): string {

@@ -6,7 +6,7 @@ import type { RetryContext } from '../shared/retry.js';
 import { Settings, atLeast, notEmpty, oneOf, sameForAll } from '../shared/settings.js';
 import { jsonLines, parquet } from './formats.js';
 import { timeFolders } from './names.js';
-import { bucketKeys, bucketOptions } from './s3-keys.js';
+import { bucketKeys, bucketOptions, formatClassKey, formatOf } from './s3-keys.js';
 import { S3Store } from './s3.js';
 import { ObjectsSinkTask } from './sink.js';
 import type { ObjectsOptions } from './sink.js';
@@ -83,16 +83,16 @@ const fileKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '0',
     importance: 'medium',
-    documentation: "A file is closed when its records' timestamps span this interval. 0 means no limit.",
-    validate: atLeast(0),
+    documentation: "A file is closed when its records' timestamps span this interval. 0 or -1 means no limit.",
+    validate: atLeast(-1),
   },
   {
     name: 'rotate.schedule.interval.ms',
     type: 'long',
     default: '600000',
     importance: 'high',
-    documentation: 'A file is closed this long after its first record arrived. 0 means no limit.',
-    validate: atLeast(0),
+    documentation: 'A file is closed this long after its first record arrived. 0 or -1 means no limit.',
+    validate: atLeast(-1),
   },
 ];
 
@@ -104,6 +104,7 @@ const folderKeys: readonly ConfigKey[] = [
     documentation: 'The output directory. With several workers it must be shared by all of them.',
     validate: notEmpty,
   },
+  formatClassKey,
   ...fileKeys,
 ];
 
@@ -112,7 +113,7 @@ const s3Keys: readonly ConfigKey[] = [...bucketKeys, ...fileKeys];
 function filesOf(settings: Settings): Omit<ObjectsOptions, 'store' | 'prefix'> {
   const timeField = settings.optional('timestamp.field');
   return {
-    format: settings.text('format') === 'parquet' ? parquet : jsonLines,
+    format: formatOf(settings.config) === 'parquet' ? parquet : jsonLines,
     content: settings.text('content') === 'record' ? 'record' : 'value',
     folders: timeFolders(settings.text('path.format'), settings.text('timezone')),
     ...(timeField === undefined ? {} : { timeField }),

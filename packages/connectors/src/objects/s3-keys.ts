@@ -1,5 +1,5 @@
 /** The S3 sink's keys for its bucket, under the names of Confluent's S3 sink. */
-import type { ConfigKey } from '@barnabas/connect';
+import type { ConfigKey, ConnectorConfig } from '@barnabas/connect';
 import { MIN_PART_BYTES, SSE_ALGORITHMS } from '@barnabas/s3';
 import type { S3Encryption, S3Options } from '@barnabas/s3';
 import { atLeast, notEmpty, oneOf, optionalKey, unsupportedKey } from '../shared/settings.js';
@@ -14,6 +14,36 @@ export const CANNED_ACLS = [
 export const isCustomerKey = (text: string): boolean => Buffer.from(text, 'base64').length === 32;
 
 export const ASSUME_ROLE_HINT = 'To assume a role, set AWS_PROFILE on the worker to a profile with role_arn';
+
+const formatOfClass = (name = ''): string | undefined => /\.(json|parquet)format$/.exec(name.trim().toLowerCase())?.[1];
+
+export const formatOf = (config: ConnectorConfig): string =>
+  config['format']?.trim() ?? formatOfClass(config['format.class']) ?? 'json';
+
+export const formatClassKey: ConfigKey = {
+  ...optionalKey(
+    'format.class',
+    "Confluent's JsonFormat or ParquetFormat, which selects the format unless `format` is set.",
+  ),
+  validate: (value, config) => {
+    const format = formatOfClass(String(value));
+    if (value === '' || format === formatOf(config)) return undefined;
+    return format === undefined
+      ? 'is not supported. Use JsonFormat or ParquetFormat'
+      : `does not agree with format=${formatOf(config)}`;
+  },
+};
+
+const DAILY = "'year'=YYYY/'month'=MM/'day'=dd";
+export const PARTITIONER_HINT = `Use path.format to partition by time, such as ${DAILY}/'hour'=HH`;
+
+/** Whether Confluent's partitioner would write the directories that `path.format` describes. */
+export function isSamePartitioning(name: string, config: ConnectorConfig): boolean {
+  const path = config['path.format']?.trim().replace(/\/$/, '');
+  if (name.endsWith('.DailyPartitioner')) return path === DAILY;
+  if (name.endsWith('.HourlyPartitioner')) return path === `${DAILY}/'hour'=HH`;
+  return /^$|\.(Default|TimeBased)Partitioner$/.test(name);
+}
 
 export const bucketKeys: readonly ConfigKey[] = [
   {
@@ -123,14 +153,12 @@ export const bucketKeys: readonly ConfigKey[] = [
   unsupportedKey('s3.wan.mode', 'Set store.url to the accelerated endpoint', /^false$/i),
   unsupportedKey('store.kafka.keys', 'Use content=record', /^false$/i),
   unsupportedKey('store.kafka.headers', 'Use content=record', /^false$/i),
-  unsupportedKey('partitioner.class', 'Use path.format to partition by time', /\.(Default|TimeBased)Partitioner$/),
   {
-    ...optionalKey('format.class', "Confluent's name for the format. It must agree with `format`."),
-    validate: (value, { format = 'json' }) =>
-      value === '' || String(value).toLowerCase().endsWith(`.${format.trim()}format`)
-        ? undefined
-        : `does not agree with format=${format}. Set format to json or parquet; other formats are not supported`,
+    ...unsupportedKey('partitioner.class', PARTITIONER_HINT),
+    validate: (value, config) =>
+      isSamePartitioning(String(value), config) ? undefined : `is not supported. ${PARTITIONER_HINT}`,
   },
+  formatClassKey,
 ];
 
 export function bucketOptions(settings: Settings): S3Options {

@@ -173,7 +173,7 @@ class LogicalTask implements SourceTask {
     }
     const created = slot === undefined ? await remedied(() => replication.createSlot(this.#slot)) : undefined;
     this.#slotStart = created?.start ?? slot ?? 0n;
-    if (!isDone && settings.text('snapshot.mode') === 'initial') {
+    if (!isDone && settings.choice('snapshot.mode') === 'initial') {
       await beginSnapshot(client, created?.snapshot);
       const events = await this.#allEvents(connection, tables);
       this.#snapshot = this.#rowsOf(client, events, this.#slotStart, this.#failed);
@@ -274,7 +274,7 @@ class LogicalTask implements SourceTask {
     const { client } = connection;
     if (this.#tableSchedule.isNow) {
       this.#tableSchedule.rest();
-      const readsRows = this.#settings.text('snapshot.mode') === 'initial';
+      const readsRows = this.#settings.choice('snapshot.mode') === 'initial';
       await publication.arrange(await this.#findTables(connection), readsRows);
       // Their snapshot is taken later, and includes all changes published until then.
       for (const name of publication.added) this.#seen.set(name, () => true);

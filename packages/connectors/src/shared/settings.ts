@@ -21,6 +21,11 @@ export class Settings {
     return value;
   }
 
+  /** Returns the value of a key that `oneOfAnyCase` validates, in lowercase. */
+  choice(name: string): string {
+    return choiceOf(this.text(name));
+  }
+
   optional(name: string): string | undefined {
     return this.text(name) || undefined;
   }
@@ -60,6 +65,13 @@ export const oneOf =
   (...names: readonly string[]): Validate =>
   (value) =>
     names.includes(String(value)) ? undefined : `must be one of ${names.filter((name) => name !== '').join(', ')}`;
+
+export const choiceOf = (value: unknown): string => String(value).trim().toLowerCase();
+
+export const oneOfAnyCase =
+  (...names: readonly string[]): Validate =>
+  (value, config) =>
+    names.map(choiceOf).includes(choiceOf(value)) ? undefined : oneOf(...names)(value, config);
 
 export const regularExpression: Validate = (value) => {
   try {

@@ -1,6 +1,6 @@
 /** Configuration keys shared by all database connectors. */
 import type { ConfigKey } from '@barnabas/connect';
-import { atLeast, notEmpty, oneOf } from '../shared/settings.js';
+import { atLeast, notEmpty, oneOf, oneOfAnyCase } from '../shared/settings.js';
 
 export const userKeys: readonly ConfigKey[] = [
   {
@@ -50,8 +50,9 @@ export const followKeys: readonly ConfigKey[] = [
     type: 'string',
     default: 'initial',
     importance: 'medium',
-    documentation: 'initial starts with a snapshot of the existing rows; never starts with the next change.',
-    validate: oneOf('initial', 'never'),
+    documentation:
+      'initial starts with a snapshot of the existing rows; never starts with the next change, as do Debezium’s no_data and schema_only.',
+    validate: oneOfAnyCase('initial', 'never', 'no_data', 'schema_only'),
   },
   {
     name: 'table.poll.interval.ms',

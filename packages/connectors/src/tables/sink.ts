@@ -19,7 +19,7 @@ import type {
   SinkTaskContext,
   TopicPartitionOffset,
 } from '@barnabas/connect';
-import { Settings, atLeast, oneOf } from '../shared/settings.js';
+import { Settings, atLeast, choiceOf, oneOfAnyCase } from '../shared/settings.js';
 import { groups, lastOfEach, rowOf } from './rows.js';
 import type { KeyMode, RowChange, RowOptions } from './rows.js';
 import { addColumns, createTable, deleteRows, insertRows, parseTableName, quoteTable } from './sql.js';
@@ -33,8 +33,8 @@ export const sinkKeys: readonly ConfigKey[] = [
     importance: 'high',
     documentation: 'insert adds a row for each record; upsert replaces the row with the same primary key.',
     validate: (value, config) =>
-      oneOf('insert', 'upsert')(value, config) ??
-      (value === 'upsert' && (config['pk.mode'] ?? 'none') === 'none'
+      oneOfAnyCase('insert', 'upsert')(value, config) ??
+      (choiceOf(value) === 'upsert' && choiceOf(config['pk.mode'] ?? 'none') === 'none'
         ? 'upsert requires a pk.mode other than none'
         : undefined),
   },
@@ -45,7 +45,7 @@ export const sinkKeys: readonly ConfigKey[] = [
     importance: 'high',
     documentation:
       'Where the primary key comes from: none, record_key, record_value, or kafka (topic, partition and offset).',
-    validate: oneOf('none', 'kafka', 'record_key', 'record_value'),
+    validate: oneOfAnyCase('none', 'kafka', 'record_key', 'record_value'),
   },
   {
     name: 'pk.fields',
@@ -55,7 +55,7 @@ export const sinkKeys: readonly ConfigKey[] = [
     documentation:
       'Comma-separated primary key columns. By default all fields of the key are used. For a primitive key, give the name of its column here.',
     validate: (value, config) =>
-      String(value) === '' && config['pk.mode'] === 'record_value'
+      String(value) === '' && choiceOf(config['pk.mode']) === 'record_value'
         ? 'is required with pk.mode=record_value'
         : undefined,
   },
@@ -66,7 +66,9 @@ export const sinkKeys: readonly ConfigKey[] = [
     importance: 'medium',
     documentation: 'Whether a record with a null value deletes its row. Requires `pk.mode=record_key`.',
     validate: (value, config) =>
-      String(value) === 'true' && config['pk.mode'] !== 'record_key' ? 'requires pk.mode=record_key' : undefined,
+      String(value) === 'true' && choiceOf(config['pk.mode']) !== 'record_key'
+        ? 'requires pk.mode=record_key'
+        : undefined,
   },
   {
     name: 'table.name.format',
@@ -172,7 +174,7 @@ export class TableSinkTask implements SinkTask {
     this.#settings = settings;
     this.#context = context;
     this.#options = {
-      keyMode: settings.text('pk.mode') as KeyMode,
+      keyMode: settings.choice('pk.mode') as KeyMode,
       keyFields: settings.list('pk.fields'),
       deletes: settings.boolean('delete.enabled'),
       fields: settings.list('fields.whitelist'),
@@ -370,7 +372,7 @@ export class TableSinkTask implements SinkTask {
       if (changes === undefined) byTable.set(table, [change]);
       else changes.push(change);
     }
-    const isKeyed = this.#settings.text('insert.mode') === 'upsert' || this.#options.deletes;
+    const isKeyed = this.#settings.choice('insert.mode') === 'upsert' || this.#options.deletes;
     const steps: Step[] = [];
     for (const [table, changes] of byTable) {
       for (const group of groups(isKeyed ? lastOfEach(changes) : changes)) {
@@ -383,7 +385,7 @@ export class TableSinkTask implements SinkTask {
   }
 
   async #apply({ dialect, change }: SinkDatabase, steps: readonly Step[]): Promise<void> {
-    const mode = this.#settings.text('insert.mode') as InsertMode;
+    const mode = this.#settings.choice('insert.mode') as InsertMode;
     for (const { table, changes, columns } of steps) {
       const { row, key } = changes[0] as RowChange;
       const fields = row ?? (changes[0] as RowChange).keyValues;
