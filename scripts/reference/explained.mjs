@@ -43,6 +43,7 @@ export function explainedPages(load) {
   );
   const { FUNCTIONS } = load('packages/sql', 'expressions/functions');
   const { AGGREGATES } = load('packages/sql', 'expressions/aggregates');
+  const { COLLECTED } = load('packages/sql', 'expressions/collected-aggregates');
   const functions = (list) =>
     table(
       ['Function', 'Result'],
@@ -68,6 +69,8 @@ export function explainedPages(load) {
       'See [SQL](../sql.md) for the language.',
       '## Aggregate functions',
       functions(AGGREGATES),
+      '## Aggregate functions for batch queries',
+      functions(COLLECTED.map(({ name, text }) => ({ name, text, parameters: '…' }))),
       '## Scalar and set functions',
       functions(FUNCTIONS),
     ),

@@ -3,3 +3,4 @@ export { SchemaSerde } from './codec/schema-serde.js';
 export type { EncodeOptions, SchemaReader, SchemaWriter } from './codec/schema-serde.js';
 export { headerOf, readIndexes, withHeader, writeIndexes } from './codec/framing.js';
 export { KNOWN_FILES as KNOWN_PROTO_FILES } from './protobuf/proto-file.js';
+export type { FieldType } from './codec/value-codec.js';

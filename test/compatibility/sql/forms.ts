@@ -284,6 +284,11 @@ export const AGGREGATES: readonly string[] = [
   ...ofAll(['whole', 'text', 'boolean', 'time'], 'count(DISTINCT {any})'),
   ...ofAll(['whole', 'double', 'exact'], 'sum({any})', 'avg({any})', 'stddev({any})', 'var_pop({any})'),
   ...ofAll(['whole', 'double', 'exact', 'text', 'time'], 'min({any})', 'max({any})'),
+  ...ofAll(['whole', 'double', 'exact'], 'percentile_cont(0.95) WITHIN GROUP (ORDER BY {any})'),
+  ...ofAll(['whole', 'double', 'text', 'time'], 'percentile_disc(0.5) WITHIN GROUP (ORDER BY {any})'),
+  'percentile_cont(0.25) WITHIN GROUP (ORDER BY {double} DESC) FILTER (WHERE {boolean})',
+  'percentile_cont(ARRAY[0, 0.5, 1]) WITHIN GROUP (ORDER BY b)',
+  'percentile_disc(ARRAY[0, 0.3, 1]) WITHIN GROUP (ORDER BY b DESC)',
   'sum(DISTINCT {whole})',
   'avg({whole})::int',
   'bool_and({boolean})',
@@ -296,4 +301,104 @@ export const AGGREGATES: readonly string[] = [
   'array_agg(DISTINCT {text})',
   'jsonb_agg({whole} ORDER BY id)',
   'sum({whole}) - count(*)',
+];
+
+/** Session time zones. Lord Howe changes by half an hour, and São Paulo used to skip midnight. */
+export const ZONES = [
+  'America/New_York',
+  'Europe/Prague',
+  'Australia/Lord_Howe',
+  'America/Sao_Paulo',
+  'Asia/Kathmandu',
+  'UTC+3',
+  '-7',
+];
+
+/** Instants at which the offset of one of these zones changes. */
+export const OFFSET_CHANGES = [
+  '2024-03-10T07:00Z',
+  '2024-11-03T06:00Z',
+  '2024-03-31T01:00Z',
+  '2024-10-27T01:00Z',
+  '2024-04-06T15:00Z',
+  '2024-10-05T15:30Z',
+  '2018-11-04T03:00Z',
+  '2018-02-18T02:00Z',
+];
+
+/** Expressions whose value depends on a time zone. `{zone}` stands for the name of one. */
+export const ZONED: readonly string[] = [
+  'at',
+  'ARRAY[at]',
+  'at::date',
+  'at::timestamp',
+  'at::date::timestamptz',
+  'at::timestamp::timestamptz',
+  'at::text::timestamptz',
+  'at AT TIME ZONE {zone}',
+  "at AT TIME ZONE 'UTC'",
+  "at AT TIME ZONE 'PST'",
+  "at AT TIME ZONE INTERVAL '-08:00'",
+  'timezone({zone}, at)::date',
+  "at AT TIME ZONE 'UTC' AT TIME ZONE {zone}",
+  "(at::timestamp + INTERVAL '1 hour') AT TIME ZONE {zone}",
+  "date_trunc('day', at AT TIME ZONE {zone}) AT TIME ZONE {zone}",
+  "date_trunc('day', at, {zone})",
+  ...['hour', 'day', 'week', 'month', 'year'].map((unit) => `date_trunc('${unit}', at)`),
+  "date_trunc('month', at::date)",
+  ...['hour', 'minute', 'day', 'dow', 'doy', 'week', 'epoch'].map((unit) => `extract(${unit} FROM at)`),
+  'extract(hour FROM at AT TIME ZONE {zone})',
+  'extract(epoch FROM at::timestamp)',
+  'extract(epoch FROM at::date)',
+  "date_part('day', at::date)",
+  "to_char(at, 'YYYY-MM-DD HH24:MI Dy')",
+  "to_char(at AT TIME ZONE {zone}, 'DD HH24:MI')",
+  "to_char(at, 'YYYY-MM-DD HH24:MI')::timestamptz",
+  "to_char(at::date, 'DD HH24')",
+  ...['1 day', '24 hours', '-1 day 2 hours', '1 week', '1 month', '1 month 1 day'].map(
+    (one) => `at + INTERVAL '${one}'`,
+  ),
+  "at - INTERVAL '1 day'",
+  "at + a * INTERVAL '1 day'",
+  "at::date + INTERVAL '1 day'",
+  "at::date + INTERVAL '1 month'",
+  'at::date + 1',
+  'extract(epoch FROM at - at::date)',
+  "at::date - DATE '2024-01-01'",
+  'at >= at::date + 1',
+  "at < '2024-03-10 02:30'",
+  "at < TIMESTAMP '2024-11-03 01:30'",
+  "at BETWEEN DATE '2024-03-31' AND '2024-10-27'",
+  "at::date IN ('2024-03-10', '2024-11-03')",
+  "date_trunc('day', at) IN (SELECT at::date FROM names)",
+  "coalesce(at, DATE '2024-03-10')",
+  'greatest(at, at::date + 1)',
+  'CASE WHEN f THEN at ELSE at::date END',
+  "TIMESTAMPTZ '2024-03-10 02:30'",
+  "TIMESTAMP '2024-10-27 02:30' AT TIME ZONE {zone}",
+  'to_timestamp(1710054000 + b)',
+  "date_bin('15 minutes', at, '2001-01-01')",
+  "date_bin(INTERVAL '1 day', at, TIMESTAMPTZ '2001-01-01 06:00+00')",
+  "date_bin('90 minutes', at::timestamp, TIMESTAMP '2001-01-01')",
+];
+
+export const ZONED_QUERIES: readonly string[] = [
+  'SELECT * FROM facts',
+  'SELECT at::date, count(*), min(at) FROM facts GROUP BY 1',
+  "SELECT date_trunc('day', max(at)), max(at::date) < max(at) FROM facts GROUP BY a",
+  'SELECT d::date FROM (SELECT * FROM facts) f, LATERAL (SELECT f.at AS d) x',
+  "SELECT f.id, n.id FROM facts f JOIN facts n ON date_trunc('day', f.at) = n.at::date WHERE f.id < 20",
+  'SELECT at FROM names UNION SELECT at::date FROM names',
+  "SELECT generate_series(TIMESTAMPTZ '2024-03-08', '2024-04-09'::timestamptz, INTERVAL '1 day')",
+  "SELECT d FROM generate_series(DATE '2024-10-01', DATE '2024-11-05', INTERVAL '1 day') d",
+];
+
+/** Over a topic without declared columns, whose column v has whole numbers and fractions. */
+export const MIXED_QUERIES: readonly string[] = [
+  'SELECT count(*), sum(v), avg(v), min(v), max(v) FROM {table}',
+  'SELECT id, v, v * 2, l FROM {table}',
+  'SELECT v, count(*) FROM {table} GROUP BY v',
+  'SELECT id FROM {table} WHERE v > 0 AND v < 1',
+  'SELECT sum(e) FROM {table}, unnest(l) e',
+  'SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY v) FROM {table}',
 ];

@@ -2,11 +2,12 @@
 import type { BarnabasClient } from '@barnabas/client';
 import { stringifyJson, parseJson } from '@barnabas/protocol';
 import type { Client } from 'pg';
-import { COLUMNS } from './forms.js';
+import { COLUMNS, MIXED_QUERIES, ZONES } from './forms.js';
 import { RandomQueries } from './random-queries.js';
 
 const FACTS = 200;
 const NAMES = 4;
+const MIXED_TOPICS = 3;
 /** Sums of fractions may differ in their last digits, and PostgreSQL has more of them. */
 const DIGITS = 9;
 
@@ -42,6 +43,24 @@ async function fill(random: RandomQueries, barnabas: BarnabasClient, postgres: C
   const create = `CREATE STREAM facts (${columns('type')});
     CREATE TABLE names (${columns('type').replace('BIGINT', 'BIGINT PRIMARY KEY')})`;
   for await (const _row of barnabas.sql(create));
+}
+
+async function fillMixed(
+  table: string,
+  random: RandomQueries,
+  barnabas: BarnabasClient,
+  postgres: Client,
+): Promise<void> {
+  await barnabas.admin().createTopics([{ name: table, partitions: 2 }]);
+  const rows = random.mixedRows();
+  const producer = barnabas.producer();
+  await Promise.all(
+    rows.map((row) => producer.send({ topic: table, partition: row.id % 2, value: JSON.stringify(row) })),
+  );
+  await postgres.query(`CREATE TABLE ${table} (id bigint, v float8, l float8[])`);
+  await postgres.query(`INSERT INTO ${table} SELECT * FROM json_populate_recordset(NULL::${table}, $1)`, [
+    JSON.stringify(rows),
+  ]);
 }
 
 /** What is left of a difference between equal doubles. */
@@ -95,9 +114,12 @@ export async function compareWithPostgres(
   await fill(random, clients.barnabas, postgres);
   const differences: string[] = [];
   let compared = 0;
-  const compare = async (text: string): Promise<void> => {
+  const compare = async (text: string, mustRun = false): Promise<void> => {
     const wanted = await rowsOf(postgres, text);
-    if (wanted instanceof Error) return;
+    if (wanted instanceof Error) {
+      if (mustRun) differences.push(`${text}\n  PostgreSQL: ${wanted.message}`);
+      return;
+    }
     compared += 1;
     const found = await rowsOf(own, text);
     if (found instanceof Error) {
@@ -112,5 +134,14 @@ export async function compareWithPostgres(
   };
   for (const text of random.forms()) await compare(text);
   for (let at = 0; at < queries; at++) await compare(random.query());
+  for (let at = 0; at < MIXED_TOPICS; at++) {
+    await fillMixed(`mixed_${at}`, random, clients.barnabas, postgres);
+    for (const text of MIXED_QUERIES) await compare(text.replace('{table}', `mixed_${at}`), true);
+  }
+  for (const zone of ZONES) {
+    await Promise.all([own, postgres].map((client) => client.query(`SET TIME ZONE '${zone}'`)));
+    await compare('SHOW TIME ZONE', true);
+    for (const text of random.zoned()) await compare(`${text} /* in ${zone} */`, true);
+  }
   return { compared, differences };
 }

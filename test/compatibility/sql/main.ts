@@ -1,6 +1,7 @@
 /**
  * `npm run sql -- [--queries 3000] [--seed 1] [--kills 5] [--show 20]`: each form of an expression, and random statements,
- * here and in PostgreSQL, which must give the same rows; then a table that is kept while its node is killed, compared with
+ * here and in PostgreSQL, which must give the same rows, also in other time zones. Then real data tools read a topic
+ * (`--no-tools` skips them). Last, a table that is kept while its node is killed, compared with
  * one that is computed in one go. Installs PostgreSQL from Debian's packages if need be. Exit: 0 all is right, 1 it is not.
  */
 import fs from 'node:fs';
@@ -12,6 +13,7 @@ import { Client } from 'pg';
 import { reservePort } from '../../support/ports.js';
 import { PostgresServer } from '../../faults/connectors/postgres-server.js';
 import { Server } from '../../support/server.js';
+import { checkDataTools } from './data-tools.js';
 import { compareWithPostgres } from './like-postgres.js';
 import type { Comparison } from './like-postgres.js';
 
@@ -26,6 +28,7 @@ const { values } = parseArgs({
     seed: { type: 'string' },
     kills: { type: 'string' },
     show: { type: 'string' },
+    'no-tools': { type: 'boolean' },
   },
 });
 const queries = Number(values.queries ?? 3_000);
@@ -86,10 +89,12 @@ async function main(): Promise<number> {
   const barnabas = new BarnabasClient({ bootstrap: server.bootstrap });
   const clients = [new Client({ host: '127.0.0.1', port, user: 'test' }), new Client(postgres.url)] as const;
   let comparison: Comparison;
+  let doToolsWork: boolean;
   try {
     const [own, other] = clients;
     await Promise.all(clients.map((client) => client.connect()));
     comparison = await compareWithPostgres({ seed, queries }, { barnabas, own, postgres: other });
+    doToolsWork = values['no-tools'] === true || (await checkDataTools(barnabas, port));
   } finally {
     await Promise.all(clients.map((client) => client.end()));
     await barnabas.close(1_000);
@@ -98,12 +103,12 @@ async function main(): Promise<number> {
   const { compared, differences } = comparison;
   console.log(`${compared} statements (seed ${seed}): ${differences.length} differ from PostgreSQL`);
   for (const difference of differences.slice(0, shown)) console.log(difference);
-  if (kills === 0) return differences.length === 0 ? 0 : 1;
+  if (kills === 0) return differences.length === 0 && doToolsWork ? 0 : 1;
   const kept = await keptUnderKills(directory);
   console.log(`${kept.length === 0 ? 'good' : 'BAD '} a kept table after ${kills} kills of its node`);
   for (const problem of kept) console.log(problem);
   fs.rmSync(directory, { recursive: true });
-  return differences.length + kept.length === 0 ? 0 : 1;
+  return differences.length + kept.length === 0 && doToolsWork ? 0 : 1;
 }
 
 main().then(

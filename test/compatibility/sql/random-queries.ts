@@ -1,6 +1,6 @@
 /** Random statements that PostgreSQL understands as well, from a seed: what they give must be the same there. */
 import { SeededRandom } from '@barnabas/common';
-import { AGGREGATES, COLUMNS, FORMS, LITERALS } from './forms.js';
+import { AGGREGATES, COLUMNS, FORMS, LITERALS, OFFSET_CHANGES, ZONED, ZONED_QUERIES, ZONES } from './forms.js';
 import type { Kind } from './forms.js';
 
 const KINDS = Object.keys(FORMS) as readonly Kind[];
@@ -30,10 +30,30 @@ export class RandomQueries {
       s: maybe(word()),
       t: maybe(word()),
       f: maybe(this.#below(2) === 0),
-      at: maybe(new Date(LATEST - this.#below(2_000) * DAY_MS - this.#below(DAY_MS)).toISOString()),
+      at: maybe(new Date(this.#time()).toISOString()),
       j: maybe(this.#json(word)),
       l: maybe(Array.from({ length: this.#below(4) }, () => maybe(word()))),
     };
+  }
+
+  /** Half of the times are within hours of a change to or from daylight saving time, or a day away from one. */
+  #time(): number {
+    if (this.#below(2) === 0) return LATEST - this.#below(2_000) * DAY_MS - this.#below(DAY_MS);
+    return Date.parse(this.#one(OFFSET_CHANGES)) + (this.#below(3) - 1) * DAY_MS + (this.#below(13) - 6) * 1_800_000;
+  }
+
+  /** Numbers of which only the oldest few may have fractions, so that the newest records suggest integers. */
+  mixedRows(): readonly { readonly id: number; readonly v: number; readonly l: readonly number[] }[] {
+    const fractions = 1 + this.#below(40);
+    const number = (id: number): number => this.#below(9) - 4 + (id < fractions ? (1 + this.#below(3)) / 4 : 0);
+    return Array.from({ length: 300 + this.#below(700) }, (_, id) => ({ id, v: number(id), l: [number(id), 1] }));
+  }
+
+  /** Each form that depends on a time zone. */
+  *zoned(): Generator<string> {
+    const names = ZONES.filter((zone) => zone !== '-7');
+    for (const form of ZONED) yield `SELECT id, ${form.replaceAll('{zone}', `'${this.#one(names)}'`)} AS v FROM facts`;
+    yield* ZONED_QUERIES;
   }
 
   #json(word: () => string): unknown {

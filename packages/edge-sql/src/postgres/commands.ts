@@ -17,8 +17,6 @@ import { TEXT } from './types.js';
 export interface CommandContext {
   state: TransactionState;
   readonly settings: Settings;
-  /** Reports a setting to the client. */
-  told(name: string, value: string): void;
   /** Undefined deallocates all prepared statements. */
   deallocate(name: string | undefined): void;
   closeCursor(name: string | undefined): void;
@@ -50,16 +48,28 @@ function plainValue(text: string): string {
     .join(', ');
 }
 
-function set(name: string, value: string | undefined, context: CommandContext, tag = 'SET'): Run {
-  const told = context.settings.set(name, value);
-  if (told !== undefined) context.told(...told);
-  return done(tag);
+/** `scope` is LOCAL, SESSION or undefined. */
+function set(name: string, value: string | undefined, { settings, state }: CommandContext, scope?: string): Run {
+  const isLocal = /^local/i.test(scope ?? '');
+  settings.set(name, value, isLocal);
+  return isLocal && state === 'I'
+    ? done('SET', 'SET LOCAL has no lasting effect outside a transaction block')
+    : done('SET');
+}
+
+/** Applies modes such as `ISOLATION LEVEL SERIALIZABLE, READ ONLY`, to the transaction or as the session's defaults. */
+function setModes(text: string, { settings }: CommandContext, prefix: '' | 'default_' = ''): void {
+  const level = /\bLEVEL\s+(SERIALIZABLE|\w+\s+\w+)/i.exec(text)?.[1];
+  if (level !== undefined) settings.set(`${prefix}transaction_isolation`, level.toLowerCase().replace(/\s+/, ' '));
+  const access = /\bREAD\s+(ONLY|WRITE)\b/i.exec(text)?.[1];
+  if (access !== undefined) settings.set(`${prefix}transaction_read_only`, /only/i.test(access) ? 'on' : 'off');
 }
 
 function end(tag: string, context: CommandContext): Run {
   const { state } = context;
   context.state = 'I';
   context.closeCursor(undefined);
+  if (state !== 'I') context.settings.endTransaction(state === 'T' && tag === 'COMMIT');
   if (state === 'I') return done(tag, 'no transaction is in progress');
   return done(state === 'E' ? 'ROLLBACK' : tag);
 }
@@ -72,7 +82,8 @@ function inBlock(context: CommandContext, what: string): void {
 const COMMANDS: readonly (readonly [RegExp, Command])[] = [
   [
     /^(?:(BEGIN)(?:\s+(?:WORK|TRANSACTION))?|START\s+TRANSACTION)\b[\s\w,]*$/i,
-    ([, begin], context) => {
+    ([whole = '', begin], context) => {
+      setModes(whole, context);
       const isAgain = context.state !== 'I';
       if (!isAgain) context.state = 'T';
       const tag = begin === undefined ? 'START TRANSACTION' : 'BEGIN';
@@ -99,15 +110,22 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
       return done(verb.toUpperCase());
     },
   ],
-  [/^SET\s+(?:SESSION\s+CHARACTERISTICS\s+AS\s+)?TRANSACTION\b[\s\w,]*$/i, () => done('SET')],
   [
-    /^SET\s+(?:SESSION\s+|LOCAL\s+)?TIME\s+ZONE\s+([\s\S]+)$/i,
-    ([, value = ''], context) => set('TimeZone', plainValue(value), context),
+    /^SET\s+(SESSION\s+CHARACTERISTICS\s+AS\s+)?TRANSACTION\b[\s\w,]*$/i,
+    ([whole = '', ofSession], context) => {
+      setModes(whole, context, ofSession === undefined ? '' : 'default_');
+      return done('SET');
+    },
   ],
   [
-    /^SET\s+(?:SESSION\s+|LOCAL\s+)?([\w.]+)(?:\s*=|\s+TO\s)([\s\S]*)$/i,
-    ([, name = '', value = ''], context) =>
-      set(name, /^\s*default$/i.test(value) ? undefined : plainValue(value), context),
+    /^SET\s+(SESSION\s+|LOCAL\s+)?TIME\s+ZONE\s+([\s\S]+)$/i,
+    ([, scope, value = ''], context) =>
+      set('TimeZone', /^(?:local|default)$/i.test(value) ? undefined : plainValue(value), context, scope),
+  ],
+  [
+    /^SET\s+(SESSION\s+|LOCAL\s+)?([\w.]+)(?:\s*=|\s+TO\s)([\s\S]*)$/i,
+    ([, scope, name = '', value = ''], context) =>
+      set(name, /^\s*default$/i.test(value) ? undefined : plainValue(value), context, scope),
   ],
   [
     /^SET\s+(?:SESSION\s+|LOCAL\s+)?NAMES\s+([\s\S]+)$/i,
@@ -116,7 +134,7 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
   [
     /^(RESET|DISCARD)\s+ALL$/i,
     ([, verb = ''], context) => {
-      for (const told of context.settings.reset()) context.told(...told);
+      context.settings.reset();
       if (/^reset$/i.test(verb)) return done('RESET');
       context.deallocate(undefined);
       context.closeCursor(undefined);
@@ -124,7 +142,13 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
     },
   ],
   [/^DISCARD\s+(PLANS|SEQUENCES|TEMP|TEMPORARY)$/i, ([, what = '']) => done(`DISCARD ${what.toUpperCase()}`)],
-  [/^RESET\s+([\w.]+)$/i, ([, name = ''], context) => set(name, undefined, context, 'RESET')],
+  [
+    /^RESET\s+(TIME\s+ZONE|[\w.]+)$/i,
+    ([, name = ''], { settings }) => {
+      settings.set(name.replace(/\s+/, ''), undefined);
+      return done('RESET');
+    },
+  ],
   [
     /^SHOW\s+ALL$/i,
     (_, { settings }) =>
@@ -159,6 +183,12 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
     DECLARE,
     async ([whole = '', given, query = ''], context) => {
       const name = plainName(given);
+      if (/\sBINARY\s[\s\w]*CURSOR\s/i.test(whole.slice(0, -query.length).replace(/^DECLARE\s+\S+/i, ''))) {
+        throw new PostgresError(
+          SQLSTATE.notSupported,
+          'BINARY cursors are not supported; request binary results when binding FETCH',
+        );
+      }
       if (context.hasCursor(name)) {
         throw new PostgresError(SQLSTATE.duplicateCursor, `cursor ${name} already exists`);
       }

@@ -151,6 +151,7 @@ export class Connection {
     const who = await login(user, { access, peer, isSecure, inbox, out, timers });
     this.who = who;
     if (who.principal !== ANONYMOUS_PRINCIPAL) settings.logIn(who.principal);
+    settings.start();
     const session = new Session({
       out,
       settings,
@@ -161,7 +162,7 @@ export class Connection {
     });
     this.#session = session;
     out.write(send.authenticationOk());
-    for (const [name, value] of settings.reported) out.write(send.parameterStatus(name, value));
+    for (const [name, value] of settings.takeChanges()) out.write(send.parameterStatus(name, value));
     out.write(send.backendKeyData(key), send.readyForQuery('I'));
     return session;
   }

@@ -1,16 +1,19 @@
-/** COPY (SELECT …) TO STDOUT and COPY table TO STDOUT, for bulk export as tab-separated text or CSV. */
+/** COPY (SELECT …) TO STDOUT and COPY table TO STDOUT, for bulk export as tab-separated text, CSV or binary data. */
 import { PostgresError, SQLSTATE } from './errors.js';
-import { copyData, copyOut } from './messages.js';
-import type { Run, Step } from './run.js';
+import { binaryTuple, copyData, copyOut } from './messages.js';
+import type { Copy, Run, Step } from './run.js';
 import type { Column } from './types.js';
 
 interface Format {
   readonly isCsv: boolean;
+  readonly isBinary: boolean;
   readonly hasHeader: boolean;
   readonly delimiter: string;
   /** The string that represents NULL. */
   readonly nothing: string;
   readonly quote: string;
+  /** Precedes a quote, and itself, inside a quoted value. */
+  readonly escape: string;
 }
 
 interface CopyStatement {
@@ -26,7 +29,7 @@ interface CopyStatement {
 const NAME = '(?:"(?:[^"]|"")+"|[\\p{L}_][\\p{L}\\p{N}_$]*)';
 const TABLE = new RegExp(`^COPY\\s+(${NAME}(?:\\s*\\.\\s*${NAME})?)\\s*(?:\\(([^()]*)\\)\\s*)?(TO|FROM)\\s+`, 'iu');
 const TARGET = /^STDOUT\b\s*(?:WITH\b)?\s*/i;
-const OPTION = /\s*(\w+)\s*(?:=|AS\b)?\s*([eE]?'(?:[^']|'')*'|\w+)?\s*(?:,|$)?/y;
+const OPTION = /\s*(\w+)\s*(?:=|AS\b)?\s*([eE]?'(?:[^']|'')*'|"\w+"|\w+)?\s*(?:,|$)?/y;
 /** Options in the legacy syntax, where keywords such as CSV and HEADER have no value. */
 const OLD_OPTION = /\s*(?:(CSV|HEADER|BINARY)\b|(DELIMITER|NULL|QUOTE|ESCAPE)\s*(?:AS\b)?\s*([eE]?'(?:[^']|'')*'))/iy;
 
@@ -71,16 +74,28 @@ function formatOf(text: string, at: number): Format {
   if (target === undefined) throw refused('COPY supports only STDOUT as its destination', at, SQLSTATE.notSupported);
   const options = optionsIn(text, at + target);
   const isCsv = /^csv$/i.test(options.get('format') ?? 'text');
-  if (!isCsv && !/^text$/i.test(options.get('format') ?? 'text')) {
-    throw refused('the COPY format must be text or csv', at, SQLSTATE.notSupported);
+  const isBinary = /^binary$/i.test(options.get('format') ?? 'text');
+  if (!isCsv && !isBinary && !/^text$/i.test(options.get('format') ?? 'text')) {
+    throw refused('the COPY format must be text, csv or binary', at, SQLSTATE.notSupported);
   }
+  const stray = (isCsv ? [] : ['quote', 'escape', ...(isBinary ? ['delimiter', 'null'] : [])]).find((name) =>
+    options.has(name),
+  );
+  if (stray !== undefined)
+    throw refused(`the COPY option ${stray} does not apply to this format`, at, SQLSTATE.notSupported);
+  if (!/^(?:utf\W?8|unicode)$/i.test(options.get('encoding') ?? 'utf8'))
+    throw refused('the COPY encoding must be UTF8', at, SQLSTATE.notSupported);
   const format: Format = {
     isCsv,
+    isBinary,
     hasHeader: /^(true|on|1|match)$/i.test(options.get('header') ?? 'off'),
     delimiter: options.get('delimiter') ?? (isCsv ? ',' : '\t'),
     nothing: options.get('null') ?? (isCsv ? '' : '\\N'),
     quote: options.get('quote') ?? '"',
+    escape: options.get('escape') ?? options.get('quote') ?? '"',
   };
+  if (isBinary && format.hasHeader) throw refused('binary COPY has no header line', at, SQLSTATE.notSupported);
+  if (format.escape.length !== 1) throw refused('the COPY escape must be one character', at, SQLSTATE.invalidParameter);
   if ([format.delimiter, format.quote].some((one) => one.length !== 1 || /[\r\n\\]/.test(one))) {
     throw refused(
       'the COPY delimiter and quote must each be one character, other than a newline or backslash',
@@ -112,13 +127,13 @@ const OPTIONS = new Set('format header delimiter null quote escape encoding csv 
 
 function plain(value: string): string {
   const inner = /^[eE]?'([\s\S]*)'$/.exec(value)?.[1]?.replaceAll("''", "'");
-  if (inner === undefined) return value;
+  if (inner === undefined) return value.replaceAll('"', '');
   return /^e/i.test(value) ? inner.replace(/\\t/g, '\t').replace(/\\\\/g, '\\') : inner;
 }
 
 const ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t', '\\': '\\\\' };
 
-/** Converts the rows of a query to lines. */
+/** Converts the rows of a query to COPY data. */
 export function copied(run: Run, format: Format): Run {
   const { columns = [] } = run;
   let count = 0;
@@ -127,24 +142,34 @@ export function copied(run: Run, format: Format): Run {
     if (step.kind === 'row') count += 1;
     return step.kind === 'end' ? { kind: 'end', tag: `COPY ${count}` } : step;
   };
-  const header = format.hasHeader
-    ? [
-        copyData(
-          lineOf(
-            columns.map(({ name }) => name),
-            format,
-          ),
-        ),
-      ]
-    : [];
   return {
     columns: undefined,
-    copy: {
-      begin: [copyOut(columns.length), ...header],
-      row: (values) => copyData(lineOf(texts(columns, values), format)),
-    },
+    copy: format.isBinary ? binaryCopy(columns) : textCopy(columns, format),
     next,
     close: () => run.close(),
+  };
+}
+
+function textCopy(columns: readonly Column[], format: Format): Copy {
+  const line = (values: readonly (string | null)[]) => copyData(Buffer.from(lineOf(values, format)));
+  return {
+    begin: [copyOut(columns.length), ...(format.hasHeader ? [line(columns.map(({ name }) => name))] : [])],
+    row: (values) => line(texts(columns, values)),
+    end: () => [],
+  };
+}
+
+/** The signature, the flags and the length of the header extension. */
+const BINARY_HEADER = Buffer.concat([Buffer.from('PGCOPY\n\xff\r\n\0', 'latin1'), Buffer.alloc(8)]);
+const BINARY_TRAILER = Buffer.from([0xff, 0xff]);
+
+/** PostgreSQL sends the header in one message with the first row or the trailer, and clients rely on that. */
+function binaryCopy(columns: readonly Column[]): Copy {
+  const unsent = [BINARY_HEADER];
+  return {
+    begin: [copyOut(columns.length, 1)],
+    row: (values) => copyData(...unsent.splice(0), binaryTuple(columns, values)),
+    end: () => [copyData(...unsent.splice(0), BINARY_TRAILER)],
   };
 }
 
@@ -154,7 +179,7 @@ const texts = (columns: readonly Column[], values: readonly unknown[]): readonly
     return value === null || value === undefined ? null : type.text(value);
   });
 
-function lineOf(values: readonly (string | null)[], { isCsv, delimiter, nothing, quote }: Format): string {
+function lineOf(values: readonly (string | null)[], { isCsv, delimiter, nothing, quote, escape }: Format): string {
   const shown = values.map((value) => {
     if (value === null) return nothing;
     if (!isCsv) {
@@ -165,7 +190,9 @@ function lineOf(values: readonly (string | null)[], { isCsv, delimiter, nothing,
     // Also quote a value that would be read as NULL or as the end-of-data marker.
     const isPlain =
       value !== nothing && value !== '\\.' && ![delimiter, quote, '\n', '\r'].some((one) => value.includes(one));
-    return isPlain ? value : `${quote}${value.replaceAll(quote, quote + quote)}${quote}`;
+    return isPlain
+      ? value
+      : `${quote}${value.replace(/[^]/g, (one) => (one === quote || one === escape ? escape + one : one))}${quote}`;
   });
   return `${shown.join(delimiter)}\n`;
 }

@@ -98,9 +98,16 @@ export function dataRow(columns: readonly Column[], values: readonly unknown[], 
 const encode = (type: Column['type'], value: unknown, format: number): Buffer =>
   format === 1 ? type.binary(value) : Buffer.from(type.text(value));
 
-export const copyOut = (columns: number): Buffer =>
-  message('H', Buffer.from([0]), int16(columns), ...Array.from({ length: columns }, () => int16(0)));
-export const copyData = (line: string): Buffer => message('d', Buffer.from(line));
+export const copyOut = (columns: number, format = 0): Buffer =>
+  message('H', Buffer.from([format]), int16(columns), ...Array.from({ length: columns }, () => int16(format)));
+export const copyData = (...parts: readonly Buffer[]): Buffer => message('d', ...parts);
+/** A row of binary COPY data is the body of a binary DataRow. */
+export const binaryTuple = (columns: readonly Column[], values: readonly unknown[]): Buffer =>
+  dataRow(
+    columns,
+    values,
+    columns.map(() => 1),
+  ).subarray(HEADER_BYTES);
 /** Sent after the last line. */
 export const copyDone = (): Buffer => message('c');
 

@@ -1,6 +1,6 @@
 /** Values that a client binds to `$1`, `$2` and so on, in text or in binary. */
 import { parseJson } from '@barnabas/protocol';
-import { arrayItems, cast } from '@barnabas/sql';
+import { arrayItems, cast, inZone } from '@barnabas/sql';
 import type { Parameter, SqlType } from '@barnabas/sql';
 import { PostgresError, SQLSTATE } from './errors.js';
 import { Fields } from './frames.js';
@@ -14,6 +14,8 @@ const DAY_MS = 86_400_000;
 interface ParameterType {
   /** `NULL` means that the type is inferred from the parameter's context. */
   readonly type: SqlType['kind'];
+  /** Set for dates and timestamps without a zone. */
+  readonly isLocal?: boolean;
   readonly bytes?: number;
   readonly binary?: (bytes: Buffer) => unknown;
   readonly text?: (text: string) => unknown;
@@ -71,8 +73,8 @@ const TYPES: ReadonlyMap<number, ParameterType> = new Map<number, ParameterType>
   [705, { type: 'NULL', binary: utf8 }],
   [1042, TEXT],
   [1043, TEXT],
-  [1082, { type: 'TIMESTAMP', bytes: 4, binary: (bytes) => bytes.readInt32BE() * DAY_MS + EPOCH_MS }],
-  [1114, TIME],
+  [1082, { type: 'TIMESTAMP', isLocal: true, bytes: 4, binary: (bytes) => bytes.readInt32BE() * DAY_MS + EPOCH_MS }],
+  [1114, { ...TIME, isLocal: true }],
   [1184, TIME],
   [1700, { type: 'DOUBLE', binary: numeric }],
   // The binary format starts with a version byte.
@@ -83,9 +85,15 @@ const TYPES: ReadonlyMap<number, ParameterType> = new Map<number, ParameterType>
  * `number` is the 1-based parameter number for error messages. Readers return undefined for a value that is invalid for
  * their type.
  */
-export function parameterOf(oid: number, isBinary: boolean, bytes: Buffer | null, number: number): ParameterValue {
+export function parameterOf(
+  oid: number,
+  isBinary: boolean,
+  bytes: Buffer | null,
+  number: number,
+  zone?: string,
+): ParameterValue {
   const element = SCALARS.find(({ arrayOid }) => arrayOid === oid);
-  if (element !== undefined) return arrayParameter(element.oid, isBinary, bytes, number);
+  if (element !== undefined) return arrayParameter(element.oid, isBinary, bytes, number, zone);
   const known = TYPES.get(oid);
   if (known === undefined) {
     throw new PostgresError(
@@ -93,7 +101,7 @@ export function parameterOf(oid: number, isBinary: boolean, bytes: Buffer | null
       `parameter $${number} has the unsupported type OID ${oid}; send it as text`,
     );
   }
-  const type = { kind: known.type } as SqlType;
+  const type = inZone({ kind: known.type, ...(known.isLocal === true && { as: 'utc' }) } as SqlType, zone);
   if (bytes === null) return { type, value: null };
   if (known.type === 'NULL') return { type, value: utf8(bytes), read: (place) => ofPlace(utf8(bytes), place) };
   const value = isBinary ? ofBinary(known, bytes) : ofText(known, type, utf8(bytes));
@@ -109,8 +117,14 @@ export function parameterOf(oid: number, isBinary: boolean, bytes: Buffer | null
  * The binary format has the dimension count, a has-NULLs flag, the element type, each dimension's length and lower
  * bound, and the elements.
  */
-function arrayParameter(oid: number, isBinary: boolean, bytes: Buffer | null, number: number): ParameterValue {
-  const type: SqlType = { kind: 'ARRAY', element: parameterOf(oid, false, null, number).type };
+function arrayParameter(
+  oid: number,
+  isBinary: boolean,
+  bytes: Buffer | null,
+  number: number,
+  zone?: string,
+): ParameterValue {
+  const type: SqlType = { kind: 'ARRAY', element: parameterOf(oid, false, null, number, zone).type };
   if (bytes === null) return { type, value: null };
   if (isBinary) {
     const fields = new Fields(bytes);
@@ -128,7 +142,7 @@ function arrayParameter(oid: number, isBinary: boolean, bytes: Buffer | null, nu
   const items = arrayItems(utf8(bytes));
   if (items === undefined) throw new PostgresError(SQLSTATE.invalidText, `parameter $${number} is not a valid array`);
   const read = (item: string | null): unknown =>
-    parameterOf(oid, false, item === null ? null : Buffer.from(item), number).value;
+    parameterOf(oid, false, item === null ? null : Buffer.from(item), number, zone).value;
   return { type, value: items.map(read) };
 }
 
@@ -141,7 +155,8 @@ function ofPlace(text: string, type: SqlType): unknown {
     return cast(text, { kind: 'VARCHAR' }, type) ?? undefined;
   }
   try {
-    return parameterOf(typeOf(type).oid, false, Buffer.from(text), 0).value;
+    const zone = type.kind === 'ARRAY' && 'zone' in type.element ? type.element.zone : undefined;
+    return parameterOf(typeOf(type).oid, false, Buffer.from(text), 0, zone).value;
   } catch (error) {
     // The caller reports the error, because it knows the context.
     if (error instanceof PostgresError) return undefined;

@@ -110,11 +110,45 @@ test('COPY writes rows as lines of text, or of CSV', async () => {
   expect(csv.find(({ type }) => type === 'C')?.body.toString()).toBe('COPY 4\0');
 });
 
+test('binary COPY sends the header with the first row, and CSV uses its escape character', async () => {
+  const client = await ready();
+  const binary = await client.query('COPY (SELECT 7::int, NULL) TO STDOUT (FORMAT "binary")');
+  expect(binary.flatMap(({ type, body }) => (type === 'd' ? [body.toString('hex')] : []))).toEqual([
+    '5047434f50590aff0d0a00000000000000000000020000000400000007ffffffff',
+    'ffff',
+  ]);
+  expect(linesOf(await client.query(`COPY (SELECT 'a"!') TO STDOUT (FORMAT csv, ESCAPE '!')`))).toBe('"a!"!!"\n');
+});
+
+test('the time zone takes effect, is reported, and follows transactions', async () => {
+  const client = await ready();
+  const time = async () =>
+    linesOf(await client.query("COPY (SELECT TIMESTAMPTZ '2026-01-02 03:00Z') TO STDOUT")).trim();
+  const set = await client.query("SET TIMEZONE TO 'America/New_York'");
+  expect(set.find(({ type }) => type === 'S')?.body.toString()).toBe('TimeZone\0America/New_York\0');
+  await client.query("BEGIN; SET LOCAL TIME ZONE 'Asia/Kolkata'");
+  expect(await time()).toBe('2026-01-02 08:30:00+05:30');
+  await client.query('COMMIT; BEGIN; SET TIME ZONE 1; ROLLBACK');
+  expect(errorOf(await client.query("SET TIME ZONE 'Mars/Olympus'"))['C']).toBe('22023');
+  expect(await time()).toBe('2026-01-01 22:00:00-05');
+  await client.query('SELECT pg_advisory_unlock_all(); CLOSE ALL; UNLISTEN *; RESET ALL');
+  expect(await time()).toBe('2026-01-02 03:00:00+00');
+});
+
+test('a read-only session rejects writes, and a setting without an effect says so', async () => {
+  const client = await ready();
+  await client.query('SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY');
+  expect(errorOf(await client.query('DROP STREAM clicks'))['C']).toBe('25006');
+  const set = await client.query("SET DateStyle = 'ISO, DMY'");
+  expect(set.find(({ type }) => type === 'N')?.body.toString()).toContain('has no effect');
+});
+
 test.each([
   ['COPY clicks FROM STDIN', '0A000', undefined],
   ["COPY clicks TO '/tmp/x'", '0A000', '16'],
   ['COPY (SELECT 1 TO STDOUT', '42601', '25'],
-  ['COPY (SELECT 1) TO STDOUT (FORMAT binary)', '0A000', undefined],
+  ['COPY (SELECT 1) TO STDOUT (FORMAT binary, HEADER)', '0A000', undefined],
+  ["COPY (SELECT 1) TO STDOUT (ENCODING 'latin1')", '0A000', undefined],
   ['COPY (SELECT 1) TO STDOUT (SPEED 3)', '42601', undefined],
   ["COPY (SELECT 1) TO STDOUT CSV DELIMITER 'ab'", '22023', undefined],
   ['COPY (DROP STREAM a) TO STDOUT', '42601', '7'],

@@ -9,13 +9,16 @@ import type { Column } from './types.js';
 
 export type Step =
   | { readonly kind: 'row'; readonly row: readonly unknown[] }
-  | { readonly kind: 'notice'; readonly text: string }
+  /** `isWarning` is set if the notice says that a result is incomplete. */
+  | { readonly kind: 'notice'; readonly text: string; readonly isWarning?: boolean }
   /** `tag` is PostgreSQL's command tag, such as `SELECT 3`. */
   | { readonly kind: 'end'; readonly tag: string };
 
 export interface Copy {
   readonly begin: readonly Buffer[];
   row(values: readonly unknown[]): Buffer;
+  /** The messages after the last row. */
+  end(): readonly Buffer[];
 }
 
 export interface Run {
@@ -50,11 +53,11 @@ export function* rowsThen(rows: Iterable<readonly unknown[]>, tag = 'SELECT'): G
 }
 
 /** Runs a query that reads no data. */
-export function runConstant({ columns, rows }: ConstantQuery): Run {
+export function runConstant({ columns, rows }: ConstantQuery, zone?: string): Run {
   const found = rows();
   let count = 0;
   return {
-    columns: columns.map(({ name, type }) => ({ name, type: typeOf(type) })),
+    columns: columns.map(({ name, type }) => ({ name, type: typeOf(type, zone) })),
     async next() {
       const next = await found.next();
       if (next.done === true) return { kind: 'end', tag: `SELECT ${count}` };
@@ -104,7 +107,10 @@ export async function runByEngine(
       close();
       throw signal.reason;
     }
-    columns = first.value.columns.map(({ name, type }) => ({ name, type: typeOf(type) }));
+    columns = first.value.columns.map(({ name, type }) => ({
+      name,
+      type: typeOf(type, options.connection.settings.zone),
+    }));
   }
   let rows = 0;
   let written: number | undefined;
@@ -123,7 +129,7 @@ export async function runByEngine(
       if (value.kind === 'columns') continue;
       written = value.written;
       // The count of written rows is reported in the command tag.
-      if (written === undefined) return { kind: 'notice', text: value.text };
+      if (written === undefined) return { kind: 'notice', text: value.text, isWarning: verb === 'SELECT' };
     }
   };
   return { columns, next, close };

@@ -86,7 +86,7 @@ export class Session {
   #given: readonly ParameterValue[] = [];
 
   constructor(private readonly parts: SessionParts) {
-    const { out, settings, database } = parts;
+    const { settings, database } = parts;
     this.#info = {
       database,
       settings,
@@ -98,7 +98,6 @@ export class Session {
     this.#context = {
       state: 'I',
       settings,
-      told: (name, value) => out.write(send.parameterStatus(name, value)),
       deallocate: (name) => this.#deallocate(name),
       closeCursor: (name) => this.#closePortal(name, true),
       begin: (query, shift) => this.#beginInside(query, shift),
@@ -127,18 +126,17 @@ export class Session {
 
   /** Throws if the connection must be closed. */
   async handle({ type, body }: Message): Promise<void> {
-    const { out } = this.parts;
     if (type === 'S') {
       this.#isSkipping = false;
       if (this.state === 'I') this.#closePortal(undefined);
-      out.write(send.readyForQuery(this.state));
+      this.#ready();
       return;
     }
     if (this.#isSkipping) return;
     if (type === 'Q') {
       const query = new Fields(body).text();
       await this.#query(query);
-      out.write(send.readyForQuery(this.state));
+      this.#ready();
       return;
     }
     const step = this.#steps[type];
@@ -150,6 +148,20 @@ export class Session {
       this.#fail(error, place?.query, place?.statement);
       this.#isSkipping = true;
     }
+  }
+
+  /** Outside a block, the messages since the last call were one implicit transaction. */
+  #ready(): void {
+    const { out, settings } = this.parts;
+    if (this.state === 'I') settings.endTransaction(true);
+    this.#sendSettings();
+    out.write(send.readyForQuery(this.state));
+  }
+
+  #sendSettings(): void {
+    const { out, settings } = this.parts;
+    for (const text of settings.takeNotices()) if (settings.shows(false)) out.write(send.notice(text));
+    for (const [name, value] of settings.takeChanges()) out.write(send.parameterStatus(name, value));
   }
 
   readonly #steps: Readonly<
@@ -246,7 +258,9 @@ export class Session {
     // The type of an untyped binary parameter can only be inferred from the statement.
     const isUnclear = values.some((_, at) => isBinary(at) && (prepared.oids[at] ?? 0) === 0);
     const { oids } = isUnclear ? await this.#described(prepared) : (prepared.described ?? prepared);
-    const parameters = values.map((bytes, at) => parameterOf(oids[at] ?? 0, isBinary(at), bytes, at + 1));
+    const parameters = values.map((bytes, at) =>
+      parameterOf(oids[at] ?? 0, isBinary(at), bytes, at + 1, this.parts.settings.zone),
+    );
     this.#closePortal(name);
     if (this.#portals.size >= MAX_PORTALS) throw new PostgresError(SQLSTATE.limitExceeded, 'too many portals are open');
     this.#portals.set(name, { prepared, parameters, formats: resultFormats, isOver: false });
@@ -315,8 +329,13 @@ export class Session {
         },
       );
     }
+    if (this.parts.settings.isReadOnly && !hasRows(text)) {
+      throw new PostgresError('25006', 'this statement cannot run in a read-only session', {
+        hint: 'Set default_transaction_read_only to off.',
+      });
+    }
     const constant = this.#constant(text, parameters);
-    if (constant !== undefined) return runConstant(constant);
+    if (constant !== undefined) return runConstant(constant, this.parts.settings.zone);
     const fromBeginning = this.parts.settings.get('barnabas.from') === 'earliest';
     const session = await this.#openSql();
     return this.#orCancelled(runByEngine({ text, parameters, fromBeginning, connection: this.#info }, session, signal));
@@ -343,12 +362,14 @@ export class Session {
     for (let count = 0; limit === 0 || copy !== undefined || count < limit; ) {
       const step: Step = await this.#orCancelled(run.next());
       if (step.kind === 'end') {
-        if (copy !== undefined) out.write(send.copyDone());
+        if (copy !== undefined) out.write(...copy.end(), send.copyDone());
+        this.#sendSettings();
         out.write(send.commandComplete(step.tag));
         return true;
       }
       if (step.kind === 'notice') {
-        out.write(send.notice(step.text));
+        const { isWarning = false } = step;
+        if (this.parts.settings.shows(isWarning)) out.write(send.notice(step.text, isWarning ? 'WARNING' : 'NOTICE'));
         continue;
       }
       count += 1;

@@ -1,4 +1,5 @@
 /** Connection settings (SET, SHOW), limited to those that client programs set or query automatically. */
+import { isUtc, unknownZone, zoneOfSetting } from '@barnabas/sql';
 import { PostgresError, SQLSTATE } from './errors.js';
 
 /** The PostgreSQL release whose catalog and messages this server resembles. */
@@ -62,24 +63,57 @@ const FIXED = new Set([
 
 const NAMES = new Map(Object.keys(DEFAULTS).map((name) => [name.toLowerCase(), name]));
 
+const ON = /^(on|t|true|y|yes|1)$/i;
+const BOOLEAN = /^(on|t|true|y|yes|1|off|f|false|n|no|0)$/i;
+
 /** The supported values. Others are rejected, because responses would not honor them. */
 const TAKEN: Readonly<Record<string, RegExp>> = {
   'barnabas.from': /^(earliest|latest)$/,
   bytea_output: /^hex$/i,
+  client_min_messages: /^(debug\d?|log|info|notice|warning|error)$/i,
+  default_transaction_read_only: BOOLEAN,
+  transaction_read_only: BOOLEAN,
   client_encoding: /^\W*(utf\W?8|unicode|sql_ascii)\W*$/i,
   DateStyle: /^iso\b/i,
   standard_conforming_strings: /^(on|true|yes|1)$/i,
   statement_timeout: /^\d{1,9}\s*(ms|s|min|h)?$/,
 };
 
+const ISOLATION = [/^(?!read )/i, 'each statement reads the records that are committed when it runs'] as const;
+
+/** Values that client programs set on their own, and so are accepted with a notice although they have no effect. */
+const WITHOUT_EFFECT: Readonly<Record<string, readonly [values: RegExp, reason: string]>> = {
+  DateStyle: [/dmy|ymd|euro/i, 'a date such as 01/02/2026 is read with the month first'],
+  default_transaction_isolation: ISOLATION,
+  transaction_isolation: ISOLATION,
+  extra_float_digits: [/^(0|-)/, 'numbers are always written with full precision'],
+  idle_in_transaction_session_timeout: [/^[1-9]/, 'an idle transaction holds no locks and is never ended'],
+  IntervalStyle: [/^(?!postgres$)/i, 'intervals are returned as milliseconds'],
+  search_path: [/^(?!.*public)/i, 'all topics are in the schema public, which is always searched'],
+};
+
 const MAX_SETTINGS = 200;
 const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000 };
 
 export class Settings {
-  readonly #values = new Map(Object.entries(DEFAULTS));
+  #values = new Map(Object.entries(DEFAULTS));
+  /** The values that RESET restores. */
+  #initial: ReadonlyMap<string, string> = new Map(this.#values);
+  /** The values from before the current transaction, if it has changed any. */
+  #atBegin: Map<string, string> | undefined;
+  /** The values that return when the transaction commits, because they were overridden locally. */
+  readonly #overridden = new Map<string, string | undefined>();
+  readonly #sent = new Map<string, string>();
+  readonly #notices = new Set<string>();
 
   constructor(user: string) {
     this.#values.set('session_authorization', user);
+  }
+
+  /** Makes the current values those that RESET restores. Called after the startup message. */
+  start(): void {
+    this.endTransaction(true);
+    this.#initial = new Map(this.#values);
   }
 
   /**
@@ -94,8 +128,33 @@ export class Settings {
     return [...this.#values].sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1));
   }
 
-  get reported(): readonly (readonly [string, string])[] {
-    return REPORTED.map((name) => [name, this.get(name)]);
+  /** Returns the reported settings that have changed since the last call. */
+  takeChanges(): readonly (readonly [string, string])[] {
+    const changed = REPORTED.filter((name) => this.#sent.get(name) !== this.get(name));
+    for (const name of changed) this.#sent.set(name, this.get(name));
+    return changed.map((name) => [name, this.get(name)]);
+  }
+
+  /** Returns the notices about settings without an effect since the last call. */
+  takeNotices(): readonly string[] {
+    const notices = [...this.#notices];
+    this.#notices.clear();
+    return notices;
+  }
+
+  /** The session's time zone. Undefined means UTC. */
+  get zone(): string | undefined {
+    const zone = this.get('TimeZone');
+    return isUtc(zone) ? undefined : zone;
+  }
+
+  get isReadOnly(): boolean {
+    return ON.test(this.get('default_transaction_read_only')) || ON.test(this.get('transaction_read_only'));
+  }
+
+  /** Whether client_min_messages lets the client see a notice or a warning. */
+  shows(isWarning: boolean): boolean {
+    return !(isWarning ? /^error$/i : /^(warning|error)$/i).test(this.get('client_min_messages'));
   }
 
   get(name: string): string {
@@ -110,35 +169,58 @@ export class Settings {
     return Number(count) * (UNITS[unit] ?? 1);
   }
 
-  /** `undefined` restores the default. Returns the setting's name and value if the client must be notified. */
-  set(given: string, value: string | undefined): readonly [string, string] | undefined {
+  /** `undefined` restores the initial value. With `isLocal`, the value lasts until the transaction ends. */
+  set(given: string, value: string | undefined, isLocal = false): void {
     const name = nameOf(given);
     const before = this.#values.get(name);
-    const next = value ?? DEFAULTS[name];
+    const next = value ?? this.#initial.get(name);
     // Names that contain a dot are application-defined settings.
     if (before === undefined && !name.includes('.')) throw unknown(given);
     if (FIXED.has(name)) throw new PostgresError('55P02', `${name} cannot be changed`);
-    if (next === undefined) {
-      this.#values.delete(name);
-      return undefined;
-    }
-    if (before === undefined && this.#values.size >= MAX_SETTINGS) {
+    if (before === undefined && next !== undefined && this.#values.size >= MAX_SETTINGS) {
       throw new PostgresError(SQLSTATE.limitExceeded, `a connection can have at most ${MAX_SETTINGS} settings`);
     }
-    if (TAKEN[name]?.test(next) === false) {
+    if (next !== undefined && TAKEN[name]?.test(next) === false) {
       throw new PostgresError(SQLSTATE.invalidParameter, `value ${JSON.stringify(next)} is not supported for ${name}`);
     }
-    // Timestamps are always returned in UTC, with an explicit offset.
-    if (name === 'TimeZone') return undefined;
-    this.#values.set(name, name === 'client_encoding' ? 'UTF8' : next);
-    return REPORTED.includes(name) && before !== next ? [name, this.get(name)] : undefined;
+    const stored = next === undefined ? undefined : normalized(name, next);
+    const [values, reason] = WITHOUT_EFFECT[name] ?? [];
+    if (value !== undefined && values?.test(value) === true)
+      this.#notices.add(`this value of ${name} has no effect: ${reason}`);
+    if (value !== undefined && name.startsWith('barnabas.') && !NAMES.has(name))
+      this.#notices.add(`${name} has no effect; the only setting with this prefix is barnabas.from`);
+    this.#atBegin ??= new Map(this.#values);
+    if (!isLocal && !name.startsWith('transaction_')) this.#overridden.delete(name);
+    else if (!this.#overridden.has(name)) this.#overridden.set(name, before);
+    this.#store(name, stored);
   }
 
-  /** Returns the settings that must be reported to the client. */
-  reset(): readonly (readonly [string, string])[] {
-    const changed = this.all.filter(([name, value]) => !FIXED.has(name) && DEFAULTS[name] !== value);
-    return changed.map(([name]) => this.set(name, undefined)).filter((told) => told !== undefined);
+  #store(name: string, value: string | undefined): void {
+    if (value === undefined) this.#values.delete(name);
+    else this.#values.set(name, value);
   }
+
+  /** A commit ends local values. A rollback undoes every change of the transaction. */
+  endTransaction(isCommit: boolean): void {
+    if (isCommit) for (const [name, value] of this.#overridden) this.#store(name, value);
+    else this.#values = this.#atBegin ?? this.#values;
+    this.#overridden.clear();
+    this.#atBegin = undefined;
+  }
+
+  reset(): void {
+    for (const [name, value] of this.all)
+      if (!FIXED.has(name) && this.#initial.get(name) !== value) this.set(name, undefined);
+  }
+}
+
+function normalized(name: string, value: string): string {
+  if (name === 'client_encoding') return 'UTF8';
+  if (name.endsWith('_read_only')) return ON.test(value) ? 'on' : 'off';
+  if (name !== 'TimeZone') return value;
+  const zone = zoneOfSetting(value);
+  if (zone === undefined) throw new PostgresError(SQLSTATE.invalidParameter, unknownZone(value));
+  return zone;
 }
 
 const nameOf = (name: string): string => NAMES.get(name.toLowerCase()) ?? name.toLowerCase();

@@ -1,6 +1,6 @@
 /** PostgreSQL types by OID, and the text and binary encodings of their values. */
 import { stringifyJson } from '@barnabas/protocol';
-import { numbersOf, SCALAR_TYPES, toJson } from '@barnabas/sql';
+import { numbersOf, offsetAt, offsetText, SCALAR_TYPES, toJson } from '@barnabas/sql';
 import type { PostgresTypeNumbers, SqlType } from '@barnabas/sql';
 
 export interface PostgresType extends PostgresTypeNumbers {
@@ -40,7 +40,7 @@ function doubleText(value: unknown): string {
 
 const MICROSECONDS_PER_MS = 1000n;
 
-function timeText(value: unknown): string {
+function timeText(value: unknown, offset = '+00'): string {
   const time = new Date(value as number);
   const year = time.getUTCFullYear();
   const rest = time
@@ -50,7 +50,7 @@ function timeText(value: unknown): string {
     .replace(/\.(\d*?)0+$/, (_, digits: string) => (digits === '' ? '' : `.${digits}`));
   // Years before 1 are written as BC, and years after 9999 keep all their digits.
   const shown = String(year > 0 ? year : 1 - year).padStart(4, '0');
-  return `${shown}${rest}+00${year > 0 ? '' : ' BC'}`;
+  return `${shown}${rest}${offset}${year > 0 ? '' : ' BC'}`;
 }
 
 function define(
@@ -110,9 +110,24 @@ export const FLOAT8 = define(
 export const VARCHAR = define('varchar');
 export const TIMESTAMPTZ = define(
   'timestamptz',
-  timeText,
+  (value) => timeText(value),
   fixed(8, (bytes, value) => bytes.writeBigInt64BE(BigInt((value as number) - EPOCH_MS) * MICROSECONDS_PER_MS)),
 );
+const TIMESTAMP = define(
+  'timestamp',
+  (value) => timeText(value, ''),
+  (value) => TIMESTAMPTZ.binary(value),
+);
+
+/** Instants are written as the local time in the session's zone, with its offset. */
+const instantsIn = (zone: string): PostgresType => ({
+  ...TIMESTAMPTZ,
+  text(value) {
+    const offsetMs = offsetAt(value as number, zone);
+    return timeText((value as number) + offsetMs, offsetText(offsetMs));
+  },
+});
+
 const DAY_MS = 86_400_000;
 export const DATE = define(
   'date',
@@ -122,6 +137,7 @@ export const DATE = define(
 
 export const SCALARS: readonly PostgresType[] = [
   ...[BOOL, BYTEA, CHAR, NAME, INT8, INT2, INT4, TEXT, OID, JSON_TYPE, FLOAT4, FLOAT8, VARCHAR, TIMESTAMPTZ, DATE],
+  TIMESTAMP,
 ];
 
 const QUOTED = /^$|[\s"\\{},]|^null$/i;
@@ -161,12 +177,13 @@ export function arrayOf(element: PostgresType): PostgresType {
 }
 
 /** Types with members map to JSON. So do nested arrays, because PostgreSQL requires subarrays of equal length. */
-export function typeOf(type: SqlType): PostgresType {
+export function typeOf(type: SqlType, zone?: string): PostgresType {
+  const zoned = (one: PostgresType) => (one === TIMESTAMPTZ && zone !== undefined ? instantsIn(zone) : one);
   const { oid } = numbersOf(type);
   const known = SCALARS.find((one) => one.oid === oid);
-  if (known !== undefined && (known !== JSON_TYPE || type.kind === 'JSON')) return known;
+  if (known !== undefined && (known !== JSON_TYPE || type.kind === 'JSON')) return zoned(known);
   const element = SCALARS.find(({ arrayOid }) => arrayOid === oid);
-  if (element !== undefined) return arrayOf(element);
+  if (element !== undefined) return arrayOf(zoned(element));
   return { ...JSON_TYPE, ...textual((value) => stringifyJson(toJson(value, type))) };
 }
 

@@ -3,8 +3,8 @@
  * explicitly when encoding: {"string": "x"}. Decimals are strings, and longs beyond 2^53 are bigints.
  */
 import { Type } from 'avsc';
-import { bytesOf, isFields, shortened, wholeOf, within, wrong } from '../codec/value-codec.js';
-import type { ValueCodec } from '../codec/value-codec.js';
+import { bytesOf, eitherOf, isFields, shortened, wholeOf, within, wrong } from '../codec/value-codec.js';
+import type { FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { parseAvro } from './avro-model.js';
 import type { AvroType } from './avro-model.js';
@@ -28,7 +28,35 @@ export function avroCodec(source: SchemaSource): ValueCodec {
   return {
     encode: (value) => own.toBuffer(toAvro(type, value, '')),
     decode: (bytes, { hasDates = false } = {}) => fromAvro(type, own.fromBuffer(bytes), hasDates),
+    fields: () =>
+      new Map(type.kind === 'record' ? type.fields.map((field) => [field.name, fieldTypeOf(field.type)]) : []),
   };
+}
+
+function fieldTypeOf(type: AvroType): FieldType {
+  switch (type.kind) {
+    case 'boolean':
+      return 'boolean';
+    case 'int':
+    case 'long':
+      return 'integer';
+    case 'float':
+    case 'double':
+      return 'number';
+    case 'string':
+    case 'enum':
+      return 'string';
+    case 'bytes':
+      return type.scale === undefined ? 'bytes' : 'string';
+    case 'fixed':
+      return 'bytes';
+    case 'array':
+      return { items: fieldTypeOf(type.items) };
+    case 'union':
+      return eitherOf(type.branches.filter(({ kind }) => kind !== 'null').map(fieldTypeOf));
+    default:
+      return 'any';
+  }
 }
 
 /** Throws an Error if the value does not fit the type. */

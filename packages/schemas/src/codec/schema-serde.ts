@@ -8,7 +8,7 @@ import { jsonCodec } from '../json/json-values.js';
 import { protoCodec } from '../protobuf/proto-values.js';
 import type { ReferredSchema, SchemaSource } from '../schema.js';
 import { headerOf, withHeader } from './framing.js';
-import type { DecodeOptions, ValueCodec } from './value-codec.js';
+import type { DecodeOptions, FieldType, ValueCodec } from './value-codec.js';
 
 /** Selects the schema that `SchemaSerde` encodes with. */
 export interface EncodeOptions {
@@ -30,6 +30,8 @@ export interface SchemaReader {
   readonly schema: RegisteredSchema;
   /** Decodes a key or value, including its schema id prefix. */
   decode(bytes: Uint8Array, options?: DecodeOptions): unknown;
+  /** The top-level fields that the schema declares. For Protobuf, `bytes` selects the message type. */
+  fields?(bytes?: Uint8Array): ReadonlyMap<string, FieldType>;
 }
 
 const LATEST_MS = 60_000;
@@ -103,7 +105,11 @@ export class SchemaSerde {
   async #read(id: number): Promise<SchemaReader> {
     const schema = await this.#schemas.byId(id);
     const codec = codecOf(schema, await this.#sourceOf(schema));
-    return { schema, decode: (bytes, options) => codec.decode(headerOf(bytes)?.payload ?? Buffer.alloc(0), options) };
+    return {
+      schema,
+      decode: (bytes, options) => codec.decode(headerOf(bytes)?.payload ?? Buffer.alloc(0), options),
+      fields: (bytes) => codec.fields?.(bytes && headerOf(bytes)?.payload) ?? new Map(),
+    };
   }
 
   /** Returns the schema with its transitive references, dependencies first. */

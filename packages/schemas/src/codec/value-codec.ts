@@ -3,6 +3,26 @@ export interface ValueCodec {
   /** Encodes a value. Throws an Error that names the field if the value does not match the schema. */
   encode(value: unknown): Buffer;
   decode(bytes: Buffer, options?: DecodeOptions): unknown;
+  /** The top-level fields that the schema declares. `bytes` selects the message type of a Protobuf schema. */
+  fields?(bytes?: Buffer): ReadonlyMap<string, FieldType>;
+}
+
+/** The kind of value that a field is decoded to, unless it is null. `any` covers objects and mixed unions. */
+export type FieldType =
+  | 'boolean'
+  | 'integer'
+  | 'number'
+  | 'string'
+  | 'bytes'
+  | 'time'
+  | 'any'
+  | { readonly items: FieldType };
+
+/** The type of a field that may have any of these types. */
+export function eitherOf(types: readonly FieldType[]): FieldType {
+  const [first = 'any'] = types;
+  if (types.every((type) => type === first)) return first;
+  return types.every((type) => type === 'integer' || type === 'number') ? 'number' : 'any';
 }
 
 export interface DecodeOptions {

@@ -1,6 +1,7 @@
 /** Encodes and decodes JSON records that conform to a JSON schema. Numbers keep their full precision. */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
-import type { ValueCodec } from '../codec/value-codec.js';
+import { eitherOf, isFields } from '../codec/value-codec.js';
+import type { FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { isObject, makeValidator, withKnownDraft } from './json-document.js';
 import type { Node } from './json-document.js';
@@ -27,5 +28,48 @@ export function jsonCodec({ text, references }: SchemaSource): ValueCodec {
       return Buffer.from(encoded);
     },
     decode: (bytes) => parseJson(bytes.toString()),
+    fields: () => new Map(fieldsOf(root, root, 0)),
   };
+}
+
+/** Limits the references that are followed, which may form a cycle. */
+const MAX_DEPTH = 6;
+
+/** Follows a reference within the document. */
+function resolved(node: unknown, root: unknown): unknown {
+  const reference = isFields(node) ? node['$ref'] : undefined;
+  if (typeof reference !== 'string' || !reference.startsWith('#/')) return node;
+  return reference
+    .slice(2)
+    .split('/')
+    .reduce((found, name) => (isFields(found) ? found[name] : undefined), root);
+}
+
+/** Omits the fields whose type the schema does not state plainly. */
+function fieldsOf(given: unknown, root: unknown, depth: number): readonly (readonly [string, FieldType])[] {
+  const node = resolved(given, root);
+  if (!isFields(node) || depth > MAX_DEPTH) return [];
+  const { properties, allOf } = node;
+  const own = Object.entries(isFields(properties) ? properties : {}).flatMap(([name, property]) => {
+    const types = typesOf(property, root, 0);
+    return types === undefined ? [] : [[name, eitherOf(types)] as const];
+  });
+  return [...(Array.isArray(allOf) ? allOf : []).flatMap((part) => fieldsOf(part, root, depth + 1)), ...own];
+}
+
+/** The types other than null that a value may have, or undefined if they are not stated. */
+function typesOf(given: unknown, root: unknown, depth: number): readonly FieldType[] | undefined {
+  const node = resolved(given, root);
+  if (!isFields(node) || depth > MAX_DEPTH) return undefined;
+  const { type, items, oneOf, anyOf = oneOf } = node;
+  if (type === undefined) {
+    const branches = Array.isArray(anyOf) ? anyOf.map((branch) => typesOf(branch, root, depth + 1)) : [undefined];
+    return branches.includes(undefined) ? undefined : branches.flatMap((types) => types ?? []);
+  }
+  return [type].flat().flatMap((name): FieldType[] => {
+    if (name === 'array') return [{ items: eitherOf(typesOf(items, root, depth + 1) ?? []) }];
+    return name === 'null'
+      ? []
+      : [(['boolean', 'integer', 'number', 'string'] as const).find((one) => one === name) ?? 'any'];
+  });
 }

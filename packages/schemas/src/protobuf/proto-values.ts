@@ -8,7 +8,7 @@ import { common, parse, Root, Type } from 'protobufjs';
 import type { Enum, Field, MapField, NamespaceBase } from 'protobufjs';
 import { readIndexes, writeIndexes } from '../codec/framing.js';
 import { bytesOf, isFields, shortened, wholeOf, within, wrong } from '../codec/value-codec.js';
-import type { Fields, ValueCodec } from '../codec/value-codec.js';
+import type { Fields, FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { KNOWN_FILES } from './proto-file.js';
 
@@ -41,7 +41,21 @@ export function protoCodec({ text, references }: SchemaSource, message?: string)
       const written = typeAt(chosen);
       return fromMessage(written, written.decode(bytes.subarray(end)) as unknown as Fields);
     },
+    fields: (bytes) => {
+      const { fieldsArray } = bytes === undefined ? type : typeAt(readIndexes(bytes).indexes);
+      return new Map(
+        fieldsArray.map((field) => [field.name, field.repeated ? { items: fieldTypeOf(field) } : fieldTypeOf(field)]),
+      );
+    },
   };
+}
+
+function fieldTypeOf({ type, resolvedType, map }: Field): FieldType {
+  if (map) return 'any';
+  if (resolvedType instanceof Type) return resolvedType.fullName === '.google.protobuf.Timestamp' ? 'time' : 'any';
+  if (resolvedType !== null || type === 'string') return 'string';
+  if (type === 'float' || type === 'double') return 'number';
+  return type === 'bool' ? 'boolean' : type === 'bytes' ? 'bytes' : 'integer';
 }
 
 function load(root: Root, text: string, files: ReadonlyMap<string, string>, loaded: Set<string>): void {

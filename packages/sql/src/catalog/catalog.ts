@@ -51,6 +51,8 @@ export interface CatalogParts {
    * False if the query reads no catalog tables. Client programs write catalog queries for many databases. Default true.
    */
   readonly isAsked?: boolean;
+  /** Reasons why the catalog is incomplete. */
+  readonly notices?: readonly string[];
 }
 
 /** A name that no topic can have. */
@@ -64,8 +66,10 @@ export class Catalog {
   readonly oids: ReadonlyMap<string, number>;
   readonly keys: readonly PrimaryKey[];
   readonly isAsked: boolean;
+  readonly notices: readonly string[];
 
   constructor(parts: CatalogParts) {
+    this.notices = parts.notices ?? [];
     this.isAsked = parts.isAsked ?? true;
     ({ tables: this.tables, user: this.user, database: this.database, settings: this.settings } = parts);
     const keyed = this.tables.filter(({ isKeyed, columns }) => isKeyed === true && columns.some(({ isKey }) => isKey));

@@ -5,7 +5,10 @@ export interface ConnectionSettings {
   readonly all: readonly (readonly [string, string])[];
   /** Throws if the setting does not exist. */
   get(name: string): string;
-  set(name: string, value: string): unknown;
+  /** With `isLocal`, the value lasts until the transaction ends. */
+  set(name: string, value: string, isLocal?: boolean): unknown;
+  /** The session's time zone. Undefined means UTC. */
+  readonly zone?: string | undefined;
 }
 
 /** A connection's properties, as opened by the client. */

@@ -48,10 +48,12 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
     SESSION_USER: user,
     USER: user,
     CURRENT_SETTING: { type: VARCHAR, takesNull: true, call: ([of], { settings }) => settings.get(String(of)) },
-    SET_CONFIG: text(([of, value], { settings }) => {
-      settings.set(String(of), String(value));
+    SET_CONFIG: text(([of, value, isLocal], { settings }) => {
+      settings.set(String(of), String(value), isLocal === true);
       return settings.get(String(of));
     }),
+    // There are no advisory locks, so there are none to release.
+    PG_ADVISORY_UNLOCK_ALL: text(() => ''),
     PG_BACKEND_PID: int4(() => 1),
     PG_IS_IN_RECOVERY: no,
     PG_POSTMASTER_START_TIME: now,

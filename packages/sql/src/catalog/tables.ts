@@ -2,12 +2,14 @@
  * The pg_catalog and information_schema tables that client programs use. They list the topics, streams and tables that
  * are visible to the caller, all as tables in the `public` schema.
  */
-import { BOOLEAN as BOOL, CAST_TYPES, INTEGER as INT4, VARCHAR as TEXT } from '../values/types.js';
+import { BOOLEAN as BOOL, CAST_TYPES, DOUBLE, INTEGER as INT4, VARCHAR as TEXT } from '../values/types.js';
 import type { NamedType, SqlType } from '../values/types.js';
 import type { Catalog } from './catalog.js';
 import { elementOf, numbersOf, POSTGRES_TYPES, shownName } from './type-numbers.js';
 
-const { OID, NAME, CHAR, INT2 } = CAST_TYPES as Readonly<Record<'OID' | 'NAME' | 'CHAR' | 'INT2', SqlType>>;
+const { OID, NAME, CHAR, INT2, REGPROC } = CAST_TYPES as Readonly<
+  Record<'OID' | 'NAME' | 'CHAR' | 'INT2' | 'REGPROC', SqlType>
+>;
 const arrayOf = (element: SqlType): SqlType => ({ kind: 'ARRAY', element });
 
 export interface StoredTable {
@@ -31,6 +33,7 @@ const CATEGORIES: Readonly<Record<string, string>> = {
   text: 'S',
   varchar: 'S',
   name: 'S',
+  timestamp: 'D',
   timestamptz: 'D',
   date: 'D',
 };
@@ -315,10 +318,10 @@ const TABLES: Readonly<Record<string, Definition>> = {
       typrelid: OID,
       typelem: OID,
       typarray: OID,
-      typinput: TEXT,
-      typoutput: TEXT,
-      typreceive: TEXT,
-      typsend: TEXT,
+      typinput: REGPROC,
+      typoutput: REGPROC,
+      typreceive: REGPROC,
+      typsend: REGPROC,
       typnotnull: BOOL,
       typbasetype: OID,
       typtypmod: INT4,
@@ -330,8 +333,9 @@ const TABLES: Readonly<Record<string, Definition>> = {
     () =>
       POSTGRES_TYPES.map((type) => {
         const element = elementOf(type.oid);
-        const [input, receive] =
-          element === undefined ? [`${type.name}in`, `${type.name}recv`] : ['array_in', 'array_recv'];
+        // ADBC recognizes a type by the name of its receive function.
+        const stem = element === undefined ? type.name.replace(/^(?:date|json|timestamp(?:tz)?)$/, '$&_') : 'array_';
+        const [input, receive] = [`${stem}in`, `${stem}recv`];
         return {
           oid: type.oid,
           typname: type.name,
@@ -359,6 +363,7 @@ const TABLES: Readonly<Record<string, Definition>> = {
         };
       }),
   ),
+  'pg_catalog.pg_enum': define({ oid: OID, enumtypid: OID, enumsortorder: DOUBLE, enumlabel: NAME }, () => []),
   'pg_catalog.pg_database': define(
     {
       oid: OID,
@@ -569,7 +574,7 @@ const TABLES: Readonly<Record<string, Definition>> = {
 /** Tables that are always empty, because topics have no SQL indexes, constraints, functions and so on. */
 const EMPTY = new Set(
   (
-    'pg_attrdef pg_auth_members pg_cast pg_collation pg_cursors pg_depend pg_description pg_enum ' +
+    'pg_attrdef pg_auth_members pg_cast pg_collation pg_cursors pg_depend pg_description pg_default_acl ' +
     'pg_event_trigger pg_extension pg_foreign_data_wrapper pg_foreign_server pg_foreign_table pg_indexes ' +
     'pg_inherits pg_language pg_locks pg_matviews pg_opclass pg_operator pg_partitioned_table pg_policy pg_policies ' +
     'pg_prepared_statements pg_prepared_xacts pg_proc pg_publication pg_publication_namespace pg_publication_rel ' +

@@ -33,6 +33,7 @@ export const SCALAR_TYPES: readonly PostgresTypeNumbers[] = [
   type('float8', 701, 1022, 8),
   type('varchar', 1043, 1015, -1),
   type('date', 1082, 1182, 4),
+  type('timestamp', 1114, 1115, 8),
   type('timestamptz', 1184, 1185, 8),
 ];
 
@@ -50,6 +51,7 @@ const SHOWN_NAMES: Readonly<Record<string, string>> = {
   float4: 'real',
   float8: 'double precision',
   varchar: 'character varying',
+  timestamp: 'timestamp without time zone',
   timestamptz: 'timestamp with time zone',
   char: '"char"',
 };

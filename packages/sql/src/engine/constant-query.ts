@@ -29,12 +29,12 @@ export function constantQuery(
 ): ConstantQuery | undefined {
   let parsed: ReturnType<typeof parseStatements>;
   try {
-    parsed = parseStatements(text, parameters, nowMs);
+    parsed = parseStatements(text, parameters, nowMs, info.settings.zone);
   } catch {
     return undefined;
   }
   const [only, ...more] = parsed;
-  if (only?.statement.kind !== 'select' || more.length > 0) return undefined;
+  if (only?.statement.kind !== 'select' || more.length > 0 || only.notices.length > 0) return undefined;
   const { select } = only.statement;
   if (select.emit !== undefined || namedSources(select).length > 0 || /regclass/i.test(text)) return undefined;
   const { user, database, settings } = info;

@@ -10,8 +10,9 @@ import { StreamsBuilder } from '@barnabas/streams';
 import type { ConnectionInfo } from '../catalog/connection.js';
 import { toCallerError } from '../errors.js';
 import { AGGREGATES } from '../expressions/aggregates.js';
+import { COLLECTED } from '../expressions/collected-aggregates.js';
 import { FUNCTIONS } from '../expressions/functions.js';
-import { namedSources } from '../language/ast.js';
+import { isPersistent, namedSources } from '../language/ast.js';
 import type { Parameter, ParsedStatement, Statement } from '../language/ast.js';
 import { parseStatements } from '../language/parser.js';
 import type { SchemaDecoder } from '../planning/formats.js';
@@ -118,13 +119,25 @@ export class SqlEngine {
     if (text.length > MAX_TEXT)
       throw new BarnabasError('INVALID_REQUEST', `The SQL text exceeds the limit of ${MAX_TEXT} characters`);
     try {
-      const statements = parseStatements(text, options.parameters, this.#parts.nowMs());
+      const statements = parseStatements(
+        text,
+        options.parameters,
+        this.#parts.nowMs(),
+        options.connection?.settings.zone,
+      );
       if (statements.length === 0)
         throw new BarnabasError(
           'INVALID_REQUEST',
           'The SQL text contains no statement. Send a statement such as SHOW STREAMS.',
         );
-      for (const one of statements) yield* this.#run(one, caller, options);
+      for (const one of statements) {
+        yield* this.#run(one, caller, options);
+        yield* one.notices.map((notice) => message(notice));
+        if (isPersistent(one.statement) && options.connection?.settings.zone !== undefined)
+          yield message(
+            'a persistent query runs in UTC, not in the time zone of the session; use AT TIME ZONE for another zone',
+          );
+      }
     } catch (error) {
       throw toCallerError(error, text);
     }
@@ -146,7 +159,7 @@ export class SqlEngine {
     connection?: ConnectionInfo,
   ): Promise<readonly NamedType[] | undefined> {
     try {
-      const [parsed] = parseStatements(text, parameters, this.#parts.nowMs());
+      const [parsed] = parseStatements(text, parameters, this.#parts.nowMs(), connection?.settings.zone);
       if (parsed?.statement.kind === 'insert') {
         tellTypes(parsed.statement, await this.#visible(caller));
         return undefined;
@@ -193,9 +206,9 @@ export class SqlEngine {
       case 'select': {
         const catalog = await catalogOf(statement.select, definitions, caller, schemas);
         const { maxQueryBytes: maxBytes, nowMs } = this.#parts;
-        const { parameters = [], fromBeginning } = options;
+        const { fromBeginning } = options;
         const info = options.connection ?? ownConnection(caller);
-        const asked = { query: statement.select, parameters, definitions, caller, schemas, info };
+        const asked = { query: statement.select, definitions, caller, schemas, info };
         const connection = { ...info, catalog: await this.#system.read(asked), nowMs: nowMs() };
         const ofPostgres = connection.catalog.isAsked ? 'catalog' : 'postgres';
         const naming = options.connection === undefined ? 'unique' : ofPostgres;
@@ -203,7 +216,7 @@ export class SqlEngine {
         const read = statement.select.emit === 'CHANGES' ? [] : namedSources(statement.select).map(({ name }) => name);
         const notices = await this.#lags.notices(read, definitions);
         yield* runSelect(statement.select, { caller, catalog, schemas, maxBytes, fromBeginning, connection, naming });
-        yield* notices.map((notice) => message(notice));
+        yield* [...notices, ...connection.catalog.notices].map((notice) => message(notice));
         return;
       }
       case 'create': {
@@ -291,7 +304,7 @@ export class SqlEngine {
         const { maxQueryBytes: maxBytes } = this.#parts;
         // Validates the query.
         const info = ownConnection(caller);
-        const asked = { query: select, parameters: [], definitions, caller, schemas, info };
+        const asked = { query: select, definitions, caller, schemas, info };
         const connection = { ...info, catalog: await this.#system.read(asked), nowMs: this.#parts.nowMs() };
         void new FiniteQuery(select, {
           catalog,
@@ -330,7 +343,7 @@ export class SqlEngine {
     }
     if (statement.what === 'FUNCTIONS') {
       const rows = [
-        ...AGGREGATES.map(({ name, text }) => [name, 'value', text]),
+        ...[...AGGREGATES, ...COLLECTED].map(({ name, text }) => [name, 'value', text]),
         ...FUNCTIONS.map((one) => [one.name, one.parameters, one.text]),
       ];
       yield* tableOf(['function', 'takes', 'gives'], rows);

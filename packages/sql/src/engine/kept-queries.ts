@@ -40,6 +40,7 @@ export async function queried(statement: Of<'create'>, parts: StatementParts): P
     valueFormat: given.oneOf('format', VALUE_FORMATS) ?? 'json',
     keyFormat: given.oneOf('key_format', KEY_FORMATS) ?? 'text',
   });
+  const timestamp = given.timestampOf(made.columns);
   const { client } = parts.caller;
   const schema = made.valueFormat === 'schema' ? await derivedSchema(made, client, at) : undefined;
   const partitions = await sinkTopic(
@@ -58,7 +59,7 @@ export async function queried(statement: Of<'create'>, parts: StatementParts): P
     reads: planned.sources.map((source) => keyOf(source.name)),
   } as const;
   return {
-    relation: { ...made, partitions, schemaVersion },
+    relation: { ...made, partitions, schemaVersion, timestamp },
     statement: parts.text,
     ...creatorOf(parts.caller),
     query,

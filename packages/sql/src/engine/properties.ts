@@ -1,6 +1,7 @@
 /** The properties in a WITH clause. */
 import { SqlError } from '../errors.js';
 import type { Properties } from '../language/ast.js';
+import type { NamedType } from '../values/types.js';
 
 const NAMES: Readonly<Record<string, string>> = {
   topic: 'the topic; defaults to the name of the stream or table',
@@ -51,6 +52,18 @@ export class WithProperties {
         given.at,
       );
     return found;
+  }
+
+  /** The column that the timestamp property names. */
+  timestampOf(columns: readonly NamedType[]): string | undefined {
+    const name = this.text('timestamp');
+    if (name === undefined) return undefined;
+    const column = columns.find((one) => one.name.toLowerCase() === name.toLowerCase());
+    if (column?.type.kind === 'TIMESTAMP') return column.name;
+    throw new SqlError(
+      `the timestamp property must name a column of type TIMESTAMP, but ${name} is ${column?.type.kind ?? 'not a column'}`,
+      this.at('timestamp'),
+    );
   }
 
   count(name: string): number | undefined {

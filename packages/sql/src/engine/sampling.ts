@@ -1,13 +1,18 @@
-/** Infers a topic's format and columns from its newest records, so that users do not have to declare them. */
+/**
+ * Finds a topic's format and columns, so that users do not have to declare them. A registered schema decides the types that
+ * it states. Other columns are inferred from the newest records, and older records refine their types.
+ */
 import { BarnabasError, parseJson } from '@barnabas/protocol';
-import { headerOf } from '@barnabas/schemas';
+import { headerOf, SchemaSerde } from '@barnabas/schemas';
+import type { FieldType } from '@barnabas/schemas';
 import type { SchemaDecoder } from '../planning/formats.js';
 import type { RelationColumn, ValueFormat } from '../planning/relation.js';
 import { inOrder } from '../running/partition-records.js';
 import { isObject, wholeNumber } from '../values/convert.js';
-import { BIGINT, BOOLEAN, commonType, DOUBLE, JSON_TYPE, NULL, VARCHAR } from '../values/types.js';
+import { BIGINT, BOOLEAN, BYTES, commonType, DOUBLE, JSON_TYPE, NULL, TIMESTAMP, VARCHAR } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import type { Caller } from './caller.js';
+import { latestSchema } from './value-schemas.js';
 
 export interface Found {
   readonly format: ValueFormat;
@@ -19,6 +24,8 @@ const RECORDS = 50;
 const MAX_PARTITIONS = 20;
 /** This many of the latest records indicate a topic's current use, regardless of earlier ones. */
 const NEWEST = 2;
+/** Limits on the older records of all partitions together. */
+const OLDER = { records: 10_000, bytes: 4 * 1024 * 1024 };
 const TIMEOUT_MS = 10_000;
 
 export interface Sampled {
@@ -52,12 +59,33 @@ export async function sampleColumns(
     if (value !== undefined) values.push(Buffer.from(value));
   }
   if (values.length === 0) {
+    const schema = wantsKey ? undefined : await latestSchema(topic, client).catch(() => undefined);
+    const fields = schema && (await new SchemaSerde(client).reader(schema.id)).fields?.();
+    if (fields !== undefined && fields.size > 0)
+      return { format: 'schema', columns: new Members().declare(fields).columns };
     throw new BarnabasError(
       'INVALID_REQUEST',
       `Cannot infer columns: topic ${topic} has no usable records. List the columns, as in (id VARCHAR KEY, total DOUBLE).`,
     );
   }
-  const found = await columnsOf(values, schemas);
+  const older = async function* (): AsyncGenerator<Buffer, void> {
+    const averageBytes = values.reduce((sum, { length }) => sum + length, 1) / values.length;
+    const longer = read.filter(({ from }, at) => from > (starts[at]?.offset ?? 0));
+    const count = Math.floor(Math.min(OLDER.records, OLDER.bytes / averageBytes) / longer.length);
+    const earlier = longer.map((place) => ({
+      ...place,
+      from: Math.max(starts[place.partition]?.offset ?? 0, place.from - count),
+    }));
+    if (earlier.length === 0) return;
+    // The newest records are read again, and older ones may be larger than those.
+    let left = 2 * OLDER.bytes;
+    for await (const { value } of inOrder({ log, signal: inTime }, earlier)) {
+      if (value !== undefined) yield Buffer.from(value);
+      left -= value?.length ?? 0;
+      if (left < 0) return;
+    }
+  };
+  const found = await columnsOf(values, older, schemas);
   // Tables require keys. In a stream, the key becomes a column only if every record has one.
   if (keys < records && wantsKey) {
     throw new BarnabasError(
@@ -80,7 +108,11 @@ function isText(bytes: Uint8Array): boolean {
   }
 }
 
-async function columnsOf(values: readonly Buffer[], schemas: SchemaDecoder): Promise<Found> {
+async function columnsOf(
+  values: readonly Buffer[],
+  older: () => AsyncIterable<Buffer>,
+  schemas: SchemaDecoder,
+): Promise<Found> {
   const byFormat = {
     json: (value: Buffer) => parseJson(value.toString()),
     schema: (value: Buffer) => schemas.decode(value),
@@ -101,24 +133,93 @@ async function columnsOf(values: readonly Buffer[], schemas: SchemaDecoder): Pro
     const newest = values.slice(-NEWEST);
     // A stray non-object record does not make the topic text, nor do lines from before it switched to objects.
     const isMost = objects.length * 2 > values.length || newest.flatMap(read).length === NEWEST;
-    if (isMost && objects.every(isObject)) return { format, columns: membersOf(objects as never) };
+    if (!isMost || !objects.every(isObject)) continue;
+    const members = new Members();
+    const readable = format === 'schema' ? values.filter((value) => read(value).length > 0) : [];
+    for (const value of readable) members.declare(schemas.fields?.(value) ?? new Map());
+    for (const object of objects) members.add(object);
+    for await (const value of members.mayBeRefined ? older() : []) {
+      if (format === 'schema') await schemas.ready(value);
+      read(value).filter(isObject).forEach(members.refine);
+    }
+    return { format, columns: members.columns };
   }
   return { format: 'text', columns: [{ name: 'line', type: VARCHAR, isKey: false }] };
 }
 
-function membersOf(objects: readonly Readonly<Record<string, unknown>>[]): readonly RelationColumn[] {
-  const types = new Map<string, SqlType>();
-  for (const object of objects) {
-    for (const [name, value] of Object.entries(object)) {
-      types.set(name, commonType(types.get(name) ?? NULL, typeOf(value)) ?? JSON_TYPE);
-    }
+const DECLARED = {
+  boolean: BOOLEAN,
+  integer: BIGINT,
+  number: DOUBLE,
+  string: VARCHAR,
+  bytes: BYTES,
+  time: TIMESTAMP,
+  any: JSON_TYPE,
+};
+
+function declaredType(field: FieldType): SqlType {
+  if (typeof field === 'string') return DECLARED[field];
+  return { kind: 'ARRAY', element: declaredType(field.items) };
+}
+
+const elementOf = (type: SqlType): SqlType => (type.kind === 'ARRAY' ? elementOf(type.element) : type);
+
+/** Collects the types of a topic's fields. */
+class Members {
+  readonly #types = new Map<string, SqlType>();
+  readonly #declared = new Set<string>();
+  /** Fields with an integer that a DOUBLE would round. */
+  readonly #long = new Set<string>();
+
+  #merge(name: string, type: SqlType): void {
+    this.#types.set(name, commonType(this.#types.get(name) ?? NULL, type) ?? JSON_TYPE);
   }
-  const taken = new Set<string>();
-  return [...types].flatMap(([name, type]) => {
-    const isNew = !taken.has(name.toLowerCase());
-    taken.add(name.toLowerCase());
-    return isNew ? [{ name, type: type.kind === 'NULL' ? VARCHAR : type, isKey: false }] : [];
-  });
+
+  #observe(name: string, value: unknown): void {
+    if ([value].flat(Infinity).some((one) => typeof one === 'bigint')) this.#long.add(name);
+    const type = typeOf(value);
+    const isTooLong = typeof value === 'bigint' && type.kind === 'JSON' && this.#types.get(name)?.kind === 'BIGINT';
+    if (!this.#declared.has(name) || isTooLong) this.#merge(name, type);
+  }
+
+  declare(fields: ReadonlyMap<string, FieldType>): this {
+    for (const [name, field] of fields) {
+      this.#merge(name, declaredType(field));
+      this.#declared.add(name);
+    }
+    return this;
+  }
+
+  add(object: Readonly<Record<string, unknown>>): void {
+    for (const [name, value] of Object.entries(object)) this.#observe(name, value);
+  }
+
+  get mayBeRefined(): boolean {
+    return [...this.#types].some(
+      ([name, type]) => !this.#declared.has(name) && /^(?:NULL|BIGINT|DOUBLE)$/.test(elementOf(type).kind),
+    );
+  }
+
+  /** An older record can type a field that was always null, or widen a number. It adds no field and no other type. */
+  readonly refine = (object: Readonly<Record<string, unknown>>): void => {
+    for (const [name, value] of Object.entries(object)) {
+      const [known, type] = [this.#types.get(name), typeOf(value)];
+      const common = known && commonType(known, type);
+      if (known?.kind === 'NULL' || (common !== undefined && elementOf(common).kind !== 'JSON'))
+        this.#observe(name, value);
+    }
+  };
+
+  get columns(): readonly RelationColumn[] {
+    const taken = new Set<string>();
+    return [...this.#types].flatMap(([name, found]) => {
+      if (taken.has(name.toLowerCase())) return [];
+      taken.add(name.toLowerCase());
+      const wouldRound = elementOf(found).kind === 'DOUBLE' && this.#long.has(name);
+      const type = wouldRound ? JSON_TYPE : found.kind === 'NULL' ? VARCHAR : found;
+      return [{ name, type, isKey: false, ...(!this.#declared.has(name) && { isInferred: true }) }];
+    });
+  }
 }
 
 function typeOf(value: unknown): SqlType {

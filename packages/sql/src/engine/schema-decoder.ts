@@ -24,5 +24,9 @@ export function schemaDecoder(client: BarnabasClient): SchemaDecoder {
         throw reader ?? new Error(`schema ${id} has not been loaded yet`);
       return reader.decode(bytes, options);
     },
+    fields(bytes) {
+      const reader = known.get(headerOf(bytes)?.id ?? -1);
+      return reader instanceof Error ? undefined : reader?.fields?.(bytes);
+    },
   };
 }

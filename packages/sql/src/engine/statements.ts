@@ -52,7 +52,8 @@ export async function create(statement: Of<'create'>, parts: StatementParts): Pr
     return { records: [recordOf(definition)], answer: undefined };
   });
   const { topic } = definition.relation;
-  if (definition.query === undefined) return `created ${of} ${name} on topic ${topic}`;
+  const unused = statement.properties.has('from') ? '; the property from has no effect without AS SELECT' : '';
+  if (definition.query === undefined) return `created ${of} ${name} on topic ${topic}${unused}`;
   return `created ${of} ${name} with a persistent query that writes to topic ${topic}`;
 }
 
@@ -76,22 +77,16 @@ async function defined(statement: Of<'create'>, parts: StatementParts): Promise<
     partitions,
     valueFormat: format ?? 'json',
     keyFormat: given.oneOf('key_format', KEY_FORMATS) ?? 'text',
-    columns: columns.map((column) => ({ name: column.name, type: column.type, isKey: column.isKey })),
-    timestamp: timestampOf(columns, given),
+    columns: columns.map(({ name: column, type, isKey, isInferred }) => ({
+      name: column,
+      type,
+      isKey,
+      ...(isInferred === true && { isInferred }),
+    })),
+    timestamp: given.timestampOf(columns),
   };
   checkColumns(relation, at);
   return { relation, statement: parts.text, ...creatorOf(parts.caller), query: undefined };
-}
-
-function timestampOf(columns: readonly RelationColumn[], given: WithProperties): string | undefined {
-  const name = given.text('timestamp');
-  if (name === undefined) return undefined;
-  const column = columns.find((one) => one.name.toLowerCase() === name.toLowerCase());
-  if (column?.type.kind === 'TIMESTAMP') return column.name;
-  throw new SqlError(
-    `the timestamp property must name a column of type TIMESTAMP, but ${name} is ${column?.type.kind ?? 'not a column'}`,
-    given.at('timestamp'),
-  );
 }
 
 function checkColumns({ kind, columns, valueFormat }: Relation, at: number): void {
@@ -227,7 +222,10 @@ function literal(expression: Parameters<typeof compile>[0], type: RelationColumn
   const compiled = compile(expression, { columns: [] });
   const isConverted = compiled.type.kind === 'VARCHAR' || (compiled.type.kind === 'BIGINT' && type.kind === 'INTEGER');
   if (!isConverted) return as(compiled, type, expression.at).evaluate([]);
-  const written = compile({ kind: 'cast', of: expression, type, at: expression.at }, { columns: [] }).evaluate([]);
+  const written = compile(
+    { kind: 'cast', of: expression, type, at: expression.at, zone: expression.zone },
+    { columns: [] },
+  ).evaluate([]);
   if (written === null && compiled.evaluate([]) !== null)
     throw new SqlError(`the value is not a valid ${type.kind}`, expression.at);
   return written;

@@ -1,20 +1,20 @@
 /** Supplies pg_catalog and information_schema with the topics, streams and tables that are visible to a caller. */
 import { listUserTopics } from '@barnabas/client/internals';
+import { BarnabasError } from '@barnabas/protocol';
 import { Catalog } from '../catalog/catalog.js';
 import type { CatalogColumn, CatalogTable } from '../catalog/catalog.js';
 import type { ConnectionInfo } from '../catalog/connection.js';
 import { placeOf } from '../catalog/tables.js';
 import { namedSources, nodesIn } from '../language/ast.js';
-import type { Parameter, Query } from '../language/ast.js';
+import type { Query } from '../language/ast.js';
 import type { SchemaDecoder } from '../planning/formats.js';
 import { variantOf } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import type { Caller } from './caller.js';
 import { catalogOf } from './catalog.js';
 import type { Definition } from './definitions.js';
+import { wantedTables } from './wanted-tables.js';
 
-/** Maximum topics whose columns are inferred for a query that does not name specific topics. */
-const MAX_SAMPLED = 100;
 const SAMPLED_AT_ONCE = 8;
 /** How long inferred columns are cached, because client programs request them repeatedly. */
 const REMEMBERED_MS = 30_000;
@@ -27,7 +27,6 @@ interface Remembered {
 
 export interface SystemQuery {
   readonly query: Query;
-  readonly parameters: readonly Parameter[];
   readonly definitions: readonly Definition[];
   readonly caller: Caller;
   readonly schemas: SchemaDecoder;
@@ -59,21 +58,30 @@ export class SystemCatalog {
     const tables: readonly CatalogTable[] = [...known.values(), ...others.map((name) => ({ name, columns: [] }))];
     if (!places.some((place) => WITH_COLUMNS.has(place ?? ''))) return new Catalog({ tables, ...common });
     const { oids } = new Catalog({ tables, ...common });
-    const values = new Set([
-      ...nodes.flatMap((node) => ('value' in node ? [String(node.value)] : [])),
-      ...asked.parameters.flatMap(({ value }) => [value].flat().map(String)),
-    ]);
-    const meant = tables.filter(({ name }) => values.has(name) || values.has(String(oids.get(name))));
-    const wanted = new Set((meant.length > 0 ? meant : tables).map(({ name }) => name));
-    const sampled = others.filter((name) => wanted.has(name)).slice(0, MAX_SAMPLED);
+    const isWanted =
+      places.filter((place) => WITH_COLUMNS.has(place ?? '')).length === 1 ? wantedTables(query) : () => true;
+    const sampled = others.filter((name) => isWanted(name, oids.get(name)));
+    const failures: string[] = [];
     const found = new Map<string, readonly CatalogColumn[]>();
     const next = sampled.values();
     const sample = async (): Promise<void> => {
-      for (const name of next) found.set(name, await this.#columnsOf(name, asked));
+      for (const name of next) {
+        caller.signal.throwIfAborted();
+        await this.#columnsOf(name, asked).then(
+          (columns) => found.set(name, columns),
+          (error: Error) => failures.push(`${name}: ${error.message}`),
+        );
+      }
     };
     await Promise.all(Array.from({ length: SAMPLED_AT_ONCE }, sample));
     return new Catalog({
       tables: tables.map((table) => ({ ...table, columns: found.get(table.name) ?? table.columns })),
+      notices: failures
+        .slice(0, 1)
+        .map(
+          (first) =>
+            `the columns of ${failures.length} of the topics are missing, because their records could not be read; the first is ${first}`,
+        ),
       ...common,
     });
   }
@@ -87,7 +95,10 @@ export class SystemCatalog {
     // The columns of an empty topic are unknown.
     const relation = await catalogOf({ name }, [], caller, schemas).then(
       (catalog) => catalog(name),
-      () => undefined,
+      (error: unknown) => {
+        if (error instanceof BarnabasError && error.errorName === 'INVALID_REQUEST') return undefined;
+        throw error;
+      },
     );
     const columns = (relation?.columns ?? []).map((column) => ({ ...column, isKey: false }));
     remembered.set(name, { columns, untilMs: nowMs + REMEMBERED_MS });

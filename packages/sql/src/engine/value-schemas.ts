@@ -9,12 +9,12 @@ import type { Relation } from '../planning/relation.js';
 import { isObject, toJson } from '../values/convert.js';
 import type { SqlType } from '../values/types.js';
 
-const subjectOf = ({ topic }: Relation): string => `${topic}-value`;
+const subjectOf = ({ topic }: Pick<Relation, 'topic'>): string => `${topic}-value`;
 
 /** Returns undefined if the topic has no schema yet. */
-async function latest(relation: Relation, client: BarnabasClient): Promise<RegisteredSchema | undefined> {
+export async function latestSchema(topic: string, client: BarnabasClient): Promise<RegisteredSchema | undefined> {
   try {
-    return await client.admin().schemas().version(subjectOf(relation));
+    return await client.admin().schemas().version(subjectOf({ topic }));
   } catch (error) {
     if (error instanceof BarnabasError && error.errorName === 'RESOURCE_NOT_FOUND') return undefined;
     throw error;
@@ -26,7 +26,7 @@ async function latest(relation: Relation, client: BarnabasClient): Promise<Regis
  * schema.
  */
 export async function derivedSchema(relation: Relation, client: BarnabasClient, at: number): Promise<NewSchema> {
-  const before = await latest(relation, client);
+  const before = await latestSchema(relation.topic, client);
   // A record keeps its name from version to version.
   const name = before === undefined ? undefined : avroRecord(before)?.name;
   const text = stringifyJson(avroSchemaOf(relation.columns, name ?? recordNameOf(relation.topic), at));
@@ -44,7 +44,7 @@ export const register = async (relation: Relation, schema: NewSchema, client: Ba
 /** Returns the schema version to write with: the latest, or one derived from the columns if there is none. */
 export async function versionFor(relation: Relation, client: BarnabasClient, at: number): Promise<number | undefined> {
   if (relation.valueFormat !== 'schema' || relation.schemaVersion !== undefined) return relation.schemaVersion;
-  const known = await latest(relation, client);
+  const known = await latestSchema(relation.topic, client);
   return known?.version ?? register(relation, await derivedSchema(relation, client, at), client);
 }
 

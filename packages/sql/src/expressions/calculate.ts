@@ -2,24 +2,29 @@
 import { SqlError } from '../errors.js';
 import type { BinaryOperator } from '../language/ast.js';
 import { timeWithin, wholeNumber } from '../values/convert.js';
+import { addDays } from '../values/time-zones.js';
 import {
   BIGINT,
   DATE,
   DOUBLE,
   INTERVAL,
+  isLocal,
   isNumeric,
   numberType,
   TIMESTAMP,
+  UTC_TIMESTAMP,
+  zoneOf,
   typeText,
   variantOf,
 } from '../values/types.js';
-import { as, placed, strict } from './operands.js';
-import type { Compiled } from './scope.js';
+import { as, placed, strict, unified } from './operands.js';
+import type { Compiled, Row } from './scope.js';
 
 export function negative(compiled: Compiled, at: number): Compiled {
-  const { type, evaluate } = number(compiled, at);
+  const { type, evaluate, days } = number(compiled, at);
   return {
     type,
+    days: days && ((row) => -days(row)),
     evaluate: (row) => {
       const value = evaluate(row) as number | bigint | null;
       if (value === null || value === 0) return value;
@@ -41,7 +46,12 @@ export function calculate(operator: BinaryOperator, left: Compiled, right: Compi
   const [a, b] = [number(beside(left, right, at), at), number(beside(right, left, at), at)];
   if (isInterval(a) || isInterval(b)) {
     const compute = DOUBLES[operator] as (a: number, b: number) => number;
-    return strict([a, b], INTERVAL, ([one, other]) => wholeNumber(Math.round(compute(Number(one), Number(other)))));
+    const daysOf = (one: Compiled, row: Row): number =>
+      isInterval(one) ? (one.days?.(row) ?? 0) : /[*/]/.test(operator) ? Number(one.evaluate(row)) : 0;
+    return {
+      ...strict([a, b], INTERVAL, ([one, other]) => wholeNumber(Math.round(compute(Number(one), Number(other))))),
+      days: (row) => Math.trunc(compute(daysOf(a, row), daysOf(b, row))) || 0,
+    };
   }
   const type = numberType(a.type, b.type);
   if (type.kind === 'DOUBLE') {
@@ -70,18 +80,25 @@ const isInterval = ({ type }: Compiled): boolean => variantOf(type) === 'interva
 function calculateTime(operator: BinaryOperator, left: Compiled, right: Compiled, at: number): Compiled {
   if (operator === '-' && right.type.kind === 'TIMESTAMP') {
     const areDays = isDate(left) && isDate(right);
-    return strict(
-      [left, right],
+    const difference = strict(
+      unified([left, right], at),
       areDays ? BIGINT : INTERVAL,
       ([a, b]) => ((a as number) - (b as number)) / (areDays ? DAY_MS : 1),
     );
+    return areDays
+      ? difference
+      : { ...difference, days: (row) => Math.trunc(Number(difference.evaluate(row)) / DAY_MS) };
   }
   if (operator !== '+' && operator !== '-') throw new SqlError(`operator ${operator} is not defined for TIMESTAMP`, at);
   const areDays = isDate(left) && !isInterval(right);
   const unit = (operator === '+' ? 1 : -1) * (areDays ? DAY_MS : 1);
-  return strict([left, as(right, BIGINT, at)], areDays ? DATE : TIMESTAMP, ([time, count]) =>
-    timeWithin((time as number) + unit * Number(count)),
-  );
+  const type = isDate(left) ? (areDays ? DATE : UTC_TIMESTAMP) : isLocal(left.type) ? left.type : TIMESTAMP;
+  const zone = isLocal(left.type) ? undefined : zoneOf(left.type);
+  const calendar: Compiled = { type: BIGINT, evaluate: (zone === undefined ? undefined : right.days) ?? (() => 0) };
+  return strict([left, as(right, BIGINT, at), calendar], type, (values) => {
+    const [time, count, days] = values.map(Number) as [number, number, number];
+    return timeWithin(addDays(time, unit * days, zone) + unit * (count - days * DAY_MS));
+  });
 }
 
 const DOUBLES: Partial<Record<BinaryOperator, (a: number, b: number) => number>> = {

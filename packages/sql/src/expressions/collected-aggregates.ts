@@ -2,6 +2,7 @@
  * Aggregates that need all of a group's values at once. They are available in batch queries, whose groups are in
  * memory. SHOW FUNCTIONS lists them after the aggregates that persistent queries also support.
  */
+import { BarnabasError } from '@barnabas/protocol';
 import { SqlError } from '../errors.js';
 import { cast, finiteNumber, toJson } from '../values/convert.js';
 import { DOUBLE, isNumeric, JSON_TYPE, NUMERIC, typeText, VARCHAR, variantOf } from '../values/types.js';
@@ -52,7 +53,39 @@ const spread = (
   compute,
 });
 
-const COLLECTED: readonly CollectedAggregate[] = [
+/** The rows are sorted. Each has a value, and the same fraction or array of fractions. */
+const percentile = (name: string, text: string, isInterpolated: boolean): CollectedAggregate => ({
+  name,
+  text,
+  parameters: 2,
+  result: ([type = VARCHAR, fraction = DOUBLE], at) => {
+    if (isInterpolated && !isNumeric(type) && type.kind !== 'JSON' && type.kind !== 'NULL')
+      throw new SqlError(`${name} is not defined for type ${typeText(type)}`, at);
+    if (!isNumeric(fraction.kind === 'ARRAY' ? fraction.element : fraction))
+      throw new SqlError(`${name} takes a fraction from 0 to 1, or an array of fractions`, at);
+    const element = isInterpolated && variantOf(type) !== 'interval' ? DOUBLE : type;
+    return fraction.kind === 'ARRAY' ? { kind: 'ARRAY', element } : element;
+  },
+  compute: (rows, types) => {
+    const numbers = isInterpolated ? rows.flatMap(([value]) => finiteNumber(value) ?? []) : [];
+    const valueAt = (given: unknown): unknown => {
+      if (given === null) return null;
+      const fraction = Number(given);
+      if (!(fraction >= 0 && fraction <= 1))
+        throw new BarnabasError('INVALID_REQUEST', `The fraction of ${name} must be from 0 to 1, but is ${fraction}`);
+      if (!isInterpolated) return rows[Math.max(0, Math.ceil(fraction * rows.length) - 1)]?.[0];
+      const place = fraction * (numbers.length - 1);
+      const [low, high] = [numbers[Math.floor(place)], numbers[Math.ceil(place)]];
+      if (low === undefined || high === undefined) return null;
+      const value = low + (high - low) * (place - Math.floor(place));
+      return variantOf(firstOf(types)) === 'interval' ? Math.round(value) : value;
+    };
+    const fractions = rows[0]?.[1];
+    return Array.isArray(fractions) ? fractions.map(valueAt) : valueAt(fractions);
+  },
+});
+
+export const COLLECTED: readonly CollectedAggregate[] = [
   {
     name: 'STRING_AGG',
     text: 'Concatenates the values with a separator.',
@@ -83,6 +116,16 @@ const COLLECTED: readonly CollectedAggregate[] = [
       result: () => JSON_TYPE,
       compute: (rows, types) => rows.map(([value]) => toJson(value, firstOf(types))),
     }),
+  ),
+  percentile(
+    'PERCENTILE_CONT',
+    'Written percentile_cont(0.95) WITHIN GROUP (ORDER BY value). The percentile, interpolated between values.',
+    true,
+  ),
+  percentile(
+    'PERCENTILE_DISC',
+    'Written percentile_disc(0.95) WITHIN GROUP (ORDER BY value). The first value at or above the percentile.',
+    false,
   ),
   spread('VAR_SAMP', 'The sample variance.', (rows) => variance(rows, false)),
   spread('VAR_POP', 'The variance.', (rows) => variance(rows, true)),

@@ -2,9 +2,9 @@
 import { SqlError } from '../errors.js';
 import type { Comparison } from '../language/ast.js';
 import { cast, convert, exactNumber } from '../values/convert.js';
-import { BOOLEAN, commonType, isNumeric, TIMESTAMP, typeText, VARCHAR } from '../values/types.js';
+import { BOOLEAN, commonType, isNumeric, typeText, VARCHAR, variantOf } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
-import { orderOf, placed, strict } from './operands.js';
+import { as, orderOf, placed, strict } from './operands.js';
 import type { Compiled } from './scope.js';
 
 const COMPARISONS: Readonly<Record<Comparison, (order: number) => boolean>> = {
@@ -34,23 +34,30 @@ export function compare(operator: Comparison, left: Compiled, right: Compiled, a
 
 /** Coerces both operands to their comparison type. A literal takes the type of the other operand. */
 export function alike(one: Compiled, other: Compiled, at: number): readonly [Compiled, Compiled, SqlType] {
-  const [left, right] = [quoted(one, other.type, at), quoted(other, one.type, at)];
+  const [left, right] = [quoted(asName(one, other), other.type, at), quoted(asName(other, one), one.type, at)];
   const [a, b] = [left.type, right.type];
   // A string compared with a timestamp is a timestamp: ordered_at > '2026-01-01'.
   const time = (a.kind === 'TIMESTAMP' && b.kind === 'VARCHAR') || (b.kind === 'TIMESTAMP' && a.kind === 'VARCHAR');
   const json = a.kind === 'JSON' ? b : b.kind === 'JSON' ? a : undefined;
-  const type = time ? TIMESTAMP : (json ?? commonType(a, b));
+  const type = time ? (a.kind === 'TIMESTAMP' ? a : b) : (json ?? commonType(a, b));
   if (type === undefined) {
     throw new SqlError(`cannot compare ${typeText(a)} with ${typeText(b)}; convert one of them with CAST(… AS …)`, at);
   }
   const to = (given: Compiled): Compiled => {
     const { type: from, evaluate } = placed(given, type, at);
+    if (from.kind === 'TIMESTAMP' && type.kind === 'TIMESTAMP') return as({ type: from, evaluate }, type, at);
     if (typeText(from) === typeText(type)) return { type, evaluate };
     if (from.kind === 'JSON' && isNumeric(type)) return { type, evaluate: (row) => exactNumber(evaluate(row)) ?? null };
     return { type, evaluate: (row) => convert(evaluate(row), type) ?? null };
   };
   return [to(left), to(right), type];
 }
+
+/** An OID that is compared with a function is spelled like one: 0, which means no function, is `-`. */
+const asName = (oid: Compiled, other: Compiled): Compiled =>
+  variantOf(other.type) === 'regproc' && isNumeric(oid.type)
+    ? strict([oid], VARCHAR, ([value]) => (value === 0 ? '-' : String(value)))
+    : oid;
 
 /** Coerces a string literal to a timestamp or a number, because client programs quote those too: ms IN ('10', '20'). */
 export function quoted(compiled: Compiled, type: SqlType, at: number): Compiled {

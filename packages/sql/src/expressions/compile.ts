@@ -7,7 +7,7 @@ import { connectionCall, connectionConstant, shownNumber, toNumber } from '../ca
 import { SqlError } from '../errors.js';
 import type { Expression, Query } from '../language/ast.js';
 import { cast, isObject, memberOf, parsed, roundTo } from '../values/convert.js';
-import { BIGINT, BOOLEAN, JSON_TYPE, NULL, typeText, VARCHAR, variantOf } from '../values/types.js';
+import { BIGINT, BOOLEAN, inZone, JSON_TYPE, NULL, typeText, VARCHAR, variantOf } from '../values/types.js';
 import { calculate, negative } from './calculate.js';
 import { compare, isAmong, isComparison, quoted } from './compare.js';
 import { functionNamed } from './functions.js';
@@ -18,15 +18,24 @@ import { findColumn } from './scope.js';
 import type { Compiled, InnerQuery, Row, Scope } from './scope.js';
 
 export function compile(expression: Expression, scope: Scope): Compiled {
-  const replaced = scope.replace?.(expression);
-  if (replaced !== undefined) return replaced;
+  const compiled = scope.replace?.(expression) ?? compileOwn(expression, scope);
+  return expression.zone === undefined ? compiled : { ...compiled, type: inZone(compiled.type, expression.zone) };
+}
+
+function compileOwn(expression: Expression, scope: Scope): Compiled {
   const { at } = expression;
   const inner = (of: Expression): Compiled => compile(of, scope);
   switch (expression.kind) {
     case 'literal': {
-      const { value, type, parameter } = expression;
+      const { value, type, parameter, days } = expression;
       const text = typeof value === 'string' && parameter === undefined ? value : undefined;
-      return { type, evaluate: () => value, untyped: type.kind === 'NULL' ? parameter : undefined, text };
+      return {
+        type,
+        evaluate: () => value,
+        untyped: type.kind === 'NULL' ? parameter : undefined,
+        text,
+        days: days === undefined ? undefined : () => days,
+      };
     }
     case 'column':
       return column(expression, scope);
@@ -62,9 +71,15 @@ export function compile(expression: Expression, scope: Scope): Compiled {
     case 'case':
       return choice(expression, scope);
     case 'cast': {
-      const to = expression.type;
+      const to = inZone(expression.type, expression.zone);
       const connection = scope.around?.connection;
       const given = inner(expression.of);
+      if (variantOf(to) === 'regproc')
+        return strict([textOf(given)], to, ([name]) =>
+          String(name)
+            .replace(/^pg_catalog\./, '')
+            .replace(/^0$/, '-'),
+        );
       if (/^reg/.test(variantOf(to) ?? '')) return toNumber(given, to, at, connection);
       const of = (to.kind === 'VARCHAR' ? shownNumber(given, connection) : undefined) ?? given;
       const { type, evaluate } = placed(to.kind === 'TIMESTAMP' ? quoted(of, to, at) : of, to, at);
@@ -83,7 +98,7 @@ export function compile(expression: Expression, scope: Scope): Compiled {
       if (filter !== undefined || orderBy !== undefined)
         throw new SqlError(`${name} is not an aggregate function, so it does not accept FILTER or ORDER BY`, at);
       const values = given.map(inner);
-      const called = callOf(name, values, scope, at);
+      const called = callOf(name, values, scope, at, expression.zone);
       if (called.isSet === true && scope.around === undefined)
         throw new SqlError(`set-returning function ${name} is not supported in streaming queries`, at);
       return called;
@@ -91,12 +106,12 @@ export function compile(expression: Expression, scope: Scope): Compiled {
   }
 }
 
-function callOf(name: string, values: readonly Compiled[], scope: Scope, at: number): Compiled {
+function callOf(name: string, values: readonly Compiled[], scope: Scope, at: number, zone?: string): Compiled {
   const connection = scope.around?.connection;
   const own = connectionCall(name, values, connection);
   if (own !== undefined) return own;
   try {
-    return functionNamed(name, at)(values, at);
+    return functionNamed(name, at)(values, at, zone);
   } catch (error) {
     if (!(error instanceof SqlError) || error.missing !== 'function' || connection?.catalog.isAsked !== true)
       throw error;

@@ -1,13 +1,15 @@
 /** Shared code for operators and functions: operand type conversion, NULL handling and value ordering. */
 import { SqlError } from '../errors.js';
-import { cast, convert, isObject, toJson } from '../values/convert.js';
-import { commonType, JSON_TYPE, NULL, typeText, VARCHAR } from '../values/types.js';
+import { cast, convert, isLossless, isObject, toJson } from '../values/convert.js';
+import { commonType, isLocal, JSON_TYPE, NULL, typeText, VARCHAR } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import type { Compiled, Row } from './scope.js';
 
 /** Coerces a value to another type if that is lossless. JSON is converted according to its runtime value. */
 export function as(given: Compiled, type: SqlType, at: number): Compiled {
-  if (given.isSet === true && typeText(given.type) !== typeText(type)) {
+  const isShifted =
+    given.type.kind === 'TIMESTAMP' && type.kind === 'TIMESTAMP' && isLocal(given.type) !== isLocal(type);
+  if (given.isSet === true && (isShifted || typeText(given.type) !== typeText(type))) {
     const element = { value: null as unknown };
     const one = as({ type: given.type, evaluate: () => element.value }, type, at);
     const evaluate = (row: Row): unknown =>
@@ -19,6 +21,7 @@ export function as(given: Compiled, type: SqlType, at: number): Compiled {
   }
   const compiled = placed(given, type, at);
   const { type: from, evaluate, isSet } = compiled;
+  if (isShifted) return { type, evaluate: (row) => cast(evaluate(row), from, type) };
   if (typeText(from) === typeText(type) || from.kind === 'NULL') return { type, evaluate, isSet };
   const isWidening = commonType(from, type) !== undefined && commonType(from, type)?.kind === type.kind;
   if (type.kind === 'JSON') return { type, evaluate: (row) => toJson(evaluate(row), from) };
@@ -28,7 +31,14 @@ export function as(given: Compiled, type: SqlType, at: number): Compiled {
       at,
     );
   }
-  return { type, evaluate: (row) => convert(evaluate(row), type) ?? null };
+  return {
+    type,
+    evaluate: (row) => {
+      const value = evaluate(row);
+      const converted = convert(value, type) ?? null;
+      return isLossless(value, converted, type) ? converted : null;
+    },
+  };
 }
 
 /** An untyped parameter takes the type that its context requires. */

@@ -26,6 +26,8 @@ export interface Compiled {
   readonly untyped?: Parameter | undefined;
   /** Set if the expression is a string literal. */
   readonly text?: string | undefined;
+  /** The calendar days in an interval, which are not always 24 hours long. Default: none. */
+  readonly days?: ((row: Row) => number) | undefined;
   /** Whether it evaluates to an array that the select list expands to one row per element. */
   readonly isSet?: boolean | undefined;
 }

@@ -3,6 +3,8 @@ import type { SqlType } from '../values/types.js';
 
 interface Placed {
   readonly at: number;
+  /** The session's time zone, unless it is UTC. */
+  readonly zone?: string | undefined;
 }
 
 export type Expression =
@@ -12,6 +14,8 @@ export type Expression =
       readonly type: SqlType;
       /** Set if the value was supplied as a parameter. */
       readonly parameter?: Parameter | undefined;
+      /** The part of an interval that was written as days or weeks. */
+      readonly days?: number;
     })
   | (Placed & {
       readonly kind: 'column';
@@ -218,7 +222,7 @@ export const readsStep = (query: Query, id: number): boolean => sourcesIn(query)
 const sourcesIn = (query: Query): readonly Source[] => nodesIn(query).filter((node) => 'alias' in node) as Source[];
 
 /** Returns all nodes of a query's syntax tree. */
-export function nodesIn(query: Query): readonly object[] {
+export function nodesIn(query: Query | Statement): readonly object[] {
   const found: object[] = [];
   // Iterate instead of recursing, because long operator chains would overflow the stack.
   const waiting: unknown[] = [query];
@@ -287,8 +291,13 @@ export type Statement = Placed &
     | { readonly kind: 'select'; readonly select: Query }
   );
 
+export const isPersistent = (statement: Statement): boolean =>
+  statement.kind === 'insert-select' || (statement.kind === 'create' && statement.as !== undefined);
+
 /** A statement and its own text, without any surrounding text. */
 export interface ParsedStatement {
   readonly statement: Statement;
   readonly text: string;
+  /** About accepted syntax that has no effect. */
+  readonly notices: readonly string[];
 }

@@ -119,7 +119,7 @@ test.each([
   ["SELECT ms FROM clicks WHERE ms = 'many'", 'column 32', '"many" is not a valid BIGINT'],
   ["SELECT interval '3 moons' FROM clicks", 'column 8', 'is not a valid interval'],
   ['SELECT user FROM clicks WHERE ms > ANY (user)', 'column 36', 'expected an ARRAY'],
-  ["SELECT at AT TIME ZONE 'CET' FROM clicks", 'column 24', "only 'UTC'"],
+  ["SELECT at AT TIME ZONE 'Mars/Olympus' FROM clicks", 'column 11', 'is not recognized'],
   ['CREATE TABLE a AS SELECT user FROM clicks WHERE at > now()', 'column 54', 'rowtime'],
   ['SELECT user FROM clicks LIMIT 1 OFFSET 1 EMIT CHANGES', 'the end', 'not supported with EMIT'],
   ['WITH RECURSIVE a AS (SELECT 1 FROM a) SELECT * FROM a', 'column 16', 'a query that does not read a'],

@@ -12,6 +12,7 @@ import {
   NULL,
   TIMESTAMP,
   TYPE_NAMES,
+  UTC_TIMESTAMP,
   VARCHAR,
   variantOf,
 } from '../values/types.js';
@@ -64,7 +65,7 @@ function interval(text: string, at: number): Expression {
     const ms = hours * 3_600_000 + minutes * 60_000 + Math.round((seconds || 0) * 1_000);
     return literal(sign === '-' ? -ms : ms, INTERVAL, at);
   }
-  let [ms, months, end] = [0, 0, 0];
+  let [ms, days, months, end] = [0, 0, 0, 0];
   while (end < text.length || end === 0) {
     PART.lastIndex = end;
     const [whole = '', count, unit = ''] = PART.exec(text) ?? [];
@@ -76,10 +77,11 @@ function interval(text: string, at: number): Expression {
         at,
       );
     ms += Math.round(Number(count) * (MS[known] ?? 0));
+    if (/^[dw]/.test(known)) days += Math.trunc((Number(count) * (MS[known] ?? 0)) / 86_400_000);
     months += Math.trunc(Number(count) * (MONTHS[known] ?? 0));
     end += whole.length;
   }
-  const rest = literal(ms, INTERVAL, at);
+  const rest: Expression = { kind: 'literal', value: ms, type: INTERVAL, at, ...(days !== 0 && { days }) };
   return months === 0 ? rest : called(MONTHS_CALL, at, literal(months, BIGINT, at), rest);
 }
 
@@ -102,7 +104,8 @@ export function readTime(reader: TokenReader, readType: Read<SqlType>): Expressi
   if (NOW.has(word)) {
     reader.skip();
     const time = literal(reader.now(at), TIMESTAMP, at);
-    return word === 'CURRENT_DATE' ? dayOf(time, at) : time;
+    if (word === 'CURRENT_TIMESTAMP') return time;
+    return castTo({ type: word === 'CURRENT_DATE' ? DATE : UTC_TIMESTAMP, size: undefined }, time, at);
   }
   const zones = ['WITH TIME ZONE', 'WITHOUT TIME ZONE'].map((one) => one.split(' '));
   const zone =
@@ -164,7 +167,9 @@ function readCastType(reader: TokenReader, readType: Read<SqlType>): CastType {
     reader.skip();
     type = VARCHAR;
   }
+  const isLocal = name === 'TIMESTAMP' && !reader.isWord('TIMESTAMP', 'WITH');
   type ??= readType(reader);
+  if (isLocal) type = UTC_TIMESTAMP;
   let size: number | undefined;
   if (isSized && reader.sign('(')) {
     const sizes = reader.list(() => reader.wholeNumber('the number of digits'));
@@ -180,7 +185,7 @@ function readCastType(reader: TokenReader, readType: Read<SqlType>): CastType {
 }
 
 function castTo({ type, size }: CastType, of: Expression, at: number): Expression {
-  if (variantOf(type) === 'date') return dayOf({ kind: 'cast', of, type: TIMESTAMP, at }, at);
+  if (variantOf(type) === 'date') return dayOf({ kind: 'cast', of, type: UTC_TIMESTAMP, at }, at);
   return { kind: 'cast', of, type, at, ...(size !== undefined && { size }) };
 }
 
@@ -208,6 +213,23 @@ export function readOwnCall(
         ...(part === 'epoch' ? [] : [literal(part, VARCHAR, at)]),
         time,
       );
+    }
+    case 'DATE_BIN': {
+      const [stride, ...times] = end(reader.list(() => readExpression(reader))) as [Expression, ...Expression[]];
+      const text =
+        stride.kind === 'literal' && (stride.type.kind === 'VARCHAR' || stride.type.kind === 'NULL')
+          ? stride
+          : undefined;
+      text?.parameter?.onType?.(VARCHAR);
+      const size =
+        typeof text?.value === 'string'
+          ? interval(text.value, stride.at)
+          : text === undefined
+            ? stride
+            : literal(null, INTERVAL, at);
+      if (size.kind === 'call' && size.name === MONTHS_CALL)
+        throw new SqlError('the stride of DATE_BIN cannot contain months or years; use DATE_TRUNC', stride.at);
+      return called(name, at, size, ...times);
     }
     case 'POSITION': {
       // position('b' IN name)

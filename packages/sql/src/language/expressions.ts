@@ -3,7 +3,7 @@
  * -> and [].
  */
 import { SqlError } from '../errors.js';
-import { BIGINT, BOOLEAN, NULL, NUMERIC, SMALL, TYPE_NAMES, VARCHAR } from '../values/types.js';
+import { BIGINT, BOOLEAN, DOUBLE, JSON_TYPE, NULL, NUMERIC, SMALL, TYPE_NAMES, VARCHAR } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import type { BinaryOperator, Call, Comparison, Expression, OrderItem, Query } from './ast.js';
 import { calculated, isOther, otherOperator, readCast, readListed, readOwnCall, readTime } from './dialect.js';
@@ -182,21 +182,48 @@ function readPostfix(reader: TokenReader): Expression {
       of = { kind: 'index', of, index, at };
     } else if (reader.sign('::')) of = readCast(reader, of, at, readType);
     else if (reader.words('AT', 'TIME', 'ZONE')) {
-      if (!/^(utc|gmt)$/i.test(reader.token.text)) reader.fail("AT TIME ZONE supports only 'UTC'");
-      reader.skip();
+      const zone = readCasts(reader, readPrimary(reader));
+      of = { ...PLAIN_CALL, name: 'TIMEZONE', given: [zone, of], at };
     } else if (reader.words('COLLATE')) {
-      // There is only one collation.
-      do reader.anyName('a collation name');
+      let name: string;
+      do name = reader.anyName('a collation name');
       while (reader.sign('.'));
+      if (!/^(?:default|c|posix|ucs_basic|c\.utf-?8)$/i.test(name))
+        reader.notices.add(`collation ${name} has no effect; text is always compared as with COLLATE "C"`);
     } else if ((isEnclosed || of.kind !== 'column') && reader.sign('.')) {
       of = { kind: 'field', of, name: reader.anyName('a field name'), at };
     } else return of;
   }
 }
 
+function readCasts(reader: TokenReader, given: Expression): Expression {
+  let of = given;
+  for (let { at } = reader; reader.sign('::'); { at } = reader) of = readCast(reader, of, at, readType);
+  return of;
+}
+
+/** Parses `->$1`, `->$1::TEXT` and `->('name')`. An integer is an index, and anything else is a name. */
+function readConstantMember(reader: TokenReader, given: Expression, at: number): Expression {
+  const written = readCasts(reader, readPrimary(reader));
+  let member = written;
+  while (member.kind === 'cast') member = member.of;
+  if (member.kind !== 'literal') throw new SqlError('expected a field name, an index or a parameter', written.at);
+  const { type } = written.kind === 'cast' ? written : member;
+  const isIndex = type.kind === 'INTEGER' || type.kind === 'BIGINT';
+  member.parameter?.onType?.(isIndex ? type : VARCHAR);
+  // While a statement is described, its parameters are NULL, so the result type must not depend on the name.
+  const of: Expression = { kind: 'cast', of: given, type: JSON_TYPE, at };
+  if (!isIndex && member.value !== null) return { kind: 'field', of, name: String(member.value), at };
+  const place = Number(member.value ?? Number.NaN);
+  const value = Number.isInteger(place) ? (place < 0 ? place : place + 1) : null;
+  return { kind: 'index', of, index: { kind: 'literal', value, type: BIGINT, at }, at };
+}
+
 /** Parses `->name` and `->'name'`. `->0` is the first element, the same as [1]. */
 function readMember(reader: TokenReader, of: Expression, at: number): Expression {
   const { kind } = reader.token;
+  if (kind === 'parameter' || reader.isSign('(') || (reader.isWord('CAST') && reader.ahead(1).text === '('))
+    return readConstantMember(reader, of, at);
   const isNegative = reader.isSign('-') && reader.ahead(1).kind === 'number';
   if (kind === 'number' || isNegative) {
     if (isNegative) reader.skip();
@@ -312,7 +339,25 @@ export function readCall(reader: TokenReader, name: string, at: number): Call {
   const given = reader.list(() => readExpression(reader));
   const orderBy = readOrder(reader);
   reader.expectSign(')');
+  if (name.startsWith('PERCENTILE_')) return readBehindCall(reader, readWithinGroup(reader, { ...call, given }));
   return readBehindCall(reader, { ...call, isDistinct, given, ...(orderBy.length > 0 && { orderBy }) });
+}
+
+/** `WITHIN GROUP (ORDER BY x)` makes x the first argument of an aggregate that receives its values in that order. */
+function readWithinGroup(reader: TokenReader, call: Call): Call {
+  reader.expectWords('WITHIN', 'GROUP');
+  reader.expectSign('(');
+  const [order, ...more] = readOrder(reader);
+  if (order === undefined || more.length > 0) reader.fail('WITHIN GROUP takes ORDER BY with one expression');
+  reader.expectSign(')');
+  const [fraction] = call.given;
+  if (fraction === undefined || call.given.length > 1) throw new SqlError(`${call.name} takes one argument`, call.at);
+  const isScalar =
+    fraction.kind === 'literal' && fraction.type.kind !== 'ARRAY' && !String(fraction.value).startsWith('{');
+  const type: SqlType = isScalar ? DOUBLE : { kind: 'ARRAY', element: DOUBLE };
+  const typed: Expression =
+    fraction.kind === 'literal' ? { kind: 'cast', of: fraction, type, at: fraction.at } : fraction;
+  return { ...call, given: [order.by, typed], orderBy: [order] };
 }
 
 /** FILTER (WHERE …) and OVER (…). */

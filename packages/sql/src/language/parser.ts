@@ -1,5 +1,6 @@
 /** Parses statements. It does no semantic analysis or validation. */
 import { SqlError } from '../errors.js';
+import { isPersistent, nodesIn } from './ast.js';
 import type { ColumnDefinition, Parameter, ParsedStatement, Properties, RelationKind, Statement } from './ast.js';
 import { readExpression, readType } from './expressions.js';
 import { readQuery } from './queries.js';
@@ -10,6 +11,7 @@ export function parseStatements(
   sql: string,
   parameters: readonly Parameter[] = [],
   nowMs = 0,
+  zone?: string,
 ): readonly ParsedStatement[] {
   const reader = new TokenReader(sql, parameters, nowMs);
   reader.readQuery = readQuery;
@@ -19,7 +21,7 @@ export function parseStatements(
     const start = reader.at;
     const statement = readStatement(reader);
     if (!reader.isAtEnd && !reader.isSign(';')) reader.fail('expected ; or the end of the statement');
-    const isKept = statement.kind === 'insert-select' || (statement.kind === 'create' && statement.as !== undefined);
+    const isKept = isPersistent(statement);
     if (isKept && reader.lastParameterAt >= start) {
       throw new SqlError(
         'parameters are not supported in persistent queries; use literal values',
@@ -32,7 +34,11 @@ export function parseStatements(
         reader.lastNowAt,
       );
     }
-    statements.push({ statement, text: sql.slice(start, reader.endOfLast) });
+    // A persistent query is stored as text, and runs without a session.
+    if (zone !== undefined && !isKept)
+      for (const node of nodesIn(statement)) if ('at' in node) Object.assign(node, { zone });
+    statements.push({ statement, text: sql.slice(start, reader.endOfLast), notices: [...reader.notices] });
+    reader.notices.clear();
   }
   return statements;
 }

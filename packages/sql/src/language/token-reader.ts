@@ -50,6 +50,8 @@ export class TokenReader {
   #lastNowAt = -1;
   #selects = 0;
   #copied = 0;
+  /** About accepted syntax that has no effect in the current statement. */
+  readonly notices = new Set<string>();
   /** Parses a subquery in an expression. */
   readQuery: (reader: TokenReader) => Query = () => this.fail('a subquery is not allowed here');
   /** Keyed by lowercase name. */

@@ -1,26 +1,34 @@
 /** Serialization of keys, values and rows. Bytes that do not match the definition cause an error for that record. */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
+import type { FieldType } from '@barnabas/schemas';
 import { Serdes } from '@barnabas/streams';
 import type { Serde } from '@barnabas/streams';
 import type { Row } from '../expressions/scope.js';
-import { cast, convert, isObject, memberOf, parsed, toJson } from '../values/convert.js';
+import { cast, convert, isLossless, isObject, memberOf, parsed, toJson, wholeNumber } from '../values/convert.js';
 import { typeText, VARCHAR } from '../values/types.js';
 import type { NamedType, SqlType } from '../values/types.js';
-import type { KeyFormat, Relation } from './relation.js';
+import type { KeyFormat, Relation, RelationColumn } from './relation.js';
 
 /** The values of a key's columns. */
 export type KeyValues = readonly unknown[];
 
 /** Errors omit record contents, because a user who can see a query's status may not be allowed to read its records. */
-function converted(value: unknown, { name, type }: NamedType): unknown {
+function converted(value: unknown, column: Omit<RelationColumn, 'isKey'>): unknown {
+  const { name, type, isInferred = false, isUnread = false } = column;
+  if (isUnread && isInferred) return null;
   const found = convert(value, type);
-  if (found !== undefined) return found;
-  throw new Error(`${name} must be ${typeText(type)}, but is ${kindOf(value)}`);
+  if (found !== undefined && (isUnread || isLossless(value, found, type, isInferred))) return found;
+  const remedy = isInferred
+    ? '; the type was inferred, so declare the columns with CREATE OR REPLACE STREAM to choose another'
+    : '';
+  throw new Error(`${name} must be ${typeText(type)}, but is ${kindOf(value)}${remedy}`);
 }
 
 function kindOf(value: unknown): string {
   if (Array.isArray(value)) return 'an array';
-  if (typeof value === 'bigint') return 'a number that exceeds 64 bits';
+  if (typeof value === 'bigint')
+    return wholeNumber(value) === undefined ? 'a number that exceeds 64 bits' : 'a number with too many digits for it';
+  if (typeof value === 'number' && !Number.isInteger(value)) return 'a number with a fraction';
   return typeof value === 'string' ? 'a string' : `a ${typeof value}`;
 }
 
@@ -99,6 +107,8 @@ export interface SchemaDecoder {
   ready(bytes: Buffer): Promise<void> | undefined;
   /** With `hasDates`, values that the schema declares as times are returned as Dates instead of numbers. */
   decode(bytes: Buffer, options?: { readonly hasDates?: boolean }): unknown;
+  /** The fields that the record's schema declares. */
+  fields?(bytes: Buffer): ReadonlyMap<string, FieldType> | undefined;
 }
 
 export function valueReader({ columns, valueFormat }: Relation, schemas: SchemaDecoder | undefined): ValueReader {

@@ -30,7 +30,11 @@ export type Naming = 'unique' | 'any' | 'postgres' | 'catalog';
 const isOfPostgres = (naming: Naming): boolean => naming === 'postgres' || naming === 'catalog';
 
 /** Expands a select item, where * means all columns. Duplicate names are prefixed with their source's alias. */
-export function expressionsOf(item: SelectItem, { columns }: Scope, naming: Naming = 'unique'): readonly Written[] {
+export function expressionsOf(
+  item: SelectItem,
+  { columns, open }: Scope,
+  naming: Naming = 'unique',
+): readonly Written[] {
   if (item.kind === 'expression') {
     const { expression } = item;
     const name = item.name ?? (isOfPostgres(naming) ? nameInPostgres(expression) : nameOf(expression));
@@ -42,6 +46,10 @@ export function expressionsOf(item: SelectItem, { columns }: Scope, naming: Nami
     (column) =>
       column.isHidden !== true && (source === undefined || column.source.toLowerCase() === source.toLowerCase()),
   );
+  // A catalog table that is always empty has no fixed columns, but a result needs one.
+  const isOpen = source === undefined ? (open?.size ?? 0) > 0 : open?.has(source.toLowerCase()) === true;
+  if (chosen.length === 0 && isOpen)
+    return [{ expression: { kind: 'literal', value: null, type: VARCHAR, at }, name: `${source ?? 'no'}_columns` }];
   if (chosen.length === 0)
     throw new SqlError(
       source === undefined ? 'there are no columns to select' : `unknown table or alias ${source}`,
@@ -66,11 +74,14 @@ function nameInPostgres(expression: Expression): string {
     case 'field':
       return '?column?';
     case 'call':
+      if (expression.name === 'TIMEZONE' && expression.given[1] !== undefined)
+        return nameInPostgres(expression.given[1]);
       return NAMES_IN_POSTGRES[expression.name] ?? expression.name.toLowerCase();
     case 'cast': {
       const inner = nameInPostgres(expression.of);
       const isText = expression.of.kind === 'field' && expression.type.kind === 'VARCHAR';
-      const type = variantOf(expression.type) ?? (NAMES_OF_TYPES[expression.type.kind] || 'text');
+      const type =
+        variantOf(expression.type)?.replace('utc', 'timestamptz') ?? (NAMES_OF_TYPES[expression.type.kind] || 'text');
       return inner === '?column?' && !isText ? type : inner;
     }
     case 'case':
@@ -104,6 +115,7 @@ function nameOf(expression: Expression): string {
     case 'field':
       return expression.name;
     case 'call':
+      if (expression.name === 'TIMEZONE' && expression.given[1] !== undefined) return nameOf(expression.given[1]);
       return expression.name.toLowerCase();
     case 'cast':
       return nameOf(expression.of);

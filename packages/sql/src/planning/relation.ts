@@ -12,6 +12,10 @@ export type KeyFormat = (typeof KEY_FORMATS)[number];
 export interface RelationColumn extends NamedType {
   /** Read from the record's key. */
   readonly isKey: boolean;
+  /** The type was inferred from records, so no conversion to it may change a value. */
+  readonly isInferred?: boolean | undefined;
+  /** The query that is being planned does not read the column. Never stored. */
+  readonly isUnread?: boolean | undefined;
 }
 
 export interface Relation {

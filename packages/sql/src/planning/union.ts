@@ -11,10 +11,15 @@ import type { KeyValues } from './formats.js';
 import type { PlannedColumn } from './items.js';
 import { planSelect } from './plan.js';
 import type { Planned, PlanParts } from './plan.js';
+import { withUnreadColumns } from './read-columns.js';
 import { Sources } from './sources.js';
 
 export function plan(query: Query, parts: PlanParts): Planned {
-  return planWith(query, parts, new Sources({ schemas: undefined, ...parts }));
+  return planWith(
+    query,
+    parts,
+    new Sources({ schemas: undefined, ...parts, catalog: withUnreadColumns(parts.catalog, query) }),
+  );
 }
 
 const planWith = (query: Query, parts: PlanParts, sources: Sources): Planned =>

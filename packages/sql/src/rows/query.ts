@@ -3,6 +3,7 @@ import type { Connection } from '../catalog/connection.js';
 import type { Row } from '../expressions/scope.js';
 import { isUnion } from '../language/ast.js';
 import type { Query } from '../language/ast.js';
+import { withUnreadColumns } from '../planning/read-columns.js';
 import { VARCHAR } from '../values/types.js';
 import type { NamedType } from '../values/types.js';
 import { Memory, Turns } from './memory.js';
@@ -28,6 +29,7 @@ export class FiniteQuery {
   constructor(query: Query, { maxBytes, naming = 'unique', connection, signal, ...parts }: FiniteQueryParts) {
     const context: QueryContext = {
       ...parts,
+      catalog: withUnreadColumns(parts.catalog, query),
       naming,
       connection,
       memory: new Memory(maxBytes),

@@ -22,7 +22,10 @@ export function fixedKey({ from, joins, where }: Select, relation: Relation): Bu
     });
     const literal = given.find(({ kind }) => kind === 'literal');
     if (literal === undefined) return undefined;
-    const value = compile({ kind: 'cast', of: literal, type, at: literal.at }, { columns: [] }).evaluate([]);
+    const value = compile(
+      { kind: 'cast', of: literal, type, at: literal.at, zone: literal.zone },
+      { columns: [] },
+    ).evaluate([]);
     if (value === null) return undefined;
     values.push(value);
   }

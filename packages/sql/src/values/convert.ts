@@ -5,7 +5,8 @@
 import { fromUnixTime, parseDate, timeOfField } from '@barnabas/common/text';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { arrayItems } from './array-text.js';
-import { variantOf } from './types.js';
+import { offsetAt, offsetText, toInstant, toLocal } from './time-zones.js';
+import { isLocal, variantOf, zoneOf } from './types.js';
 import type { SqlType } from './types.js';
 
 const MIN_BIGINT = -(2n ** 63n);
@@ -44,7 +45,7 @@ export function convert(value: unknown, type: SqlType): unknown {
       if (value instanceof Uint8Array) return value;
       return typeof value === 'string' ? Buffer.from(value, 'base64') : undefined;
     case 'TIMESTAMP':
-      return toTime(value);
+      return toTimeOf(value, type);
     case 'JSON':
       return value;
     case 'ARRAY':
@@ -58,6 +59,31 @@ export function convert(value: unknown, type: SqlType): unknown {
       return members(type.fields.map(({ name, type: of }) => [name, convert(memberOf(value, name), of)]));
     case 'NULL':
       return null;
+  }
+}
+
+/**
+ * Whether `converted`, the result of `convert`, is the same value. No type may drop a fraction. With `isStrict`, an integer
+ * must not be rounded either, and text must not be respelled, as 007 would be.
+ */
+export function isLossless(value: unknown, converted: unknown, type: SqlType, isStrict = false): boolean {
+  if (converted === null || value === converted) return true;
+  const isSame = (one: unknown, other: unknown, of: SqlType) => isLossless(one, other, of, isStrict);
+  const [given, found] = [value, converted] as [Readonly<Record<string, unknown>>, Readonly<Record<string, unknown>>];
+  switch (type.kind) {
+    case 'INTEGER':
+    case 'BIGINT':
+    case 'DOUBLE':
+      if (typeof value === 'number') return type.kind === 'DOUBLE' || Number.isInteger(value);
+      return !isStrict || String(value) === String(converted);
+    case 'ARRAY':
+      return (value as readonly unknown[]).every((item, at) => isSame(item, found[at], type.element));
+    case 'MAP':
+      return Object.keys(given).every((name) => isSame(given[name], found[name], type.value));
+    case 'STRUCT':
+      return type.fields.every(({ name, type: of }) => isSame(memberOf(given, name), found[name], of));
+    default:
+      return true;
   }
 }
 
@@ -121,6 +147,33 @@ function toTime(value: unknown): number | undefined {
   return date === undefined && INTEGER_TEXT.test(value) ? toTime(Number(value)) : date;
 }
 
+/** Text without a zone is a local time. Everything else is an instant. */
+function toTimeOf(value: unknown, type: SqlType): number | undefined {
+  const [time, zone] = [toTime(value), zoneOf(type)];
+  if (time === undefined || zone === undefined) return time;
+  const isLocalText =
+    typeof value === 'string' &&
+    (/^\s*\d{4}(?:-\d\d)?\s*$/.test(value) || parseDate(`${value.trim()} +00`, { first: 'month' }) !== undefined);
+  if (isLocalText === isLocal(type)) return time;
+  return timeWithin(isLocalText ? toInstant(time, zone) : toLocal(time, zone));
+}
+
+/** Converts between an instant and a local time if the two timestamp types differ in that. */
+export function convertTime(time: number, from: SqlType, to: SqlType): number | undefined {
+  if (isLocal(from) === isLocal(to)) return time;
+  const zone = zoneOf(from) ?? zoneOf(to);
+  return timeWithin(isLocal(from) ? toInstant(time, zone) : toLocal(time, zone));
+}
+
+/** ISO 8601, with the offset of the type's zone. */
+function timeText(time: number, type: SqlType): string {
+  if (variantOf(type) === 'timestamp' || (isLocal(type) && zoneOf(type) !== undefined))
+    return new Date(time).toISOString().slice(0, -1);
+  const offsetMs = isLocal(type) ? 0 : offsetAt(time, zoneOf(type));
+  if (offsetMs === 0 || timeWithin(time + offsetMs) === undefined) return new Date(time).toISOString();
+  return new Date(time + offsetMs).toISOString().slice(0, -1) + offsetText(offsetMs).replace(/^...$/, '$&:00');
+}
+
 /** Returns whole milliseconds, or undefined outside the range of a Date. */
 export const timeWithin = (ms: number): number | undefined => (Math.abs(ms) <= MAX_TIME ? Math.trunc(ms) : undefined);
 
@@ -131,7 +184,7 @@ export function toJson(value: unknown, type: SqlType): unknown {
     case 'DOUBLE':
       return Number.isFinite(value) ? value : String(value);
     case 'TIMESTAMP':
-      return new Date(value as number).toISOString();
+      return timeText(value as number, type);
     case 'BYTES':
       return Buffer.from(value as Uint8Array).toString('base64');
     case 'ARRAY':
@@ -191,7 +244,7 @@ function roundedFor(value: unknown, from: SqlType, { kind }: SqlType): unknown {
 /** Implements CAST. Like `convert`, but formats timestamps and nested values as readable text. */
 export function cast(value: unknown, from: SqlType, to: SqlType): unknown {
   if (value === null) return null;
-  if (from.kind === to.kind && from.kind === 'TIMESTAMP') return value;
+  if (from.kind === to.kind && from.kind === 'TIMESTAMP') return convertTime(value as number, from, to) ?? null;
   if (to.kind === 'JSON') return (from.kind === 'VARCHAR' ? parsed(value as string) : undefined) ?? toJson(value, from);
   if (to.kind !== 'VARCHAR') {
     if (from.kind === 'VARCHAR' && isNested(to)) {

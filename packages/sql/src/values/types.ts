@@ -16,6 +16,10 @@ export type ScalarKind = 'BOOLEAN' | 'INTEGER' | 'BIGINT' | 'DOUBLE' | 'VARCHAR'
  */
 export type Variant =
   | 'date'
+  /** A date and time without a zone, represented like a date: as the instant at which a UTC clock shows it. */
+  | 'timestamp'
+  /** The same in a session whose zone is UTC, where it equals an instant and is reported as one. */
+  | 'utc'
   | 'numeric'
   | 'interval'
   | 'int4'
@@ -27,11 +31,16 @@ export type Variant =
   | 'float4'
   /** Table and type OIDs, which are displayed as names. */
   | 'regclass'
-  | 'regtype';
+  | 'regtype'
+  /** A function's name, which clients also compare with the OID 0 to test whether there is one. */
+  | 'regproc';
 
 export type SqlType =
-  /** NULL is the type of the bare literal, and is compatible with every other type. */
-  | { readonly kind: ScalarKind | 'NULL'; readonly as?: Variant }
+  /**
+   * NULL is the type of the bare literal, and is compatible with every other type. `zone` is the session's time zone, in
+   * which a TIMESTAMP is converted between an instant and a local time. Undefined means UTC.
+   */
+  | { readonly kind: ScalarKind | 'NULL'; readonly as?: Variant; readonly zone?: string }
   | { readonly kind: 'ARRAY'; readonly element: SqlType }
   | { readonly kind: 'MAP'; readonly value: SqlType }
   | { readonly kind: 'STRUCT'; readonly fields: readonly NamedType[] };
@@ -56,6 +65,8 @@ export const NULL = scalar('NULL');
 const variant = (kind: ScalarKind, as: Variant): SqlType => ({ kind, as });
 
 export const DATE = variant('TIMESTAMP', 'date');
+export const LOCAL_TIMESTAMP = variant('TIMESTAMP', 'timestamp');
+export const UTC_TIMESTAMP = variant('TIMESTAMP', 'utc');
 /** The type of decimal literals and of division results. It rounds half away from zero. */
 export const NUMERIC = variant('DOUBLE', 'numeric');
 /** Milliseconds. */
@@ -80,7 +91,7 @@ export const CAST_TYPES: Readonly<Record<string, SqlType>> = {
   BPCHAR: VARCHAR,
   REGCLASS: variant('BIGINT', 'regclass'),
   REGTYPE: variant('BIGINT', 'regtype'),
-  REGPROC: VARCHAR,
+  REGPROC: variant('VARCHAR', 'regproc'),
   REGPROCEDURE: VARCHAR,
   REGNAMESPACE: VARCHAR,
   REGROLE: VARCHAR,
@@ -91,6 +102,20 @@ export const CAST_TYPES: Readonly<Record<string, SqlType>> = {
 
 /** Returns a type's variant, if any. */
 export const variantOf = (type: SqlType): Variant | undefined => ('as' in type ? type.as : undefined);
+
+/** Whether a type is a date or a timestamp without a zone. */
+export const isLocal = (type: SqlType): boolean => type.kind === 'TIMESTAMP' && type.as !== undefined;
+
+export const zoneOf = (type: SqlType): string | undefined => ('zone' in type ? type.zone : undefined);
+
+/** Gives the timestamps in a type the session's time zone. */
+export function inZone(type: SqlType, zone: string | undefined): SqlType {
+  if (zone === undefined) return type;
+  if (type.kind === 'ARRAY') return { ...type, element: inZone(type.element, zone) };
+  return type.kind === 'TIMESTAMP'
+    ? { ...(type.as === 'utc' ? LOCAL_TIMESTAMP : type), kind: 'TIMESTAMP', zone }
+    : type;
+}
 
 /** Type names, including the aliases used by other databases. */
 export const TYPE_NAMES: Readonly<Record<string, SqlType>> = {
@@ -155,6 +180,10 @@ export function numberType(a: SqlType, b: SqlType): SqlType {
 export function commonType(a: SqlType, b: SqlType): SqlType | undefined {
   if (a.kind === 'NULL') return b;
   if (b.kind === 'NULL') return a;
+  if (a.kind === 'TIMESTAMP' && b.kind === 'TIMESTAMP') {
+    const mixed = isLocal(a) && isLocal(b) ? UTC_TIMESTAMP : TIMESTAMP;
+    return inZone(a.as === b.as ? b : mixed, a.zone ?? b.zone);
+  }
   if (isSameType(a, b)) return variantOf(a) === variantOf(b) ? b : plain(b);
   if (isNumeric(a) && isNumeric(b)) return numberType(a, b);
   if (a.kind === 'JSON' || b.kind === 'JSON') return JSON_TYPE;

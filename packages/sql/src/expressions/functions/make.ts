@@ -6,7 +6,8 @@ import type { SqlType } from '../../values/types.js';
 import { as, strict } from '../operands.js';
 import type { Compiled } from '../scope.js';
 
-export type Make = (given: readonly Compiled[], at: number) => Compiled;
+/** `zone` is the session's time zone, unless it is UTC. */
+export type Make = (given: readonly Compiled[], at: number, zone?: string) => Compiled;
 
 export interface FunctionDefinition {
   readonly name: string;

@@ -37,7 +37,10 @@ function compile(source: string, flags: string): Re2 | RegExp {
 
 /** Throws POLICY_VIOLATION if matching this text could take too long. */
 function patternFor(text: string, source: string, flags: string): Re2 | RegExp {
-  const own = flags.includes('i') ? 'is' : 's';
+  const other = /[^cgist]/.exec(flags)?.[0];
+  if (other !== undefined)
+    throw new BarnabasError('INVALID_REQUEST', `The regular expression flag ${other} is not supported. Use c, g or i.`);
+  const own = flags.lastIndexOf('i') > flags.lastIndexOf('c') ? 'is' : 's';
   const id = `${own}/${source}`;
   const pattern = cache.get(id) ?? compile(source, own);
   if (!cache.has(id) && cache.size >= MAX_CACHED) cache.clear();

@@ -2,7 +2,19 @@
 import { BarnabasError } from '@barnabas/protocol';
 import { SqlError } from '../../errors.js';
 import { cast, isObject } from '../../values/convert.js';
-import { BIGINT, INTEGER, numberType, JSON_TYPE, TIMESTAMP, typeText, VARCHAR } from '../../values/types.js';
+import { addDays } from '../../values/time-zones.js';
+import {
+  BIGINT,
+  INTEGER,
+  inZone,
+  isLocal,
+  variantOf,
+  numberType,
+  JSON_TYPE,
+  TIMESTAMP,
+  typeText,
+  VARCHAR,
+} from '../../values/types.js';
 import type { SqlType } from '../../values/types.js';
 import { as } from '../operands.js';
 import type { Compiled } from '../scope.js';
@@ -10,6 +22,7 @@ import { checkCount, define } from './make.js';
 import type { FunctionDefinition, Make } from './make.js';
 
 const MOST_NUMBERS = 1_000_000;
+const DAY_MS = 86_400_000;
 
 const set = (type: SqlType, evaluate: Compiled['evaluate']): Compiled => ({ type, isSet: true, evaluate });
 type List = readonly unknown[];
@@ -30,11 +43,14 @@ const ofJson =
     return set(type, (row) => listOf(json.evaluate(row)) ?? []);
   };
 
-const series: Make = (given, at) => {
+const series: Make = (given, at, zone) => {
   checkCount(given, 2, 3, at);
   const isOfTimes = given[0]?.type.kind === 'TIMESTAMP' || given[1]?.type.kind === 'TIMESTAMP';
   const [first, last] = given.map((one) => one.type) as [SqlType, SqlType];
-  const type = isOfTimes ? TIMESTAMP : numberType(first, last);
+  // As in PostgreSQL, a series of dates consists of instants.
+  const local = [first, last].find((one) => isLocal(one) && variantOf(one) !== 'date');
+  const time = local !== undefined && isLocal(first) && isLocal(last) ? local : inZone(TIMESTAMP, zone);
+  const type = isOfTimes ? time : numberType(first, last);
   const [from, to, by] = given.map((one, place) => as(one, place === 2 ? BIGINT : type, at)) as [
     Compiled,
     Compiled,
@@ -51,7 +67,16 @@ const series: Make = (given, at) => {
         'POLICY_VIOLATION',
         `A series must have a non-zero step and at most ${MOST_NUMBERS} values`,
       );
-    return Array.from({ length: Math.max(0, count) }, (_, place) => start + place * Number(step));
+    const days = isOfTimes && zone !== undefined && !isLocal(type) ? (given[2]?.days?.(row) ?? 0) : 0;
+    if (days === 0) return Array.from({ length: Math.max(0, count) }, (_, place) => start + place * Number(step));
+    const times: number[] = [];
+    for (
+      let next = start;
+      (end - next) * Number(step) >= 0 && times.length <= count + 1;
+      next = addDays(next, days, zone) + Number(step) - days * DAY_MS
+    )
+      times.push(next);
+    return times;
   });
 };
 

@@ -12,7 +12,7 @@ const thursdayOf = (date: Date): Date => new Date(date.getTime() + (4 - (date.ge
 const dayOfYear = (date: Date): number =>
   Math.floor((date.getTime() - Date.UTC(date.getUTCFullYear(), 0)) / DAY_MS) + 1;
 
-const PARTS: Readonly<Record<string, (date: Date) => string>> = {
+const PARTS: Readonly<Record<string, (date: Date, zone: () => string) => string>> = {
   YYYY: (date) => String(date.getUTCFullYear()).padStart(4, '0'),
   YY: (date) => two(date.getUTCFullYear() % 100),
   IYYY: (date) => String(thursdayOf(date).getUTCFullYear()),
@@ -48,13 +48,14 @@ const PARTS: Readonly<Record<string, (date: Date) => string>> = {
   Dy: (date) => name(DAYS, date.getUTCDay()).slice(0, 3),
   DY: (date) => name(DAYS, date.getUTCDay()).slice(0, 3).toUpperCase(),
   dy: (date) => name(DAYS, date.getUTCDay()).slice(0, 3).toLowerCase(),
-  TZ: () => 'UTC',
-  tz: () => 'utc',
+  TZ: (_, zone) => zone(),
+  tz: (_, zone) => zone().toLowerCase(),
 };
 
 const NAMES = Object.keys(PARTS).sort((a, b) => b.length - a.length);
 
-export function shownTime(date: Date, pattern: string): string {
+/** `date` holds the local time, and `zone` returns the zone's abbreviation. */
+export function shownTime(date: Date, pattern: string, zone: () => string): string {
   let [shown, isPlain] = ['', false];
   for (let at = 0; at < pattern.length; ) {
     const rest = pattern.slice(at);
@@ -70,7 +71,7 @@ export function shownTime(date: Date, pattern: string): string {
       continue;
     }
     const part = NAMES.find((one) => rest.startsWith(one)) ?? NAMES.find((one) => rest.toUpperCase().startsWith(one));
-    const value = part === undefined ? rest.charAt(0) : (PARTS[part]?.(date) ?? '');
+    const value = part === undefined ? rest.charAt(0) : (PARTS[part]?.(date, zone) ?? '');
     // FM suppresses padding and leading zeros.
     shown += isPlain && part !== undefined ? value.trimEnd().replace(/^0+(?=\d)/, '') : value;
     isPlain = isPlain && part === undefined;

@@ -1,0 +1,54 @@
+/** Decides from a catalog query's conditions which tables it can return, so that only their columns are inferred. */
+import { compileLike } from '../expressions/like.js';
+import { isUnion } from '../language/ast.js';
+import type { Expression, Query } from '../language/ast.js';
+
+type Test = (name: string, oid: number | undefined) => boolean;
+
+const NAME_COLUMNS = /^(?:table_name|relname|attrelid)$/i;
+
+function constantOf(expression: Expression): unknown {
+  if (expression.kind === 'cast') return constantOf(expression.of);
+  return expression.kind === 'literal' ? expression.value : undefined;
+}
+
+/** Accepts a name in any spelling that a cast to regclass accepts, or an OID. */
+function among(constants: readonly unknown[]): readonly Test[] {
+  if (constants.includes(undefined)) return [];
+  const plain = (text: unknown) => String(text).replaceAll('"', '').toLowerCase();
+  const texts = new Set(constants.flatMap((one) => [plain(one), plain(one).replace(/^public\./, '')]));
+  return [(name, oid) => texts.has(name.toLowerCase()) || texts.has(String(oid))];
+}
+
+function testsOf(condition: Expression, isTable: (column: Expression) => boolean): readonly Test[] {
+  const tests: Test[] = [];
+  const waiting = [condition];
+  for (let one = waiting.pop(); one !== undefined; one = waiting.pop()) {
+    if (one.kind === 'binary' && one.operator === 'AND') waiting.push(one.left, one.right);
+    else if (one.kind === 'binary' && one.operator === '=' && isTable(one.left))
+      tests.push(...among([constantOf(one.right)]));
+    else if (one.kind === 'in' && isTable(one.of)) tests.push(...among(one.among.map(constantOf)));
+    else if (one.kind === 'like' && isTable(one.of) && one.pattern.kind === 'literal') {
+      const matches = compileLike(String(one.pattern.value), one.escape);
+      tests.push((name) => matches(name));
+    }
+  }
+  return tests;
+}
+
+/** Only conditions that every result row must meet are used. Without any, every table is wanted. */
+export function wantedTables(query: Query): Test {
+  if (isUnion(query)) return () => true;
+  const sources = [query.from, ...query.joins.map(({ source }) => source)];
+  const classes = sources.filter(({ name }) => /^pg_class$/i.test(name));
+  const hasColumns = sources.some(({ name }) => /^(?:pg_attribute|columns)$/i.test(name));
+  if (!hasColumns)
+    return sources.length === 1 && query.from.select !== undefined ? wantedTables(query.from.select) : () => true;
+  // With two tables in a row, a name may belong to the one whose columns are not read.
+  if (classes.length > 1 || query.where === undefined) return () => true;
+  const isTable = (one: Expression): boolean =>
+    one.kind === 'column' &&
+    (NAME_COLUMNS.test(one.name) || (/^oid$/i.test(one.name) && classes.some(({ alias }) => alias === one.source)));
+  const tests = testsOf(query.where, isTable);
+  return (name, oid) => tests.every((test) => test(name, oid));
+}
