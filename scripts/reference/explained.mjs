@@ -35,6 +35,24 @@ function sectionOf({ name, about, entries }) {
   return [`## ${name}`, prose(about), tables];
 }
 
+function differencesPage(sections, release) {
+  const tables = sections.flatMap(({ name, entries }) => {
+    const rows = entries
+      .filter(({ kafkaDefault }) => kafkaDefault !== undefined)
+      .map((entry) => [
+        code(entry.name),
+        entry.kind === 'key' ? defaultOf(entry) : prose(entry.default),
+        code(entry.kafkaDefault) || 'not set',
+      ]);
+    return rows.length === 0 ? [] : [`## ${name}`, table(['Name', 'Barnabas', 'Kafka'], rows)];
+  });
+  return page(
+    'Defaults that differ from Kafka',
+    `This list compares the keys of nodes, topics, groups, mirror links, Connect workers and all connectors, and the options of the TypeScript libraries, with the definitions in Apache Kafka ${release}. It omits keys that only one of the two has, and the keys of individual connectors, converters and transforms. \`barnabas explain NAME\` describes a key.`,
+    tables,
+  );
+}
+
 export function explainedPages(load) {
   const sections = load('packages/cli', 'explain/reference').loadReference();
   const { CHAPTERS } = load('packages/cli', 'explain/entries');
@@ -55,6 +73,7 @@ export function explainedPages(load) {
       'See [Configuration](../configuration.md) for how to set them. A dynamic key can be changed while the node runs.',
       keys,
     ),
+    'kafka-defaults.md': differencesPage(sections, load('packages/cli', 'explain/kafka-default-list').KAFKA_RELEASE),
     'connectors.md': page(
       'Connect and connector keys',
       'See [Connect](../connect.md) and [Connectors](../connectors.md) for how to use them.',

@@ -4,6 +4,8 @@ interface Common {
   /** Other names under which the entry is found, such as an error's numeric code. */
   readonly aliases?: readonly string[];
   readonly meaning: string;
+  /** Present if the default differs from Kafka's. Empty if Kafka has no default. */
+  readonly kafkaDefault?: string;
 }
 
 export interface KeyEntry extends Common {

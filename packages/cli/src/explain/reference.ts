@@ -5,18 +5,19 @@
 import { connectSections } from './connect-keys.js';
 import type { Section } from './entries.js';
 import { errorSections } from './errors.js';
+import { withKafkaDefaults } from './kafka-defaults.js';
 import { keySections } from './keys.js';
 import { metricSections } from './metrics.js';
 import { optionSections } from './options.js';
 import { toolSections } from './tools.js';
 
 export function loadReference(): readonly Section[] {
-  return [
+  return withKafkaDefaults([
     ...keySections(),
     ...connectSections(),
     ...optionSections(),
     ...errorSections(),
     ...metricSections(),
     ...toolSections(),
-  ];
+  ]);
 }
