@@ -40,6 +40,11 @@ const checks = {
     process.execPath,
     'scripts/references.mjs',
   ],
+  commands: [
+    'every barnabas command in the manual, messages and the chart parses',
+    process.execPath,
+    'scripts/commands.mjs',
+  ],
   k8s: ['the chart renders, and k8s/manifests is what it renders', process.execPath, 'scripts/k8s.mjs', '--check'],
   manifest: [
     'the root package depends on what the workspaces depend on',

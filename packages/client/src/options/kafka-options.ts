@@ -1,13 +1,14 @@
 /** Advice for Kafka client options that do not exist here. Consulted only for names that are in no option table. */
 
 const CLIENT_OPTION_HINT = 'set it on BarnabasClient';
-const GROUP_CONFIG_HINT = 'it is a group configuration; use "barnabas configs alter --group GROUP --set consumer.';
+const groupConfigHint = (key: string): string =>
+  `it is a group configuration; use "barnabas configs alter --group GROUP --set consumer.${key}=…"`;
 
 const HINTS: Readonly<Record<string, string>> = {
   'bootstrap.servers': `${CLIENT_OPTION_HINT} as bootstrap`,
   'client.id': `${CLIENT_OPTION_HINT} as clientId`,
-  'session.timeout.ms': `${GROUP_CONFIG_HINT}session.timeout.ms=…"`,
-  'heartbeat.interval.ms': `${GROUP_CONFIG_HINT}heartbeat.interval.ms=…"`,
+  'session.timeout.ms': groupConfigHint('session.timeout.ms'),
+  'heartbeat.interval.ms': groupConfigHint('heartbeat.interval.ms'),
   'group.protocol': 'omit it, because the cluster always assigns partitions',
   'partition.assignment.strategy': 'use groupRemoteAssignor',
   'key.serializer':

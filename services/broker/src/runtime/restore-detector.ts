@@ -58,7 +58,8 @@ export class RestoreDetector {
     if (isMetadataOlder === true) {
       logger.error('Metadata log is behind this broker; the controllers were restored from a backup or lost entries', {
         seenOffset: disk.mark?.metadata.metadataOffset,
-        action: 'restart all other brokers and gateways, repeat the lost changes, and run "barnabas verify-replicas"',
+        action:
+          'restart all other brokers and gateways, repeat the lost changes, and run "barnabas topics verify-replicas"',
       });
     }
     if (diskGeneration > this.generation) {
