@@ -15,7 +15,7 @@ import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/prot
 import type { ErrorName } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Caller, MessageStream, ServiceRegistration } from '@barnabas/rpc';
-import { isInternalTopic, SQL_TOPIC, Tenants, TopicsImage } from '@barnabas/metadata';
+import { AUDIT_TOPIC, isInternalTopic, SQL_TOPIC, Tenants, TopicsImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import {
   AclAuthorizer,
@@ -125,8 +125,11 @@ export class AccessControl {
   decide(principal: string, host: string, access: Access, claimed: readonly string[] = []): AccessDecision {
     const { rules, users } = this.#policy();
     const assigned = principal.startsWith('User:') ? groupsOfUser(users.get(principal.slice('User:'.length))) : [];
+    // The audit log names everything, so it is never open by default.
+    const isAudit = access.resourceType === 'TOPIC' && access.resourceName === AUDIT_TOPIC;
+    const settings = isAudit ? { superUsers: this.options.superUsers, allowEveryoneIfNoAclFound: false } : this.options;
     const decide = (asked: Access): AccessDecision =>
-      rules.decide(principal, host, asked, this.options, [...claimed, ...assigned]);
+      rules.decide(principal, host, asked, settings, [...claimed, ...assigned]);
     const decision = decide(access);
     // Nodes run the queries in this topic, with the rights of the principal that each record names.
     const definesQueries =
@@ -356,11 +359,11 @@ export class AccessControl {
   }
 
   /**
-   * Internal topics are always visible: clients locate coordinators by their leaders, which FindCoordinator also
-   * reveals.
+   * The coordinators' topics are always visible: clients locate coordinators by their leaders, which FindCoordinator
+   * also reveals.
    */
   #seesTopic(caller: Caller, name: string): boolean {
-    return isInternalTopic(name) || this.#sees(caller, 'TOPIC', name);
+    return (isInternalTopic(name) && name !== AUDIT_TOPIC) || this.#sees(caller, 'TOPIC', name);
   }
 
   #sees(caller: Caller, resourceType: ResourceType, resourceName: string): boolean {

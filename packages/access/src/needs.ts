@@ -5,7 +5,7 @@
 import { keda, otlp, v1 } from '@barnabas/protocol';
 import { ADMIN_CALLS, cluster, each, group, nothing, on, topics } from '@barnabas/metadata/admin';
 import type { TopicsImage } from '@barnabas/metadata';
-import { topicOfSubject } from '@barnabas/metadata';
+import { AUDIT_TOPIC, topicOfSubject } from '@barnabas/metadata';
 import type { Access } from '@barnabas/metadata/acls';
 import type { Needs, Operation } from '@barnabas/metadata/admin';
 
@@ -222,6 +222,11 @@ const SCALER: Record<keyof typeof keda.ExternalScalerDefinition.methods, Needs> 
 /** Telemetry is produced on the caller's behalf, which requires WRITE on its topic. */
 const OTLP: Record<'export', Needs> = { export: nothing };
 
+const SECURITY: Record<keyof typeof v1.SecurityServiceDefinition.methods, Needs> = {
+  describeSecurity: on('DESCRIBE'),
+  reportConnectEvent: () => each('WRITE', 'TOPIC', [AUDIT_TOPIC]),
+};
+
 const SERVICES: readonly (readonly [string, Readonly<Record<string, Needs>>])[] = [
   [v1.LogServiceDefinition.fullName, LOG],
   [v1.GroupServiceDefinition.fullName, GROUP],
@@ -237,7 +242,7 @@ const SERVICES: readonly (readonly [string, Readonly<Record<string, Needs>>])[] 
   [v1.DelegationTokenServiceDefinition.fullName, DELEGATION_TOKEN],
   [v1.TelemetryServiceDefinition.fullName, TELEMETRY],
   [v1.HistoryServiceDefinition.fullName, { describeHistory: on('DESCRIBE') }],
-  [v1.SecurityServiceDefinition.fullName, { describeSecurity: on('DESCRIBE') }],
+  [v1.SecurityServiceDefinition.fullName, SECURITY],
   [v1.AuthorizationServiceDefinition.fullName, { describeAcls: on('DESCRIBE'), explainAccess: on('DESCRIBE') }],
 ];
 

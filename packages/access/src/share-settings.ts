@@ -2,9 +2,9 @@
  * Authorizes the share group requests whose effect depends on the group's state. The coordinator later copies records
  * to the dead letter topic with its own rights, and a group's settings apply to all its topics. Therefore:
  *
- *   SH1  a caller that changes the settings must be allowed to READ every topic of the group. An operator who changes
+ *   DLT1  a caller that changes the settings must be allowed to READ every topic of the group. An operator who changes
  *        the configuration needs this only to change the dead letter topic.
- *   SH2  a caller that adds a topic to the group must be allowed to WRITE to the dead letter topic that consumers have
+ *   DLT2  a caller that adds a topic to the group must be allowed to WRITE to the dead letter topic that consumers have
  *        set. Otherwise a user could set one on an empty group, and wait for another user's consumers.
  *
  * Together: whoever connects a topic to a dead letter topic could have copied the records directly.
@@ -58,7 +58,7 @@ export function shareChangeOf(method: string, message: unknown): ShareChange | u
   }
 }
 
-/** Returns the permission that SH1 or SH2 requires and the caller lacks, if any. */
+/** Returns the permission that DLT1 or DLT2 requires and the caller lacks, if any. */
 export async function missingForShareChange(
   { groupId, topics, settings, config }: ShareChange,
   may: MayUse,

@@ -11,6 +11,7 @@ import type { ClientSettings } from './config/worker-keys.js';
 import { providersOf } from './config/providers.js';
 import { resolveSecrets } from './config/secrets.js';
 import { accessOf } from './rest/access.js';
+import { AuditReports } from './rest/audit.js';
 import { certificatesOf, listenerOf, warnOfOthers } from './rest/listener.js';
 import { routesOf } from './rest/routes.js';
 import { startRestServer } from './rest/server.js';
@@ -62,6 +63,7 @@ export class ConnectWorker {
     readonly url: string,
     readonly operations: Operations,
     private readonly rest: RestServer,
+    private readonly audit: AuditReports,
   ) {}
 
   /** Starts the worker and its REST API. Rejects if the configuration is invalid. */
@@ -87,8 +89,9 @@ export class ConnectWorker {
         metrics,
       });
       const operations = new Operations(worker);
-      rest.serve(routesOf({ operations, version, metrics }));
-      return new ConnectWorker(`${listener.scheme}://${listener.host}:${rest.port}`, operations, rest);
+      const audit = new AuditReports(worker.client, access !== undefined, logger);
+      rest.serve(routesOf({ operations, version, metrics }), audit.report);
+      return new ConnectWorker(`${listener.scheme}://${listener.host}:${rest.port}`, operations, rest, audit);
     } catch (error) {
       await rest.close();
       throw error;
@@ -98,6 +101,7 @@ export class ConnectWorker {
   /** Shuts down gracefully: tasks commit their progress and stop, and other workers take them over. */
   async close(): Promise<void> {
     await this.rest.close();
+    await this.audit.close();
     await this.operations.worker.close();
   }
 }

@@ -23,6 +23,7 @@ export interface ConnectWorkers {
 /** One caller's view of the gateway, for the duration of one request. */
 export interface CallerView {
   readonly principal: string;
+  readonly address: string;
   /** False if the gateway does not require credentials. */
   readonly isSignedIn: boolean;
   readonly client: BarnabasClient;
@@ -43,7 +44,7 @@ export async function viewOf(
   from: HttpCaller,
   { connect, changes }: Pick<CallerView, 'connect' | 'changes'>,
 ): Promise<CallerView> {
-  const { identity, principal, channel, permits, connector } = await localServer.admit(from, CLIENT_ID);
+  const { identity, principal, caller, channel, permits, connector } = await localServer.admit(from, CLIENT_ID);
   const { clock, timers, random } = localServer.environment;
   const client = new BarnabasClient({
     bootstrap: LOCAL_ADDRESS,
@@ -55,6 +56,7 @@ export async function viewOf(
   });
   return {
     principal,
+    address: caller?.address ?? '',
     isSignedIn: identity !== undefined,
     client,
     log: channel.client(v1.LogServiceDefinition),

@@ -193,6 +193,8 @@ export class SqlSite {
         client,
         log,
         signal,
+        audit: (action, name, error) =>
+          access.audit?.changed(asked, { action, resourceType: 'SQL', resources: [name] }, error),
         require: (operation, topic) =>
           access.require?.(asked, [{ operation, resourceType: 'TOPIC', resourceName: topic }], 'Execute'),
       }),

@@ -38,6 +38,19 @@ export interface CallerAccess {
   readonly require?: ((caller: Caller, needs: readonly Access[], method: string) => void) | undefined;
   /** Whether the ACLs allow the access. Absent if ACLs are disabled. */
   readonly permits?: ((caller: Caller, access: Access) => boolean) | undefined;
+  /** For events that are not calls of the node's services. Those are recorded anyway. */
+  readonly audit?: EdgeAudit | undefined;
+}
+
+/** The node's audit log. Its methods never wait or throw. */
+export interface EdgeAudit {
+  /** Records a change, or with `error` its failure. */
+  changed(
+    caller: Caller,
+    change: { readonly action: string; readonly resourceType: string; readonly resources: readonly string[] },
+    error?: unknown,
+  ): void;
+  failedLogin(listener: string, user: string | undefined, address: string): void;
 }
 
 /** The address of this node for clients that use a caller's connector. */

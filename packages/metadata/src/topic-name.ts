@@ -23,8 +23,11 @@ export function collisionKey(name: string): string | undefined {
   return name.includes('.') || name.includes('_') ? name.replaceAll('.', '_') : undefined;
 }
 
+/** The audit log (docs/audit.md). Clients can read it, but only nodes can write to it. */
+export const AUDIT_TOPIC = '__audit_log';
+
 /** Barnabas's internal topics. */
-const INTERNAL = new Set(['__consumer_offsets', '__transaction_state', '__share_group_state']);
+const INTERNAL = new Set(['__consumer_offsets', '__transaction_state', '__share_group_state', AUDIT_TOPIC]);
 
 export function isInternalTopic(name: string): boolean {
   return INTERNAL.has(name);

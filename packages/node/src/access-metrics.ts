@@ -12,6 +12,8 @@ export class AccessMetrics {
   constructor(
     metrics: Metrics,
     private readonly refusals: Pick<RefusalLog, 'login' | 'connection'>,
+    /** Called when credentials are rejected, but not when there are none. */
+    private readonly onFailedLogin: (listener: string, user: string | undefined, address: string) => void = () => {},
   ) {
     const labels = ['listener'];
     metrics.sampledEach?.(
@@ -58,18 +60,19 @@ export class AccessMetrics {
     };
   }
 
-  /** `user` is the name that the client claims. */
-  login(listener: string, isTaken: boolean, user?: string): void {
+  /** `user` is the name that the client claims. `address` is absent if it presented no credentials. */
+  login(listener: string, isTaken: boolean, user?: string, address?: string): void {
     this.#logins.add(1, { listener, outcome: isTaken ? 'successful' : 'failed' });
     if (!isTaken) this.refusals.login(listener, user);
+    if (!isTaken && address !== undefined) this.onFailedLogin(listener, user, address);
   }
 
   /** Wraps the mechanism so that its connection authentications are counted. */
   counted(listener: string, mechanism: SaslMechanism): SaslMechanism {
     return {
       name: mechanism.name,
-      begin: (known) => {
-        const exchange = mechanism.begin(known);
+      begin: (known, address) => {
+        const exchange = mechanism.begin(known, address);
         let user = known;
         return {
           answer: async (message) => {
@@ -79,7 +82,7 @@ export class AccessMetrics {
               if (answer.isDone) this.login(listener, true);
               return answer;
             } catch (error) {
-              this.login(listener, false, user);
+              this.login(listener, false, user, address);
               throw error;
             }
           },

@@ -269,6 +269,10 @@ export const nodeConfig = defineConfig({
     default: false,
     doc: 'Logs the operations that ACLs would deny, but allows them. Use it to test ACLs before enforcing them.',
   }),
+  'audit.log.enable': key(boolean(), {
+    default: null,
+    doc: 'Whether this node records changes, denials and failed logins in the topic __audit_log (docs/audit.md). If not set, it does when authorizer.class.name is set.',
+  }),
   'encryption.keys.location': key(string({ minLength: 1 }), {
     default: null,
     doc:

@@ -6,7 +6,8 @@
  * that lacks the required settings does not start.
  */
 import { createHmac } from 'node:crypto';
-import { AccessControl, ConnectionQuotas, QuotaControl } from '@barnabas/broker';
+import { hostname } from 'node:os';
+import { AccessControl, AuditLog, ConnectionQuotas, QuotaControl } from '@barnabas/broker';
 import type { Logger, Metrics } from '@barnabas/common';
 import type { CallerAccess, PortAccess } from '@barnabas/handlers';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -53,6 +54,7 @@ import type {
   ServiceRegistration,
 } from '@barnabas/rpc';
 import { AccessMetrics } from './access-metrics.js';
+import { AuditTopic } from './audit-topic.js';
 import { RefusalLog } from './refusal-log.js';
 import { listenerConfigOf } from './listener-config.js';
 import type { ListenerConfig, NodeWideConfig, SplitLayers } from './listener-config.js';
@@ -66,6 +68,8 @@ export interface NodeSecurityOptions {
   readonly overrides: SplitLayers['overrides'];
   readonly logger: Logger;
   readonly metrics: Metrics;
+  /** The node's name in audit records. Default: the host name. */
+  readonly nodeName?: string;
 }
 
 /** What a listener is used for. */
@@ -91,7 +95,7 @@ export interface ListenerSecurity {
   readonly connectionGate: ConnectionGate | undefined;
   /** Authentication and access control services, served in addition to the role's own. */
   readonly services: readonly ServiceRegistration[];
-  /** Wraps a service with quota and ACL enforcement, if enabled. */
+  /** Wraps a service with quota and ACL enforcement and the audit log, if enabled. */
   readonly guard: (service: ServiceRegistration) => ServiceRegistration;
 }
 
@@ -108,6 +112,8 @@ const GATEWAY_MAX_AGE_MS = 3_600_000;
 export class NodeSecurity {
   /** The users in the metadata log, available once a role follows it. */
   readonly users = new FollowedUsers(systemClock);
+  readonly auditTopic = new AuditTopic(this.users.image);
+  readonly audit: AuditLog;
   readonly #stores = new Map<string, CertificateStore>();
   readonly #access: AccessControl;
   readonly #quotas: QuotaControl;
@@ -117,7 +123,19 @@ export class NodeSecurity {
 
   constructor(private readonly options: NodeSecurityOptions) {
     const { config, logger } = options;
-    this.#counts = new AccessMetrics(options.metrics, new RefusalLog(logger, systemClock));
+    this.audit = new AuditLog({
+      isEnabled: config['audit.log.enable'] ?? config['authorizer.class.name'] !== null,
+      node: options.nodeName ?? hostname(),
+      sink: this.auditTopic,
+      image: this.users.image,
+      clock: systemClock,
+      timers: systemTimers,
+      logger,
+      metrics: options.metrics,
+    });
+    this.#counts = new AccessMetrics(options.metrics, new RefusalLog(logger, systemClock), (...login) =>
+      this.audit.failedLogin(...login),
+    );
     const superUsers = (config['super.users'] ?? '').split(';').map((principal) => principal.trim());
     this.#access = new AccessControl({
       image: this.users.image,
@@ -125,6 +143,7 @@ export class NodeSecurity {
       allowEveryoneIfNoAclFound: config['allow.everyone.if.no.acl.found'],
       reportsOnly: config['barnabas.authorizer.report.only'],
       logger: logger.child({ log: 'audit' }),
+      onDenied: this.audit.denied,
       clock: systemClock,
     });
     const windows = { count: config['quota.window.num'], seconds: config['quota.window.size.seconds'] };
@@ -229,6 +248,10 @@ export class NodeSecurity {
               (authentication?.service ?? new ScramService({ users: directory, mechanisms: [] })).registration,
               this.#access.registration,
               serviceOf(v1.SecurityServiceDefinition, {
+                reportConnectEvent: async (request, context) => {
+                  this.audit.reportConnectEvent(request, context);
+                  return {};
+                },
                 describeSecurity: async () => ({
                   requiresCredentials:
                     authentication !== undefined || (protocol === 'SSL' && clientAuth === 'required'),
@@ -237,8 +260,8 @@ export class NodeSecurity {
               }),
             ],
       guard: (service) => {
-        if (isInternal) return service;
-        const shared = this.#quotas.guard(service);
+        if (isInternal) return this.audit.guard(service);
+        const shared = this.audit.guard(this.#quotas.guard(service));
         return config['authorizer.class.name'] === null ? shared : this.#access.guard(shared);
       },
     };
@@ -269,6 +292,7 @@ export class NodeSecurity {
         secure,
         require,
         permits,
+        audit: this.audit,
       };
     }
     const wantsCertificates = listeners.some(
@@ -276,7 +300,7 @@ export class NodeSecurity {
     );
     const refusal =
       'client certificates are accepted over gRPC, and over HTTP with http.ssl.enable; present one, or add a SASL listener to the gateway';
-    return { ...(wantsCertificates && { refusal }), principalOf, secure, require, permits };
+    return { ...(wantsCertificates && { refusal }), principalOf, secure, require, permits, audit: this.audit };
   }
 
   /**
@@ -427,7 +451,8 @@ export class NodeSecurity {
     users: ScramDirectory | undefined,
     isForConnections = false,
   ): Authentication {
-    const onChecked = (isTaken: boolean, user?: string) => this.#counts.login(name, isTaken, user);
+    const onChecked = (isTaken: boolean, user?: string, address?: string) =>
+      this.#counts.login(name, isTaken, user, address);
     return authenticationOf({ name, own, users, isForConnections, onChecked });
   }
 
@@ -502,7 +527,7 @@ interface AuthenticationOptions {
   readonly users: ScramDirectory | undefined;
   readonly isForConnections: boolean;
   /** Reports the result of authenticating a call. */
-  readonly onChecked: (isTaken: boolean, user?: string) => void;
+  readonly onChecked: (isTaken: boolean, user?: string, address?: string) => void;
 }
 
 function authenticationOf({ name, own, users, isForConnections, onChecked }: AuthenticationOptions): Authentication {
@@ -513,7 +538,7 @@ function authenticationOf({ name, own, users, isForConnections, onChecked }: Aut
     users: users ?? NO_USERS,
     mechanisms: scram,
     kerberos,
-    onRefused: (user) => onChecked(false, user),
+    onRefused: (user, address) => onChecked(false, user, address),
   });
   const mechanisms: Mechanism[] = scram.length > 0 ? [service] : [];
   const logins = scram.map((mechanism) => service.login(mechanism));

@@ -6,6 +6,7 @@ import { CLUSTER_NAME, ruleKey } from '@barnabas/broker';
 import type { AccessRule } from '@barnabas/broker';
 import { present } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
+import { AUDIT_TOPIC } from '@barnabas/metadata';
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { createConnector, HealthDefinition } from '@barnabas/rpc';
 import type { MessageStream } from '@barnabas/rpc';
@@ -89,7 +90,9 @@ async function addRules(): Promise<void> {
   const rule = (user: string, need: Need, patternType: AccessRule['patternType'], resourceName: string) => {
     const [operation, resourceType] = need.split(' ') as [AccessRule['operation'], AccessRule['resourceType']];
     const isCluster = resourceType === 'CLUSTER';
-    const name = isCluster ? CLUSTER_NAME : resourceName;
+    // Reports are authorized against the audit topic, whose name is fixed.
+    const ofAudit = user.includes('reportConnectEvent') ? AUDIT_TOPIC.slice(0, resourceName.length) : resourceName;
+    const name = isCluster ? CLUSTER_NAME : ofAudit;
     return ruleKey({ resourceType, patternType, resourceName: name, principal: `User:${user}`, host: '*', operation });
   };
   const ops = [...RPCS].flatMap(([name, row]) => {

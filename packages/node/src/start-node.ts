@@ -5,6 +5,7 @@
  * Owns the resources that a process's roles share: the environment, the data directory and its lock, and the network
  * between co-located roles. Nothing is left running after a failed start or after stop().
  */
+import { hostname } from 'node:os';
 import { brokerConfig, createBroker, logDirectories } from '@barnabas/broker';
 import type { BrokerConfig } from '@barnabas/broker';
 import { present } from '@barnabas/common';
@@ -26,6 +27,7 @@ import type { EdgeDefinition, MakeEdge } from '@barnabas/edge';
 import { createGateway } from '@barnabas/gateway';
 import type { Gateway, GatewayOptions } from '@barnabas/gateway';
 import type * as KafkaSource from '@barnabas/kafka-source';
+import { ControllerClient, ControllerDirectory } from '@barnabas/metadata/follower';
 import { LocalNetwork, NODE_HEADERS, createConnector } from '@barnabas/rpc';
 import type { Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
 import { openLogDisks } from '@barnabas/log';
@@ -33,6 +35,7 @@ import type { ObjectStore } from '@barnabas/store';
 import { CliError } from '@barnabas/common/exit';
 import type { MachineBrokers, RunningBroker } from './machine/brokers.js';
 import { brokersOfMachine } from './machine/of-node.js';
+import { brokerJoins } from './audit-topic.js';
 import { generateClusterId } from './cluster-id.js';
 import { openDataDirectory } from './data-directory.js';
 import type { DataDirectory } from './data-directory.js';
@@ -111,6 +114,9 @@ export interface RunningNode {
   stop(graceMs: number): Promise<void>;
 }
 
+/** How long a stopping node waits for audit records that are not written yet. */
+const AUDIT_FLUSH_MS = 1_000;
+
 /** Starts a node. Resolves when every role is serving. */
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const roles = ROLES.filter((role) => (options.roles ?? ROLES).includes(role));
@@ -169,7 +175,15 @@ async function startRoles(
   const local = new LocalNetwork();
   const { logger } = environment;
   const { node, given, overrides } = config;
-  const security = new NodeSecurity({ config: node, given, overrides, logger, metrics: ownMetrics });
+  const security = new NodeSecurity({
+    config: node,
+    given,
+    overrides,
+    logger,
+    metrics: ownMetrics,
+    nodeName: nodeNameOf(config),
+  });
+  const { audit } = security;
   const connectors: Connector[] = [];
   const connectorTo = (listener: string) => {
     const tls = security.callsTo(listener);
@@ -181,6 +195,7 @@ async function startRoles(
   let http: HttpServer | undefined;
   let kafka: KafkaPort | undefined;
   const close = async () => {
+    await audit.close(0);
     await http?.close();
     await tracer?.close();
     for (const connector of connectors) connector.close();
@@ -188,6 +203,10 @@ async function startRoles(
   };
   const made: MadeRoles = {};
   const onMetadata = (source: FollowedMetadata): void => {
+    // The broker is created before the gateway.
+    if (made.metadata === undefined && config.broker !== undefined && brokers === undefined) {
+      source.addPublisher?.(brokerJoins(audit, config.nodeId, () => made.isServing === true));
+    }
     made.metadata ??= source;
     security.follow(source);
     options.logLevel?.follow(source, config);
@@ -197,6 +216,16 @@ async function startRoles(
   try {
     const connector = connectorTo(interBrokerListener(config));
     const controllers = connectorTo(controllerListener(config));
+    const seeds = config.gateway ?? config.broker;
+    security.auditTopic.routes = seeds && {
+      connector,
+      controller: new ControllerClient({
+        ...environment,
+        connector: controllers,
+        controllers: ControllerDirectory.of(seeds),
+      }),
+      interBrokerListener: node['inter.broker.listener.name'] ?? undefined,
+    };
     const httpTls = security.httpTls();
     const metricsPage = metricsPageOf(brokers?.pageWith(ownMetrics) ?? ownMetrics, config, security, options);
     // Brokers that run as child processes each have their own port.
@@ -207,7 +236,7 @@ async function startRoles(
         security,
         innerGateway: (own) => {
           const interBrokerListener = node['inter.broker.listener.name'] ?? undefined;
-          const ways = { connector, controllers, interBrokerListener };
+          const ways = { connector, controllers, interBrokerListener, onAutoCreated: audit.autoCreated };
           return createGateway({ config: own, environment, ...ways, isEmbedded: true });
         },
       });
@@ -234,6 +263,7 @@ async function startRoles(
     const served = { notReady: () => runner?.notReady ?? brokers?.notReady, metricsPage, tls: httpTls };
     if (!roles.includes('gateway') && !options.isOneOfSeveral) http = await serveHttp(config, roles, logger, served);
     await runner.start(options.signal);
+    made.isServing = true;
     if (made.metadata !== undefined) await kafka?.serve(made, made.metadata);
     await reserveRoom(places);
   } catch (error) {
@@ -277,6 +307,8 @@ async function startRoles(
       runner.drain();
     },
     async stop(graceMs) {
+      // First, while this node's broker may still lead the audit topic.
+      await audit.close(Math.min(graceMs, AUDIT_FLUSH_MS));
       await encryption.stopRenewal();
       await kafka?.close(graceMs);
       await runner.stop(graceMs);
@@ -301,6 +333,11 @@ function metricsPageOf(
     (one, other) => Number(one.name === internal) - Number(other.name === internal),
   );
   return protectedMetrics(page, security.callerAccess(config.gateway === undefined ? clientsFirst : listeners));
+}
+
+/** Gateways have no id. */
+function nodeNameOf({ broker, controller, nodeId }: NodeConfig): string {
+  return broker === undefined && controller === undefined ? hostname() : `${hostname()}/${nodeId}`;
 }
 
 /** Loads the edges that the configuration enables. */
@@ -428,6 +465,7 @@ interface MadeRoles {
   broker?: Role;
   /** The metadata that one of the node's roles follows. */
   metadata?: FollowedMetadata;
+  isServing?: boolean;
   /** The node is about to shut down. */
   isDraining?: boolean;
 }
@@ -482,6 +520,7 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         controllers,
         interBrokerListener: named,
         onMetadata,
+        onAutoCreated: parts.security.audit.autoCreated,
         openLogs: (options) => openLogDisks({ ...options, encrypt: encryption.encrypt }),
         endpoints: () => kafka?.endpoints ?? [],
         samplesHistory: true,
@@ -529,6 +568,7 @@ function gatewaySetup(parts: NodeParts): RoleSetup {
         metricsPage,
         notReady: () => (made.isDraining === true ? 'stopping' : brokers?.notReady),
         onMetadata,
+        onAutoCreated: parts.security.audit.autoCreated,
         callers: parts.security.callerAccess(listeners),
         httpTls: parts.httpTls,
         accessAt: (listener) => parts.security.postgresAccess(listener, listeners),

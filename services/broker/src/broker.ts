@@ -38,6 +38,7 @@ import { localReplicas } from './handlers/describe-replicas.js';
 import { localLogDirs } from './handlers/log-dirs.js';
 import type { ProducerIdBlock } from './handlers/init-producer-id.js';
 import { BrokerHistory } from './history/broker-history.js';
+import { auditService } from './handlers/append-audit-records.js';
 import { logService, whileServing } from './log-service.js';
 import type { Serving } from './log-service.js';
 import { replicationService } from './replication-service.js';
@@ -58,6 +59,8 @@ import { transactionServices } from './transaction/transaction-service.js';
 export interface BrokerOptions {
   readonly config: BrokerConfig;
   readonly environment: Environment;
+  /** Called for each topic that is created automatically at this role's request. */
+  readonly onAutoCreated?: (topic: string) => void;
   /** Called once, to give the caller access to the role's metadata. */
   readonly onMetadata?: (source: MetadataSource) => void;
   /** Connects to brokers, and also to controllers unless `controllers` is set. */
@@ -147,7 +150,15 @@ class Broker implements Role {
     this.failed.catch(() => {});
     this.#configs = new TopicConfigs(configured);
     this.#publisher = new ReplicaPublisher(nodeId, this.#configs);
-    this.#controller = new ControllerClient({ connector: toControllers, controllers, clock, timers, random, logger });
+    this.#controller = new ControllerClient({
+      connector: toControllers,
+      controllers,
+      clock,
+      timers,
+      random,
+      logger,
+      onAutoCreated: options.onAutoCreated,
+    });
     this.#follower = new MetadataFollower({ connector: toControllers, controllers, nodeId, timers, random, logger });
     const source = this.#follower;
     this.#tenants = new TenantMeter({ clock, metrics, image: () => source.image, driver: () => this.#node?.driver });
@@ -209,6 +220,7 @@ class Broker implements Role {
     };
     this.services = [
       logService(() => this.#serving(), this.#readers, clock, this.#fail, this.#routing.view),
+      auditService(() => this.#serving().produce, clock, this.#fail),
       groupService(
         () => (this.#isServing ? this.#node?.groups : undefined),
         this.#fail,

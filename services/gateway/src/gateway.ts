@@ -56,6 +56,8 @@ export interface GatewayOptions {
   readonly environment: Environment;
   /** Called once with the metadata source that the role follows. */
   readonly onMetadata?: (source: MetadataSource) => void;
+  /** Called for each topic that is created automatically at this role's request. */
+  readonly onAutoCreated?: (topic: string) => void;
   /** Connects to brokers, and also to controllers unless `controllers` is set. */
   readonly connector: Connector;
   /** Connects to controllers, if they need different settings than brokers. */
@@ -135,7 +137,15 @@ class GatewayRole implements Gateway {
     // The role's owner normally awaits `failed`. If it does not, avoid an unhandled rejection.
     this.#failure.promise.catch(() => {});
 
-    const controller = new ControllerClient({ connector: toControllers, controllers, clock, timers, random, logger });
+    const controller = new ControllerClient({
+      connector: toControllers,
+      controllers,
+      clock,
+      timers,
+      random,
+      logger,
+      onAutoCreated: options.onAutoCreated,
+    });
     this.#controller = controller;
     this.#follower = new MetadataFollower({
       connector: toControllers,

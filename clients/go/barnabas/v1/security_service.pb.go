@@ -113,6 +113,136 @@ func (x *DescribeSecurityResponse) GetMetricsRequireCredentials() bool {
 	return false
 }
 
+// An event at the REST API of a Connect worker. Longer strings are truncated to 1,000 characters.
+type ReportConnectEventRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// CreateConnector, AlterConnectorConfig, DeleteConnector, PauseConnector, ResumeConnector, StopConnector,
+	// RestartConnector, RestartTask, ResetConnectorTopics, AlterConnectorOffsets, ResetConnectorOffsets,
+	// AlterConnectLogger or Authenticate.
+	Action string `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"`
+	// The name of the connector or logger.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The user, as `User:name`.
+	Principal string `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The user's address.
+	Address string `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	// The HTTP status of the response.
+	Status int32 `protobuf:"varint,5,opt,name=status,proto3" json:"status,omitempty"`
+	// Further facts, such as the connector's class and the names of its keys. Never configuration values.
+	Facts         map[string]string `protobuf:"bytes,6,rep,name=facts,proto3" json:"facts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportConnectEventRequest) Reset() {
+	*x = ReportConnectEventRequest{}
+	mi := &file_barnabas_v1_security_service_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportConnectEventRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportConnectEventRequest) ProtoMessage() {}
+
+func (x *ReportConnectEventRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_security_service_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportConnectEventRequest.ProtoReflect.Descriptor instead.
+func (*ReportConnectEventRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_security_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReportConnectEventRequest) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *ReportConnectEventRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ReportConnectEventRequest) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *ReportConnectEventRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ReportConnectEventRequest) GetStatus() int32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *ReportConnectEventRequest) GetFacts() map[string]string {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
+}
+
+// The event has been accepted.
+type ReportConnectEventResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportConnectEventResponse) Reset() {
+	*x = ReportConnectEventResponse{}
+	mi := &file_barnabas_v1_security_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportConnectEventResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportConnectEventResponse) ProtoMessage() {}
+
+func (x *ReportConnectEventResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_security_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportConnectEventResponse.ProtoReflect.Descriptor instead.
+func (*ReportConnectEventResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_security_service_proto_rawDescGZIP(), []int{3}
+}
+
 var File_barnabas_v1_security_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_security_service_proto_rawDesc = "" +
@@ -121,9 +251,22 @@ const file_barnabas_v1_security_service_proto_rawDesc = "" +
 	"\x17DescribeSecurityRequest\"\x8d\x01\n" +
 	"\x18DescribeSecurityResponse\x121\n" +
 	"\x14requires_credentials\x18\x01 \x01(\bR\x13requiresCredentials\x12>\n" +
-	"\x1bmetrics_require_credentials\x18\x02 \x01(\bR\x19metricsRequireCredentials2r\n" +
+	"\x1bmetrics_require_credentials\x18\x02 \x01(\bR\x19metricsRequireCredentials\"\x9a\x02\n" +
+	"\x19ReportConnectEventRequest\x12\x16\n" +
+	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
+	"\tprincipal\x18\x03 \x01(\tR\tprincipal\x12\x18\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06status\x18\x05 \x01(\x05R\x06status\x12G\n" +
+	"\x05facts\x18\x06 \x03(\v21.barnabas.v1.ReportConnectEventRequest.FactsEntryR\x05facts\x1a8\n" +
+	"\n" +
+	"FactsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x1c\n" +
+	"\x1aReportConnectEventResponse2\xd9\x01\n" +
 	"\x0fSecurityService\x12_\n" +
-	"\x10DescribeSecurity\x12$.barnabas.v1.DescribeSecurityRequest\x1a%.barnabas.v1.DescribeSecurityResponseB\xa4\x01\n" +
+	"\x10DescribeSecurity\x12$.barnabas.v1.DescribeSecurityRequest\x1a%.barnabas.v1.DescribeSecurityResponse\x12e\n" +
+	"\x12ReportConnectEvent\x12&.barnabas.v1.ReportConnectEventRequest\x1a'.barnabas.v1.ReportConnectEventResponseB\xa4\x01\n" +
 	"\x0fcom.barnabas.v1B\x14SecurityServiceProtoP\x01Z.barnabas.example/client/barnabas/v1;barnabasv1\xa2\x02\x03BXX\xaa\x02\vBarnabas.V1\xca\x02\vBarnabas\\V1\xe2\x02\x17Barnabas\\V1\\GPBMetadata\xea\x02\fBarnabas::V1b\x06proto3"
 
 var (
@@ -138,19 +281,25 @@ func file_barnabas_v1_security_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_security_service_proto_rawDescData
 }
 
-var file_barnabas_v1_security_service_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_barnabas_v1_security_service_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_barnabas_v1_security_service_proto_goTypes = []any{
-	(*DescribeSecurityRequest)(nil),  // 0: barnabas.v1.DescribeSecurityRequest
-	(*DescribeSecurityResponse)(nil), // 1: barnabas.v1.DescribeSecurityResponse
+	(*DescribeSecurityRequest)(nil),    // 0: barnabas.v1.DescribeSecurityRequest
+	(*DescribeSecurityResponse)(nil),   // 1: barnabas.v1.DescribeSecurityResponse
+	(*ReportConnectEventRequest)(nil),  // 2: barnabas.v1.ReportConnectEventRequest
+	(*ReportConnectEventResponse)(nil), // 3: barnabas.v1.ReportConnectEventResponse
+	nil,                                // 4: barnabas.v1.ReportConnectEventRequest.FactsEntry
 }
 var file_barnabas_v1_security_service_proto_depIdxs = []int32{
-	0, // 0: barnabas.v1.SecurityService.DescribeSecurity:input_type -> barnabas.v1.DescribeSecurityRequest
-	1, // 1: barnabas.v1.SecurityService.DescribeSecurity:output_type -> barnabas.v1.DescribeSecurityResponse
-	1, // [1:2] is the sub-list for method output_type
-	0, // [0:1] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	4, // 0: barnabas.v1.ReportConnectEventRequest.facts:type_name -> barnabas.v1.ReportConnectEventRequest.FactsEntry
+	0, // 1: barnabas.v1.SecurityService.DescribeSecurity:input_type -> barnabas.v1.DescribeSecurityRequest
+	2, // 2: barnabas.v1.SecurityService.ReportConnectEvent:input_type -> barnabas.v1.ReportConnectEventRequest
+	1, // 3: barnabas.v1.SecurityService.DescribeSecurity:output_type -> barnabas.v1.DescribeSecurityResponse
+	3, // 4: barnabas.v1.SecurityService.ReportConnectEvent:output_type -> barnabas.v1.ReportConnectEventResponse
+	3, // [3:5] is the sub-list for method output_type
+	1, // [1:3] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_security_service_proto_init() }
@@ -164,7 +313,7 @@ func file_barnabas_v1_security_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_security_service_proto_rawDesc), len(file_barnabas_v1_security_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

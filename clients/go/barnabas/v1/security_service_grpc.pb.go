@@ -19,17 +19,22 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	SecurityService_DescribeSecurity_FullMethodName = "/barnabas.v1.SecurityService/DescribeSecurity"
+	SecurityService_DescribeSecurity_FullMethodName   = "/barnabas.v1.SecurityService/DescribeSecurity"
+	SecurityService_ReportConnectEvent_FullMethodName = "/barnabas.v1.SecurityService/ReportConnectEvent"
 )
 
 // SecurityServiceClient is the client API for SecurityService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// The security settings of a node. Served by gateways and brokers.
+// The security settings of a node, and its audit log. Served by gateways and brokers.
 type SecurityServiceClient interface {
 	// Describes the settings of the node that receives the call. Requires DESCRIBE on the cluster.
 	DescribeSecurity(ctx context.Context, in *DescribeSecurityRequest, opts ...grpc.CallOption) (*DescribeSecurityResponse, error)
+	// Records a change that a Connect worker has made, or a failed login at its REST API, in the audit log. The record
+	// also names the caller. Requires WRITE on the topic __audit_log. Does nothing if the node's audit log is disabled.
+	// Errors: INVALID_REQUEST for an unknown action.
+	ReportConnectEvent(ctx context.Context, in *ReportConnectEventRequest, opts ...grpc.CallOption) (*ReportConnectEventResponse, error)
 }
 
 type securityServiceClient struct {
@@ -50,14 +55,28 @@ func (c *securityServiceClient) DescribeSecurity(ctx context.Context, in *Descri
 	return out, nil
 }
 
+func (c *securityServiceClient) ReportConnectEvent(ctx context.Context, in *ReportConnectEventRequest, opts ...grpc.CallOption) (*ReportConnectEventResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportConnectEventResponse)
+	err := c.cc.Invoke(ctx, SecurityService_ReportConnectEvent_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // SecurityServiceServer is the server API for SecurityService service.
 // All implementations must embed UnimplementedSecurityServiceServer
 // for forward compatibility.
 //
-// The security settings of a node. Served by gateways and brokers.
+// The security settings of a node, and its audit log. Served by gateways and brokers.
 type SecurityServiceServer interface {
 	// Describes the settings of the node that receives the call. Requires DESCRIBE on the cluster.
 	DescribeSecurity(context.Context, *DescribeSecurityRequest) (*DescribeSecurityResponse, error)
+	// Records a change that a Connect worker has made, or a failed login at its REST API, in the audit log. The record
+	// also names the caller. Requires WRITE on the topic __audit_log. Does nothing if the node's audit log is disabled.
+	// Errors: INVALID_REQUEST for an unknown action.
+	ReportConnectEvent(context.Context, *ReportConnectEventRequest) (*ReportConnectEventResponse, error)
 	mustEmbedUnimplementedSecurityServiceServer()
 }
 
@@ -70,6 +89,9 @@ type UnimplementedSecurityServiceServer struct{}
 
 func (UnimplementedSecurityServiceServer) DescribeSecurity(context.Context, *DescribeSecurityRequest) (*DescribeSecurityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeSecurity not implemented")
+}
+func (UnimplementedSecurityServiceServer) ReportConnectEvent(context.Context, *ReportConnectEventRequest) (*ReportConnectEventResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportConnectEvent not implemented")
 }
 func (UnimplementedSecurityServiceServer) mustEmbedUnimplementedSecurityServiceServer() {}
 func (UnimplementedSecurityServiceServer) testEmbeddedByValue()                         {}
@@ -110,6 +132,24 @@ func _SecurityService_DescribeSecurity_Handler(srv interface{}, ctx context.Cont
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SecurityService_ReportConnectEvent_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportConnectEventRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SecurityServiceServer).ReportConnectEvent(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SecurityService_ReportConnectEvent_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SecurityServiceServer).ReportConnectEvent(ctx, req.(*ReportConnectEventRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // SecurityService_ServiceDesc is the grpc.ServiceDesc for SecurityService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -120,6 +160,10 @@ var SecurityService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DescribeSecurity",
 			Handler:    _SecurityService_DescribeSecurity_Handler,
+		},
+		{
+			MethodName: "ReportConnectEvent",
+			Handler:    _SecurityService_ReportConnectEvent_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

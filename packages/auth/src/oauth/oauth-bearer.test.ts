@@ -48,6 +48,18 @@ describe('OAUTHBEARER', () => {
     writeKeys({ one: rsa.publicKey, two: ec.publicKey });
   });
 
+  test('a key that is replaced under the same kid is picked up at once, with one reload per interval', async () => {
+    const bearer = mechanism();
+    await bearer.authenticate(token(claims()));
+    const rotated = token(claims(), { alg: 'ES256', key: ec.privateKey });
+    writeKeys({ one: ec.publicKey });
+    expect((await bearer.authenticate(rotated)).principal).toBe('User:surveyor');
+    writeKeys({ one: rsa.publicKey });
+    await expect(bearer.authenticate(token(claims()))).rejects.toMatchObject(refused);
+    now += 10_001;
+    expect((await bearer.authenticate(token(claims()))).principal).toBe('User:surveyor');
+  });
+
   test('a token of a known key names its principal until it ends', async () => {
     const identity = await mechanism().authenticate(token(claims()));
     expect(identity.principal).toBe('User:surveyor');

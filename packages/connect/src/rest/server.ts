@@ -12,6 +12,7 @@ import { decodeText } from '@barnabas/common/text';
 import { parseJsonExactly, parseJsonTexts, stringifyJson } from '@barnabas/protocol';
 import { badRequest, ConnectError } from '../errors.js';
 import type { Access } from './access.js';
+import type { RestEvent } from './audit.js';
 import type { Listener, ServerCertificates } from './listener.js';
 import type { RestRequest, RestResponse, Route } from './routes.js';
 import { errorBody } from './shapes.js';
@@ -20,10 +21,13 @@ const REQUEST_TIMEOUT_MS = 30_000;
 /** A configuration is stored as one record in the connector topic, which limits its size. */
 const MOST_BYTES = 1_048_576;
 
+/** Called for each request to a route that is not a GET, and for each failed login. */
+type OnEvent = (event: RestEvent) => void;
+
 export interface RestServer {
   readonly port: number;
   /** Installs the routes. Until then, requests receive status 503. */
-  serve(routes: readonly Route[]): void;
+  serve(routes: readonly Route[], onEvent?: OnEvent): void;
   close(): Promise<void>;
 }
 
@@ -41,9 +45,10 @@ const OPEN_PATHS = ['/livez', '/readyz', '/healthz', '/health'];
 /** Starts listening immediately, so that the port is known. Rejects with the system error, such as EADDRINUSE. */
 export async function startRestServer({ listener, certificates, access }: RestServerOptions): Promise<RestServer> {
   let routes: readonly Route[] | undefined;
+  let onEvent: OnEvent | undefined;
   const server = makeServer(certificates);
   server.on('request', (request: IncomingMessage, response: ServerResponse) => {
-    answer(() => respond(routes, access, request), request, response).catch(() => response.destroy());
+    answer(() => respond(routes, access, request, onEvent), request, response).catch(() => response.destroy());
   });
   server.listen(listener.port, hostToListenOn(listener.host.replace(/^\[|\]$/g, '')));
   await once(server, 'listening').catch((error: unknown) => {
@@ -52,7 +57,7 @@ export async function startRestServer({ listener, certificates, access }: RestSe
   });
   return {
     port: (server.address() as AddressInfo).port,
-    serve: (served) => (routes = served),
+    serve: (served, listener) => void ([routes, onEvent] = [served, listener]),
     close: async () => {
       certificates?.store.close();
       await close(server);
@@ -99,10 +104,12 @@ async function respond(
   routes: readonly Route[] | undefined,
   access: Access | undefined,
   request: IncomingMessage,
+  onEvent: OnEvent | undefined,
 ): Promise<RestResponse> {
   const url = new URL(request.url ?? '/', 'http://worker');
   if (!OPEN_PATHS.includes(url.pathname) && access !== undefined) {
     if (!(await access.allows(request.headers.authorization))) {
+      if (request.headers.authorization !== undefined) onEvent?.({ request, status: 401 });
       throw new ConnectError(401, 'User cannot access the resource.');
     }
   }
@@ -135,7 +142,12 @@ async function respond(
     json: () => jsonOf(text, parseJsonExactly),
     texts: () => jsonOf(text, parseJsonTexts),
   };
-  return handler(restRequest, name, id);
+  if (method === 'GET') return handler(restRequest, name, id);
+  const response = await Promise.resolve()
+    .then(() => handler(restRequest, name, id))
+    .catch((error: unknown): RestResponse => errorBody(error));
+  onEvent?.({ request, route: `${method} ${path}`, name, body: text, status: response.status });
+  return response;
 }
 
 function matches(path: string, segments: readonly string[]): boolean {

@@ -92,7 +92,12 @@ async function checkWorker(view: CallerView): Promise<void> {
   if (absent !== undefined) throw new BarnabasError('INVALID_REQUEST', absent);
 }
 
-async function call({ connect }: CallerView, method: string, path: string, body?: unknown): Promise<unknown> {
+async function call(
+  { connect, principal, address }: CallerView,
+  method: string,
+  path: string,
+  body?: unknown,
+): Promise<unknown> {
   const { url, login } = connect;
   let response: Response;
   try {
@@ -100,6 +105,9 @@ async function call({ connect }: CallerView, method: string, path: string, body?
       method,
       headers: {
         accept: 'application/json',
+        // For the audit log.
+        'barnabas-client-principal': encodeURIComponent(principal),
+        'barnabas-client-address': encodeURIComponent(address),
         ...(login !== undefined && { authorization: `Basic ${Buffer.from(login).toString('base64')}` }),
         ...(body !== undefined && { 'content-type': 'application/json' }),
       },

@@ -43,7 +43,10 @@ export interface ProduceHandlerParts {
 
 /** The parts of a call's context that the handler needs, such as the caller. */
 export type WriteContext = Pick<CallContext, 'caller' | 'peer'> &
-  Partial<Pick<CallContext, 'headers' | 'timeoutMs' | 'givesMessages'>>;
+  Partial<Pick<CallContext, 'headers' | 'timeoutMs' | 'givesMessages'>> & {
+    /** An internal topic that this call may write to. Only the node itself sets it. */
+    readonly internalTopic?: string;
+  };
 
 export class ProduceHandler {
   readonly #parts: ProduceHandlerParts;
@@ -86,7 +89,11 @@ export class ProduceHandler {
     return new Promise((done) => {
       const writer = this.#parts.port.writer(caller);
       const traceparent = this.#traceparentOf(context);
-      this.submit(request, { writer, account, isOurs: isOurs(context), startedMs, timeoutMs, done, traceparent });
+      this.submit(
+        request,
+        { writer, account, isOurs: isOurs(context), startedMs, timeoutMs, done, traceparent },
+        context.internalTopic,
+      );
       if (turn !== undefined) account.give(bytes);
     });
   }
@@ -138,7 +145,7 @@ export class ProduceHandler {
   }
 
   /** Dispatches every entry of a validated request, synchronously and in order. */
-  submit(request: v1.ProduceRequest, submission: Submission): void {
+  submit(request: v1.ProduceRequest, submission: Submission, internalTopic?: string): void {
     const { writer, account, isOurs, startedMs, timeoutMs = timeoutOf(request), done, early, traceparent } = submission;
     const { clock, timers, metrics, tracer } = this.#parts;
     const finished: Answer = (response) => {
@@ -159,6 +166,7 @@ export class ProduceHandler {
       const span = tracer && beginEntry(tracer, entry, traceparent);
       const receipt = new EntryReceipt(call, index, entry, entryWeight(entry), account, metrics, clock, span);
       try {
+        if (isInternalTopic(entry.topic) && entry.topic !== internalTopic) throw internal(entry.topic);
         if (span === undefined) write(entry, writer, terms, receipt);
         else write(withContext(entry, span.traceparent), writer, { ...terms, traceparent: span.traceparent }, receipt);
       } catch (caught) {
@@ -194,8 +202,7 @@ function waitedTooLong(timeoutMs: number): BarnabasError {
 }
 
 function write(entry: v1.ProduceEntry, writer: Writer, terms: WriteTerms, receipt: EntryReceipt): void {
-  const { topic, payload } = entry;
-  if (isInternalTopic(topic)) throw internal(topic);
+  const { payload } = entry;
   if (payload?.$case !== 'conditional') return writePayload(entry, payload, writer, terms, receipt);
   const { conditional } = payload;
   checkCondition(conditional);

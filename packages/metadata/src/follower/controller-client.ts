@@ -24,6 +24,8 @@ export interface ControllerClientOptions {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
+  /** Called for each topic that `autoCreateTopics` has created. */
+  readonly onAutoCreated?: ((topic: string) => void) | undefined;
 }
 
 export interface ControllerCallOptions {
@@ -101,8 +103,15 @@ export class ControllerClient {
   }
 
   /** Safe to retry, because an existing topic is left unchanged. */
-  autoCreateTopics(request: internal.AutoCreateTopicsRequest, options?: ControllerCallOptions) {
-    return this.#controller('AutoCreateTopics', true, (c, o) => c.autoCreateTopics(request, o), options);
+  async autoCreateTopics(request: internal.AutoCreateTopicsRequest, options?: ControllerCallOptions) {
+    const response = await this.#controller(
+      'AutoCreateTopics',
+      true,
+      (c, o) => c.autoCreateTopics(request, o),
+      options,
+    );
+    for (const topic of response.created?.names ?? []) this.options.onAutoCreated?.(topic);
+    return response;
   }
 
   /** Safe to retry, because an existing topic is left unchanged. */

@@ -225,7 +225,11 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     expireDelegationToken: [{ tokenId: GONE }],
     describeDelegationTokens: [{}],
   }),
-  ...rows(v1.SecurityServiceDefinition, { describeSecurity: [{}, 'DESCRIBE CLUSTER'] }),
+  ...rows(v1.SecurityServiceDefinition, {
+    describeSecurity: [{}, 'DESCRIBE CLUSTER'],
+    reportConnectEvent: [{ action: 'PauseConnector', name: GONE }, 'WRITE TOPIC'],
+  }),
+  ...rows(internal.AuditServiceDefinition, { appendAuditRecords: [{ requestId: GONE }, asNode] }),
   ...rows(v1.AuthorizationServiceDefinition, {
     describeAcls: [{}, 'DESCRIBE CLUSTER'],
     explainAccess: [

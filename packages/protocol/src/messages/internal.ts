@@ -1,4 +1,5 @@
 /** The API between services, package barnabas.internal.v1. */
+export * from '../gen/barnabas/internal/v1/audit_service.js';
 export * from '../gen/barnabas/internal/v1/controller_service.js';
 export * from '../gen/barnabas/internal/v1/group_record.js';
 export * from '../gen/barnabas/internal/v1/metadata_record.js';

@@ -40,6 +40,27 @@ test('a client is not led on by a false server', async () => {
   await expect(client.final('r=abcd,s=QSXCR+Q6sek8bf92,i=99999999')).rejects.toMatchObject(refused);
 });
 
+test("a connection's exchange cannot be replayed to obtain a token", async () => {
+  const credentials = [await makeScramCredential('SCRAM-SHA-256', 'secret')];
+  const scram = new ScramService({
+    users: { credentialsOf: () => credentials, users: () => [] },
+    mechanisms: ['SCRAM-SHA-256'],
+  });
+  const client = new ScramClient('SCRAM-SHA-256', 'ann', 'secret');
+  const exchange = scram.login('SCRAM-SHA-256').begin();
+  const challenge = (await exchange.answer(Buffer.from(client.first))).message.toString();
+  const message = await client.final(challenge);
+  expect((await exchange.answer(Buffer.from(message))).isDone).toBe(true);
+  const state = Buffer.from(JSON.stringify({ clientFirst: client.first, serverFirst: challenge })).toString(
+    'base64url',
+  );
+  const authenticate = scram.registration.handlers['authenticate'] as (
+    request: object,
+    context: object,
+  ) => Promise<unknown>;
+  await expect(authenticate({ mechanism: 'SCRAM-SHA-256', message, state }, {})).rejects.toMatchObject(refused);
+});
+
 test('a connection logs in by the same exchange, and a delegation token by its extension', async () => {
   const users = new Map([['ann', [await makeScramCredential('SCRAM-SHA-256', 'secret')]]]);
   const directory = { credentialsOf: (name: string) => users.get(name) ?? [], users: () => users.keys() };

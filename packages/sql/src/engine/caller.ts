@@ -16,6 +16,8 @@ export interface Caller {
    * not allowed.
    */
   require(operation: 'READ' | 'WRITE', topic: string): void;
+  /** Records a change of a definition in the audit log, or with `error` its failure. */
+  audit?(action: string, name: string, error?: unknown): void;
   /** Aborted when the caller stops waiting. */
   readonly signal: AbortSignal;
 }

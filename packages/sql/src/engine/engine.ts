@@ -26,6 +26,7 @@ import { typeText } from '../values/types.js';
 import type { NamedType } from '../values/types.js';
 import { message, tableOf } from './answer.js';
 import type { Answer } from './answer.js';
+import { audited } from './audited.js';
 import type { Caller } from './caller.js';
 import { catalogOf } from './catalog.js';
 import { Definitions, keyOf, textOfQuery } from './definitions.js';
@@ -131,7 +132,7 @@ export class SqlEngine {
           'The SQL text contains no statement. Send a statement such as SHOW STREAMS.',
         );
       for (const one of statements) {
-        yield* this.#run(one, caller, options);
+        yield* audited(one, caller, this.#run(one, caller, options));
         yield* one.notices.map((notice) => message(notice));
         if (isPersistent(one.statement) && options.connection?.settings.zone !== undefined)
           yield message(

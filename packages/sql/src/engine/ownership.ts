@@ -38,6 +38,9 @@ export function mayUseName(creator: Creator, name: string, topic: string, owners
   return (reserved.length === 0 || reserved.some(mayWrite)) && hidden.every(mayWrite);
 }
 
+/** The error for a name that OW1 or OW2 forbids. */
+export class ReservedName extends BarnabasError {}
+
 /** The error is the same whether or not a topic of that name exists in the tenant. */
 export function assertMayUseName(
   creator: Creator,
@@ -46,7 +49,7 @@ export function assertMayUseName(
   ownership: Ownership | undefined,
 ): void {
   if (mayUseName(creator, name, topic, ownership)) return;
-  throw new BarnabasError(
+  throw new ReservedName(
     'TOPIC_AUTHORIZATION_FAILED',
     `${creator.principal} cannot define ${name}: the name belongs to a topic or tenant that it is not authorized to WRITE to. Choose another name.`,
   );

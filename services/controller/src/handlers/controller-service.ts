@@ -33,11 +33,13 @@ export function controllerService(runtime: ControllerRuntime): ServiceRegistrati
         timeoutOf(context),
       ),
     autoCreateTopics: async ({ names }, context) => {
-      const results = await runtime.submit(
-        (image) => runtime.topics.autoCreateTopics(image, names),
-        timeoutOf(context),
-      );
-      return { results, metadataOffset: runtime.timeline.committed.offset };
+      let missing: ReadonlySet<string> = new Set();
+      const results = await runtime.submit((image) => {
+        missing = new Set(names.filter((name) => image.topics.named(name) === undefined));
+        return runtime.topics.autoCreateTopics(image, names);
+      }, timeoutOf(context));
+      const created = results.flatMap(({ name, error }) => (error === undefined && missing.has(name) ? [name] : []));
+      return { results, metadataOffset: runtime.timeline.committed.offset, created: { names: created } };
     },
     createInternalTopic: async (request, context) => {
       const outcome = await runtime.submit(

@@ -19,6 +19,35 @@ export interface DescribeSecurityResponse {
   metricsRequireCredentials: boolean;
 }
 
+/** An event at the REST API of a Connect worker. Longer strings are truncated to 1,000 characters. */
+export interface ReportConnectEventRequest {
+  /**
+   * CreateConnector, AlterConnectorConfig, DeleteConnector, PauseConnector, ResumeConnector, StopConnector,
+   * RestartConnector, RestartTask, ResetConnectorTopics, AlterConnectorOffsets, ResetConnectorOffsets,
+   * AlterConnectLogger or Authenticate.
+   */
+  action: string;
+  /** The name of the connector or logger. */
+  name: string;
+  /** The user, as `User:name`. */
+  principal: string;
+  /** The user's address. */
+  address: string;
+  /** The HTTP status of the response. */
+  status: number;
+  /** Further facts, such as the connector's class and the names of its keys. Never configuration values. */
+  facts: { [key: string]: string };
+}
+
+export interface ReportConnectEventRequest_FactsEntry {
+  key: string;
+  value: string;
+}
+
+/** The event has been accepted. */
+export interface ReportConnectEventResponse {
+}
+
 function createBaseDescribeSecurityRequest(): DescribeSecurityRequest {
   return {};
 }
@@ -109,7 +138,205 @@ export const DescribeSecurityResponse = {
   },
 };
 
-/** The security settings of a node. Served by gateways and brokers. */
+function createBaseReportConnectEventRequest(): ReportConnectEventRequest {
+  return { action: "", name: "", principal: "", address: "", status: 0, facts: {} };
+}
+
+export const ReportConnectEventRequest = {
+  encode(message: ReportConnectEventRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.action !== "") {
+      writer.uint32(10).string(message.action);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.principal !== "") {
+      writer.uint32(26).string(message.principal);
+    }
+    if (message.address !== "") {
+      writer.uint32(34).string(message.address);
+    }
+    if (message.status !== 0) {
+      writer.uint32(40).int32(message.status);
+    }
+    Object.entries(message.facts).forEach(([key, value]) => {
+      ReportConnectEventRequest_FactsEntry.encode({ key: key as any, value }, writer.uint32(50).fork()).ldelim();
+    });
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReportConnectEventRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReportConnectEventRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.action = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.principal = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.address = reader.string();
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.status = reader.int32();
+          continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          const entry6 = ReportConnectEventRequest_FactsEntry.decode(reader, reader.uint32());
+          if (entry6.value !== undefined) {
+            message.facts[entry6.key] = entry6.value;
+          }
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReportConnectEventRequest>): ReportConnectEventRequest {
+    return ReportConnectEventRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReportConnectEventRequest>): ReportConnectEventRequest {
+    const message = createBaseReportConnectEventRequest();
+    message.action = object.action ?? "";
+    message.name = object.name ?? "";
+    message.principal = object.principal ?? "";
+    message.address = object.address ?? "";
+    message.status = object.status ?? 0;
+    message.facts = Object.entries(object.facts ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
+    return message;
+  },
+};
+
+function createBaseReportConnectEventRequest_FactsEntry(): ReportConnectEventRequest_FactsEntry {
+  return { key: "", value: "" };
+}
+
+export const ReportConnectEventRequest_FactsEntry = {
+  encode(message: ReportConnectEventRequest_FactsEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReportConnectEventRequest_FactsEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReportConnectEventRequest_FactsEntry();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReportConnectEventRequest_FactsEntry>): ReportConnectEventRequest_FactsEntry {
+    return ReportConnectEventRequest_FactsEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReportConnectEventRequest_FactsEntry>): ReportConnectEventRequest_FactsEntry {
+    const message = createBaseReportConnectEventRequest_FactsEntry();
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseReportConnectEventResponse(): ReportConnectEventResponse {
+  return {};
+}
+
+export const ReportConnectEventResponse = {
+  encode(_: ReportConnectEventResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReportConnectEventResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReportConnectEventResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReportConnectEventResponse>): ReportConnectEventResponse {
+    return ReportConnectEventResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<ReportConnectEventResponse>): ReportConnectEventResponse {
+    const message = createBaseReportConnectEventResponse();
+    return message;
+  },
+};
+
+/** The security settings of a node, and its audit log. Served by gateways and brokers. */
 export type SecurityServiceDefinition = typeof SecurityServiceDefinition;
 export const SecurityServiceDefinition = {
   name: "SecurityService",
@@ -121,6 +348,19 @@ export const SecurityServiceDefinition = {
       requestType: DescribeSecurityRequest,
       requestStream: false,
       responseType: DescribeSecurityResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Records a change that a Connect worker has made, or a failed login at its REST API, in the audit log. The record
+     * also names the caller. Requires WRITE on the topic __audit_log. Does nothing if the node's audit log is disabled.
+     * Errors: INVALID_REQUEST for an unknown action.
+     */
+    reportConnectEvent: {
+      name: "ReportConnectEvent",
+      requestType: ReportConnectEventRequest,
+      requestStream: false,
+      responseType: ReportConnectEventResponse,
       responseStream: false,
       options: {},
     },

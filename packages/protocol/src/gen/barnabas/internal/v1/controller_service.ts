@@ -258,6 +258,14 @@ export interface AutoCreateTopicsResponse {
   results: CreateTopicsResult[];
   /** Metadata at or after this offset includes the topics. */
   metadataOffset: number;
+  /** The topics that did not exist before this request. Absent from earlier releases. */
+  created?: AutoCreatedTopics | undefined;
+}
+
+/** Topics that a request has created. */
+export interface AutoCreatedTopics {
+  /** Their names. */
+  names: string[];
 }
 
 /** Requests the creation of an internal topic. */
@@ -1946,7 +1954,7 @@ export const AutoCreateTopicsRequest = {
 };
 
 function createBaseAutoCreateTopicsResponse(): AutoCreateTopicsResponse {
-  return { results: [], metadataOffset: 0 };
+  return { results: [], metadataOffset: 0, created: undefined };
 }
 
 export const AutoCreateTopicsResponse = {
@@ -1956,6 +1964,9 @@ export const AutoCreateTopicsResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(16).int64(message.metadataOffset);
+    }
+    if (message.created !== undefined) {
+      AutoCreatedTopics.encode(message.created, writer.uint32(26).fork()).ldelim();
     }
     return writer;
   },
@@ -1981,6 +1992,13 @@ export const AutoCreateTopicsResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.created = AutoCreatedTopics.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1997,6 +2015,54 @@ export const AutoCreateTopicsResponse = {
     const message = createBaseAutoCreateTopicsResponse();
     message.results = object.results?.map((e) => CreateTopicsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.created = (object.created !== undefined && object.created !== null)
+      ? AutoCreatedTopics.fromPartial(object.created)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseAutoCreatedTopics(): AutoCreatedTopics {
+  return { names: [] };
+}
+
+export const AutoCreatedTopics = {
+  encode(message: AutoCreatedTopics, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AutoCreatedTopics {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAutoCreatedTopics();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AutoCreatedTopics>): AutoCreatedTopics {
+    return AutoCreatedTopics.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AutoCreatedTopics>): AutoCreatedTopics {
+    const message = createBaseAutoCreatedTopics();
+    message.names = object.names?.map((e) => e) || [];
     return message;
   },
 };

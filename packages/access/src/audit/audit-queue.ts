@@ -1,0 +1,147 @@
+/**
+ * Delivers a node's audit records to the audit topic in the background, in order.
+ *
+ * Invariants:
+ *   AQ1  `add` never waits and never throws
+ *   AQ2  a batch is retried with the same id and content until it is written, so it is written once
+ *   AQ3  memory is bounded. Records beyond the limit are dropped and counted, and a record in the topic reports the gap.
+ */
+import { growingPauseMs } from '@barnabas/common';
+import type { Counter, Logger, Timer, Timers } from '@barnabas/common';
+import { toBarnabasError } from '@barnabas/protocol';
+import { MAX_RECORD_BYTES } from './audit-record.js';
+
+export interface AuditSink {
+  /** False while the cluster's metadata.version has no audit topic. */
+  isSupported(): boolean;
+  /** Resolves once the records are replicated. */
+  append(requestId: string, records: readonly string[], signal: AbortSignal): Promise<void>;
+}
+
+export interface AuditQueueOptions {
+  readonly sink: AuditSink;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly dropped: Counter;
+  readonly newId: () => string;
+  /** Returns the record that reports this many dropped records. */
+  readonly gapRecord: (count: number) => string;
+}
+
+export const MAX_QUEUED_BYTES = 16 * 1024 * 1024;
+const MAX_BATCH_RECORDS = 1_000;
+const BACKOFF = { minMs: 50, maxMs: 2_000 };
+/** Leader elections and the creation of the topic take a few attempts. */
+const QUIET_ATTEMPTS = 8;
+
+export class AuditQueue {
+  /** The batch in flight stays at the front until it is written. */
+  readonly #records: string[] = [];
+  readonly #closing = new AbortController();
+  #bytes = 0;
+  #unreported = 0;
+  #failures = 0;
+  #isSending = false;
+  #retry: Timer | undefined;
+  #onIdle: (() => void) | undefined;
+
+  constructor(private readonly options: AuditQueueOptions) {}
+
+  get size(): number {
+    return this.#records.length;
+  }
+
+  add(record: string): void {
+    if (this.#closing.signal.aborted || !this.options.sink.isSupported()) return;
+    if (this.#bytes + Buffer.byteLength(record) > MAX_QUEUED_BYTES) this.#drop(1);
+    else this.#push(record);
+    this.#sendNext();
+  }
+
+  /** Waits up to `timeoutMs` for queued records, unless the topic is known to be unavailable. */
+  async close(timeoutMs: number): Promise<void> {
+    const { timers, logger } = this.options;
+    if (this.size > 0 && timeoutMs > 0 && this.#failures < QUIET_ATTEMPTS && !this.#closing.signal.aborted) {
+      let limit: Timer | undefined;
+      await new Promise<void>((resolve) => {
+        this.#onIdle = resolve;
+        limit = timers.after(timeoutMs, resolve);
+      });
+      limit?.cancel();
+    }
+    this.#closing.abort();
+    this.#retry?.cancel();
+    const records = this.#records.splice(0).length;
+    if (records === 0) return;
+    logger.warn('Stopping with audit records that may not be in the audit topic', {
+      action: 'find them in this log, in the lines with "log":"audit-record"',
+      records,
+    });
+  }
+
+  #push(record: string): void {
+    this.#records.push(record);
+    this.#bytes += Buffer.byteLength(record);
+  }
+
+  #drop(count: number): void {
+    if (this.#unreported === 0) {
+      this.options.logger.error('Dropping audit records that cannot be written to the audit topic', {
+        action: 'check the topic __audit_log; the records are in this log, in the lines with "log":"audit-record"',
+      });
+    }
+    this.#unreported += count;
+    this.options.dropped.add(count);
+  }
+
+  #sendNext(): void {
+    if (this.#isSending || this.#closing.signal.aborted) return;
+    if (this.size === 0) return this.#onIdle?.();
+    let [count, bytes] = [0, 0];
+    for (const record of this.#records) {
+      bytes += Buffer.byteLength(record);
+      if (count === MAX_BATCH_RECORDS || (count > 0 && bytes > MAX_RECORD_BYTES)) break;
+      count += 1;
+    }
+    this.#isSending = true;
+    this.#send(this.options.newId(), this.#records.slice(0, count));
+  }
+
+  #send(id: string, batch: readonly string[]): void {
+    const { sink, timers, logger } = this.options;
+    const { signal } = this.#closing;
+    sink.append(id, batch, signal).then(
+      () => {
+        if (this.#failures >= QUIET_ATTEMPTS) logger.info('The audit topic is available again');
+        this.#failures = 0;
+        if (this.#unreported > 0) this.#push(this.options.gapRecord(this.#unreported));
+        this.#unreported = 0;
+        this.#remove(batch);
+      },
+      (thrown: unknown) => {
+        if (signal.aborted) return;
+        const error = toBarnabasError(thrown);
+        // A batch that the topic will never accept must not block the records after it.
+        if (error.errorName === 'MESSAGE_TOO_LARGE') {
+          this.#drop(batch.length);
+          this.#remove(batch);
+          return;
+        }
+        this.#failures += 1;
+        if (this.#failures === QUIET_ATTEMPTS) {
+          logger.warn('Cannot write to the audit topic; queueing records and retrying', {
+            action: 'run "barnabas cluster health", and check the topic __audit_log',
+            error,
+          });
+        }
+        this.#retry = timers.after(growingPauseMs(BACKOFF, this.#failures), () => this.#send(id, batch));
+      },
+    );
+  }
+
+  #remove(batch: readonly string[]): void {
+    for (const record of this.#records.splice(0, batch.length)) this.#bytes -= Buffer.byteLength(record);
+    this.#isSending = false;
+    this.#sendNext();
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * The table of the calls that change the cluster, and what their audit records say. Every front end makes these calls,
+ * so each change is described in one place. A test checks that every other method is known to change nothing.
+ *
+ * Invariant: a description contains no secret. Configuration values pass through `shown`, and no other audited request
+ * has a secret field.
+ */
+import { isSecretConfig } from '@barnabas/metadata';
+import type { ConfigResource } from '@barnabas/metadata';
+import { v1 } from '@barnabas/protocol';
+import { shortened } from './audit-record.js';
+import type { AuditEvent } from './audit-record.js';
+
+export interface Change extends Pick<AuditEvent, 'resourceType' | 'resources' | 'details'> {
+  /** Default: the method's name. */
+  readonly action?: string;
+}
+
+/** Undefined if this request changes nothing. `response` is undefined if the call has failed. */
+type Describe = (request: never, response: never) => Change | undefined;
+
+const HIDDEN = '[hidden]';
+const { ConfigResourceType: Type } = v1;
+
+/** By type: the kind of its keys, its name in records, and the action. */
+const CONFIGS = new Map<v1.ConfigResourceType, readonly [ConfigResource['type'], string, string]>([
+  [Type.TOPIC, ['topic', 'TOPIC', 'AlterConfigs']],
+  [Type.BROKER, ['broker', 'BROKER', 'AlterConfigs']],
+  [Type.GROUP, ['group', 'GROUP', 'AlterConfigs']],
+  [Type.CLIENT_METRICS, ['client-metrics', 'CLIENT_METRICS', 'AlterConfigs']],
+  [Type.USER, ['user', 'USER', 'AlterUsers']],
+  [Type.ACL, ['acl', 'ACL', 'AlterAcls']],
+  [Type.CLIENT_QUOTA, ['quota', 'CLIENT_QUOTA', 'AlterClientQuotas']],
+  [Type.TENANT, ['tenant', 'TENANT', 'AlterTenants']],
+  [Type.MIRROR, ['mirror', 'MIRROR', 'AlterClusterLinks']],
+]);
+
+const shown = (kind: ConfigResource['type'] | undefined, key: string, value: string): string =>
+  kind === undefined || isSecretConfig(kind, key) ? HIDDEN : value;
+
+const nameOf = (values: object, value: number): string =>
+  Object.entries(values).find(([, one]) => one === value)?.[0] ?? String(value);
+
+function alterConfigs({ resources, validateOnly }: v1.IncrementalAlterConfigsRequest): Change | undefined {
+  if (validateOnly) return undefined;
+  const described = resources.map(({ resource = v1.ConfigResource.create(), ops }) => {
+    const [kind, type = 'UNKNOWN', action = 'AlterConfigs'] = CONFIGS.get(resource.type) ?? [];
+    const changes = ops.map(({ key, value, type: op }) => ({
+      type,
+      name: resource.name,
+      op: nameOf(v1.AlterConfigOpType, op || v1.AlterConfigOpType.SET),
+      key,
+      value: op === v1.AlterConfigOpType.DELETE ? null : shown(kind, key, value),
+    }));
+    return { type, action, names: kind === 'acl' ? ops.map(({ key }) => key) : [resource.name], changes };
+  });
+  const [first] = described;
+  if (first === undefined) return undefined;
+  const isUniform = described.every(({ type }) => type === first.type);
+  return {
+    action: isUniform ? first.action : 'AlterConfigs',
+    resourceType: isUniform ? first.type : 'MIXED',
+    resources: described.flatMap(({ names }) => names),
+    details: { changes: described.flatMap(({ changes }) => changes) },
+  };
+}
+
+/** A change of the named resources. The request is its details, without the fields that only control the call. */
+function of(resourceType: string, names: readonly (string | number)[], request: object = {}): Change | undefined {
+  const { timeoutMs: _timeoutMs, validateOnly, ...details } = request as Readonly<Record<string, unknown>>;
+  if (validateOnly === true || names.length === 0) return undefined;
+  return { resourceType, resources: [...new Set(names.map(String))], details };
+}
+
+const named = (all: readonly { readonly name: string }[]): string[] => all.map(({ name }) => name);
+const topicsOf = (all: readonly { readonly topic: string }[]): string[] => all.map(({ topic }) => topic);
+/** A client may pass a token's secret by mistake. */
+const tokenIdOf = (id: string): string => (id.startsWith('token-') ? id : HIDDEN);
+
+const CONNECT_ACTIONS = new Set([
+  ...['Create', 'Delete', 'Pause', 'Resume', 'Stop', 'Restart'].map((verb) => `${verb}Connector`),
+  ...['AlterConnectorConfig', 'RestartTask', 'ResetConnectorTopics', 'AlterConnectorOffsets', 'ResetConnectorOffsets'],
+  ...['AlterConnectLogger', 'Authenticate'],
+]);
+
+/** Undefined for an unknown action, so that a worker cannot report anything but Connect's events. */
+export function connectChange({ action, name, facts }: v1.ReportConnectEventRequest): Change | undefined {
+  if (!CONNECT_ACTIONS.has(action)) return undefined;
+  const details = Object.fromEntries(Object.entries(facts).map(([key, value]) => [shortened(key), shortened(value)]));
+  const resourceType = action === 'AlterConnectLogger' ? 'LOGGER' : 'CONNECTOR';
+  return action === 'Authenticate' ? { action, details } : { action, resourceType, resources: [name], details };
+}
+
+/** By method name, which is unique among the public services that have changes. */
+export const CHANGES: Readonly<Record<string, Describe>> = {
+  CreateTopics: (request: v1.CreateTopicsRequest) => {
+    const topics = request.topics.map((topic) => ({
+      ...topic,
+      configs: Object.fromEntries(
+        Object.entries(topic.configs).map(([key, value]) => [key, shown('topic', key, value)]),
+      ),
+    }));
+    return of('TOPIC', named(topics), { ...request, topics });
+  },
+  DeleteTopics: ({ names }: v1.DeleteTopicsRequest) => of('TOPIC', names),
+  CreatePartitions: (request: v1.CreatePartitionsRequest) => of('TOPIC', named(request.topics), request),
+  DeleteRecords: (request: v1.DeleteRecordsRequest) => of('TOPIC', topicsOf(request.entries), request),
+  IncrementalAlterConfigs: alterConfigs,
+  AlterPartitionReassignments: (request: v1.AlterPartitionReassignmentsRequest) =>
+    of('TOPIC', topicsOf(request.partitions), request),
+  ElectLeaders: (request: v1.ElectLeadersRequest) =>
+    of('TOPIC', request.topics.length === 0 ? ['*'] : topicsOf(request.topics), {
+      ...request,
+      type: nameOf(v1.ElectionType, request.type),
+    }),
+  AlterReplicaLogDirs: (request: v1.AlterReplicaLogDirsRequest) => of('TOPIC', topicsOf(request.replicas), request),
+  AlterMirrors: (request: v1.AlterMirrorsRequest) =>
+    of('MIRROR', [request.link], { ...request, action: nameOf(v1.MirrorAction, request.action) }),
+
+  DecommissionBroker: (request: v1.DecommissionBrokerRequest) => of('BROKER', [request.brokerId], request),
+  UnregisterBroker: (request: v1.UnregisterBrokerRequest) => of('BROKER', [request.brokerId], request),
+  AddVoter: (request: v1.AddVoterRequest) => of('CONTROLLER', [request.id], request),
+  RemoveVoter: (request: v1.RemoveVoterRequest) => of('CONTROLLER', [request.id], request),
+  TransferQuorumLeadership: (request: v1.TransferQuorumLeadershipRequest) => of('CONTROLLER', [request.to], request),
+  UpdateFeatures: (request: v1.UpdateFeaturesRequest) => of('FEATURE', named(request.updates), request),
+
+  // The commits of members and transactions are part of consuming.
+  CommitOffsets: ({ groupId, memberId, transaction, offsets }: v1.CommitOffsetsRequest) =>
+    memberId !== '' || transaction !== undefined
+      ? undefined
+      : of('GROUP', [groupId], { offsets: offsets.map(({ partition, offset }) => ({ ...partition, offset })) }),
+  DeleteOffsets: ({ groupId, partitions }: v1.DeleteOffsetsRequest) => of('GROUP', [groupId], { partitions }),
+  DeleteGroups: ({ groupIds }: v1.DeleteGroupsRequest) => of('GROUP', groupIds),
+  AlterShareGroupOffsets: ({ groupId, offsets }: v1.AlterShareGroupOffsetsRequest) =>
+    of('GROUP', [groupId], { offsets }),
+  AlterShareGroupConfig: ({ groupId, config }: v1.AlterShareGroupConfigRequest) => of('GROUP', [groupId], { config }),
+  DeleteShareGroups: ({ groupIds }: v1.DeleteShareGroupsRequest) => of('GROUP', groupIds),
+  WriteShareGroupState: ({ state = v1.ShareGroupState.create() }: v1.WriteShareGroupStateRequest) =>
+    of('GROUP', [state.groupId], {
+      ...state,
+      partitions: state.partitions.map(({ topic, partition, startOffset }) => ({ topic, partition, startOffset })),
+    }),
+  AbortTransaction: (request: v1.AbortTransactionRequest) => of('TRANSACTIONAL_ID', [request.transactionalId], request),
+
+  RegisterSchema: ({ subject }: v1.RegisterSchemaRequest, response?: v1.RegisterSchemaResponse) =>
+    of('SUBJECT', [subject], { id: response?.version?.id, version: response?.version?.version }),
+  DeleteSchemas: (request: v1.DeleteSchemasRequest) => of('SUBJECT', [request.subject], request),
+  AlterSchemaConfig: (request: v1.AlterSchemaConfigRequest) => of('SUBJECT', [request.subject || '*'], request),
+
+  CreateDelegationToken: (request: v1.CreateDelegationTokenRequest, response?: v1.CreateDelegationTokenResponse) =>
+    of('DELEGATION_TOKEN', [response?.token?.tokenId ?? ''], request),
+  RenewDelegationToken: ({ tokenId, ...rest }: v1.RenewDelegationTokenRequest) =>
+    of('DELEGATION_TOKEN', [tokenIdOf(tokenId)], rest),
+  ExpireDelegationToken: ({ tokenId, ...rest }: v1.ExpireDelegationTokenRequest) =>
+    of('DELEGATION_TOKEN', [tokenIdOf(tokenId)], rest),
+};
+
+/** The topics that a message may create automatically, by method name. */
+export const AUTO_CREATING: Readonly<Record<string, (message: never) => readonly { readonly topic: string }[]>> = {
+  GetMetadata: ({ topics, allowAutoTopicCreation }: v1.GetMetadataRequest) =>
+    allowAutoTopicCreation ? topics.map((topic) => ({ topic })) : [],
+  Produce: ({ entries }: v1.ProduceRequest) => entries,
+  ProduceStream: ({ request }: v1.ProduceStreamRequest) => request?.entries ?? [],
+  Transact: ({ records }: v1.TransactRequest) => records,
+  TransactStream: ({ records }: v1.TransactRequest) => records,
+};

@@ -1,0 +1,56 @@
+/** Reports the statements that change definitions to the audit log. Their text is left out: it may contain any data. */
+import { toCallerError } from '../errors.js';
+import type { ParsedStatement, Statement } from '../language/ast.js';
+import type { Answer } from './answer.js';
+import type { Caller } from './caller.js';
+import { ReservedName } from './ownership.js';
+
+/** The action and the name. Undefined if the statement changes no definition. */
+function changeOf(statement: Statement): readonly [action: string, name: string] | undefined {
+  switch (statement.kind) {
+    case 'create':
+      return [statement.of === 'TABLE' ? 'CreateTable' : 'CreateStream', statement.name];
+    case 'drop':
+      return [statement.of === 'TABLE' ? 'DropTable' : 'DropStream', statement.name];
+    case 'insert-select':
+      return ['CreateInsertQuery', statement.into];
+    case 'terminate':
+      return ['TerminateQuery', statement.name];
+    case 'pause':
+      return ['PauseQuery', statement.name];
+    case 'resume':
+      return ['ResumeQuery', statement.name];
+    default:
+      return undefined;
+  }
+}
+
+/** Wraps the answers of a statement. A statement that changes a definition has done so before its first answer. */
+export function audited(
+  { statement }: ParsedStatement,
+  caller: Caller,
+  answers: AsyncGenerator<Answer, void>,
+): AsyncGenerator<Answer, void> {
+  const change = changeOf(statement);
+  return change === undefined || caller.audit === undefined ? answers : reported(change, caller, answers);
+}
+
+async function* reported(
+  change: readonly [action: string, name: string],
+  caller: Caller,
+  answers: AsyncGenerator<Answer, void>,
+): AsyncGenerator<Answer, void> {
+  const first = await answers.next().catch((error: unknown) => {
+    const known = toCallerError(error, '');
+    // The authorizer has recorded its own denials.
+    const isRecorded =
+      !(error instanceof ReservedName) &&
+      (known as { errorName?: string }).errorName?.endsWith('_AUTHORIZATION_FAILED');
+    if (isRecorded !== true) caller.audit?.(...change, known);
+    throw error;
+  });
+  caller.audit?.(...change);
+  if (first.done === true) return;
+  yield first.value;
+  yield* answers;
+}
