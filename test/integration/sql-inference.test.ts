@@ -48,6 +48,17 @@ test('a value that does not fit is reported, and only by queries that read its c
   expect(await sql('SELECT count(*) AS n FROM long')).toEqual(['{"n":10102}']);
 });
 
+test('a push query reports a skipped record at once', async () => {
+  await fill('pushed', ['{"a":1}']);
+  await sql('CREATE STREAM pushed');
+  for (const value of ['{"a":0.75}', '{"a":2}']) await client.producer().send({ topic: 'pushed', value });
+  const seen: unknown[] = [];
+  const options = { fromBeginning: true, onMessage: (text: string) => void seen.push(text) };
+  for await (const row of client.sql<{ a: number }>('SELECT a FROM pushed EMIT CHANGES LIMIT 2', options))
+    seen.push(row.a);
+  expect(seen).toEqual(expect.arrayContaining([1, 2, expect.stringMatching(/^skipped a record.*fraction/)]));
+});
+
 test('a stored stream reports a later fraction instead of truncating it', async () => {
   await fill('stored', times(3, '{"a":1}'));
   await sql('CREATE STREAM stored; CREATE STREAM copied AS SELECT a FROM stored');

@@ -16,7 +16,7 @@ export interface SqlOptions {
   readonly fromBeginning?: boolean;
   /** Called before the first row of each statement that returns rows. */
   readonly onColumns?: (columns: readonly SqlColumn[]) => void;
-  /** Called with a statement's status message, and with notices about a result. */
+  /** Called with a statement's status message, and with notices about a result. By default, skipped records cause a process warning. */
   readonly onMessage?: (text: string) => void;
   /** Called with the key of a row that was removed from the result. By default removals are ignored. */
   readonly onDeleted?: (key: Record<string, unknown>) => void;
@@ -56,11 +56,15 @@ export async function* runSql(
         if (deleted) onDeleted?.(row);
         else yield row;
       }
-      if (response.message !== '') onMessage?.(response.message);
+      if (response.message !== '') (onMessage ?? warnIfIncomplete)(response.message);
     }
   } finally {
     responses.close();
   }
+}
+
+function warnIfIncomplete(message: string): void {
+  if (/^skipped /.test(message)) process.emitWarning(`The SQL result is incomplete: ${message}`);
 }
 
 const isUnserved = (error: unknown): boolean =>

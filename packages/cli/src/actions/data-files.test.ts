@@ -78,3 +78,13 @@ test('rows of a slow pipe are sent before it ends', async () => {
   stdin.end();
   expect((await running).code).toBe(0);
 });
+
+test('a doubtful layout loads nothing, and the option that it names decides', async () => {
+  const text = 'id\ttitle\n1\t"Untitled\n2\tSingle 12"\n';
+  const { code, err } = await produce(text, '-f', 'tsv');
+  expect([code, await stored()]).toEqual([1, '']);
+  expect(err).toContain('set --quoting to none');
+  expect(err).not.toContain('no data rows');
+  expect((await produce(text, '-f', 'tsv', '--quoting', 'none')).code).toBe(0);
+  expect(cli.cluster.records('t')).toHaveLength(2);
+});

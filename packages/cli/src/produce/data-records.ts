@@ -27,6 +27,7 @@ export class DataRecords implements RecordSource {
   badRows = 0;
   /** Whether array elements are records as `consume --format json` prints them. The first element decides. */
   #hasEnvelopes: boolean | undefined;
+  #hasEnded = false;
 
   constructor(
     private readonly reader: DataReader,
@@ -48,12 +49,13 @@ export class DataRecords implements RecordSource {
     return this.#give(() => this.reader.flush(false), take);
   }
 
-  end(take: Take): Promise<void> {
-    return this.#give(() => this.reader.end(), take);
+  async end(take: Take): Promise<void> {
+    await this.#give(() => this.reader.end(), take);
+    this.#hasEnded = true;
   }
 
   remarks(): readonly string[] {
-    return this.line === 0 && this.badRows === 0 ? ['the input has no data rows'] : [];
+    return this.#hasEnded && this.line === 0 && this.badRows === 0 ? ['the input has no data rows'] : [];
   }
 
   async #give(read: () => readonly DataItem[], take: Take): Promise<void> {

@@ -1,7 +1,7 @@
 /** Java's SimpleDateFormat in UTC, limited to quoted text and these pattern letters: y M d H h m s S a E D X Z z. */
 
-const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'];
-const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
+const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');
+const MONTHS = 'January February March April May June July August September October November December'.split(' ');
 const TOKEN = /'((?:[^']|'')*)'|([a-zA-Z])\2*|[^a-zA-Z']+/g;
 const DAY_MS = 86_400_000;
 
@@ -46,18 +46,19 @@ const escaped = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\
 
 function formatPart({ letter, text }: Part, date: Date): string {
   const padded = (value: number) => String(value).padStart(text.length, '0');
+  const named = (name = '') => (text.length >= 4 ? name : name.slice(0, 3));
   const hours = date.getUTCHours();
   switch (letter) {
     case 'y':
       return text.length === 2 ? String(date.getUTCFullYear()).slice(-2) : padded(date.getUTCFullYear());
     case 'M':
-      return text.length >= 3 ? (MONTHS[date.getUTCMonth()] ?? '') : padded(date.getUTCMonth() + 1);
+      return text.length >= 3 ? named(MONTHS[date.getUTCMonth()]) : padded(date.getUTCMonth() + 1);
     case 'd':
       return padded(date.getUTCDate());
     case 'D':
       return padded(Math.floor((date.getTime() - Date.UTC(date.getUTCFullYear(), 0, 1)) / DAY_MS) + 1);
     case 'E':
-      return DAYS[date.getUTCDay()] ?? '';
+      return named(DAYS[date.getUTCDay()]);
     case 'H':
       return padded(hours);
     case 'h':
@@ -79,7 +80,7 @@ function formatPart({ letter, text }: Part, date: Date): string {
 
 function parsePattern({ letter, text }: Part): string {
   if (letter === 'E') return '([a-z]+)';
-  if (letter === 'M' && text.length >= 3) return '([a-z]{3})';
+  if (letter === 'M' && text.length >= 3) return '([a-z]{3,9})';
   if (letter === 'a') return '(am|pm)';
   if ('XZz'.includes(letter)) return '(Z|UTC|GMT|[+-]\\d\\d(?::?\\d\\d)?)';
   if (letter === 'y' && text.length !== 2) return '(\\d{4,})';
@@ -92,7 +93,8 @@ function toDate(fields: ReadonlyMap<string, string>): Date {
   const month = fields.get('M') ?? '1';
   const monthIndex = /^\d/.test(month)
     ? Number(month) - 1
-    : MONTHS.findIndex((name) => name.toLowerCase() === month.toLowerCase());
+    : MONTHS.findIndex((name) => [name, name.slice(0, 3)].some((one) => one.toLowerCase() === month.toLowerCase()));
+  if (!/^\d/.test(month) && monthIndex === -1) throw new Error(`Unparseable month: "${month}"`);
   const isAfternoon = fields.get('a')?.toLowerCase() === 'pm';
   const hours = fields.has('H') ? number('H', 0) : (number('h', 0) % 12) + (isAfternoon ? 12 : 0);
   const zone = fields.get('X') ?? fields.get('Z') ?? fields.get('z') ?? 'Z';
@@ -100,8 +102,8 @@ function toDate(fields: ReadonlyMap<string, string>): Date {
   const offsetMs = (Number(offsetHours) * 60 + Number(offsetMinutes)) * 60_000 * (sign === '-' ? -1 : 1);
   const time = Date.UTC(
     fields.get('y')?.length === 2 ? 2000 + year : year,
-    monthIndex,
-    number('d', 1),
+    fields.has('D') && !fields.has('d') ? 0 : monthIndex,
+    number('d', number('D', 1)),
     hours,
     number('m', 0),
     number('s', 0),

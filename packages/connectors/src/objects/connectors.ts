@@ -5,7 +5,7 @@ import { retrySignals } from '../shared/retry.js';
 import type { RetryContext } from '../shared/retry.js';
 import { Settings, atLeast, notEmpty, oneOf, sameForAll } from '../shared/settings.js';
 import { jsonLines, parquet } from './formats.js';
-import { timeFolders } from './names.js';
+import { pathFormatProblem, timeFolders } from './names.js';
 import { bucketKeys, bucketOptions, formatClassKey, formatOf } from './s3-keys.js';
 import { S3Store } from './s3.js';
 import { ObjectsSinkTask } from './sink.js';
@@ -39,6 +39,7 @@ const fileKeys: readonly ConfigKey[] = [
     importance: 'high',
     documentation:
       "Time-based directory layout, such as `'year'=YYYY/'month'=MM/'day'=dd/'hour'=HH`. Quoted text is literal. By default files are not partitioned by time.",
+    validate: pathFormatProblem,
   },
   {
     name: 'timezone',

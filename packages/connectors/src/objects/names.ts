@@ -44,6 +44,16 @@ export function timeFolders(format: string, timezone: string): (timeMs: number) 
   };
 }
 
+/** Finds a date field of Confluent's patterns that `timeFolders` would write as letters, such as MMM or ww. */
+export function pathFormatProblem(format: unknown): string | undefined {
+  // A word before = is the name of a directory, even without quotes.
+  const unquoted = String(format).replace(/'[^']*'/g, ' ');
+  const other = /(?<![a-zA-Z\d])(?:M|M{3,}|d|H|hh|[Yy]{2}|ww|E{3,})(?![a-zA-Z\d=])/.exec(unquoted)?.[0];
+  return other === undefined
+    ? undefined
+    : `has the unsupported field ${other}. Use YYYY, MM, dd, HH, mm and ss, and put text in quotes`;
+}
+
 /** A partition's file names sort in offset order. `generation` is the number of times that the topic was recreated. */
 export function fileName(topic: string, partition: number, first: bigint, last: bigint, generation = 0): string {
   const digits = (offset: bigint): string => offset.toString().padStart(10, '0');

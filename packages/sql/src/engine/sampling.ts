@@ -79,10 +79,15 @@ export async function sampleColumns(
     if (earlier.length === 0) return;
     // The newest records are read again, and older ones may be larger than those.
     let left = 2 * OLDER.bytes;
-    for await (const { value } of inOrder({ log, signal: inTime }, earlier)) {
-      if (value !== undefined) yield Buffer.from(value);
-      left -= value?.length ?? 0;
-      if (left < 0) return;
+    try {
+      for await (const { value } of inOrder({ log, signal: inTime }, earlier)) {
+        if (value !== undefined) yield Buffer.from(value);
+        left -= value?.length ?? 0;
+        if (left < 0) return;
+      }
+    } catch (error) {
+      // After a timeout the types stay as they are. A query reports the values that do not fit them.
+      if (signal.aborted || !inTime.aborted) throw error;
     }
   };
   const found = await columnsOf(values, older, schemas);

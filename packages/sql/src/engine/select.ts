@@ -63,7 +63,15 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
   let left = select.limit ?? Number.POSITIVE_INFINITY;
   /** Keys of the table rows sent to the caller. Only those can be reported as deleted. */
   const told = new Keys(parts.maxBytes);
+  let isSkipReported = false;
   const shown = function* (found: readonly Change[]): Generator<Answer, void> {
+    // The count follows when the query ends, but most push queries are cancelled instead.
+    if (query.skipped > 0 && !isSkipReported) {
+      isSkipReported = true;
+      yield message(
+        `skipped a record that could not be read, and will skip others like it: ${query.firstFailure ?? ''}`,
+      );
+    }
     for (const change of found) {
       if (left === 0) return;
       if (planned.kind === 'TABLE' && !told.isNews(change)) continue;

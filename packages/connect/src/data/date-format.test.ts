@@ -1,0 +1,14 @@
+import { DateFormat } from './date-format.js';
+
+test.each([
+  ['EEEE d MMMM yyyy', 'Monday 2 March 2026'],
+  ['EEE d MMM yyyy', 'Mon 2 Mar 2026'],
+  ['yyyy-DDD', '2026-061'],
+])('%s writes and reads %s', (pattern, text) => {
+  const [format, date] = [new DateFormat(pattern), new Date('2026-03-02')];
+  expect([format.format(date), format.parse(text)]).toEqual([text, date]);
+});
+
+test('an unknown month is an error', () => {
+  expect(() => new DateFormat('MMM yyyy').parse('Foo 2026')).toThrow('Unparseable');
+});
