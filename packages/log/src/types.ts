@@ -293,8 +293,8 @@ export interface RemoteSegments {
   /** Returns undefined if the builder is empty. */
   copy(log: TopicPartition, builder: SegmentBuilder): Promise<RemoteSegment | undefined>;
   delete(segment: RemoteSegment): Promise<void>;
-  /** Returns one fetch's worth of verified batches, starting with the one that contains the offset. */
-  read(segment: RemoteSegment, offset: number): Promise<readonly Buffer[]>;
+  /** Returns up to `maxBytes` of verified batches, but at least one, starting with the one that contains the offset. */
+  read(segment: RemoteSegment, offset: number, maxBytes?: number): Promise<readonly Buffer[]>;
 }
 
 /** A producer in a log's producer state. */

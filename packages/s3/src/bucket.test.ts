@@ -198,3 +198,28 @@ test('send passes a query on, and returns the response body', async () => {
     'GET/logs/?list-type=2&prefix=a%20b',
   ]);
 });
+
+test.each<[string, Reply]>([
+  ['a plain 404', [404, 'Not Found']],
+  ['an empty 404', [404]],
+  ['a web page', [200, '<html><body>Sign in</body></html>', { 'content-type': 'text/html', etag: '"page"' }]],
+  ['a web page without a type', [200, '<!DOCTYPE html><title>Sign in</title>']],
+])('%s from a proxy fails every request', async (_, reply) => {
+  mock.reply = () => reply;
+  const bucket = open();
+  const requests = [
+    () => bucket.get('a'),
+    () => bucket.get('a', { from: 0, to: 4 }),
+    () => bucket.put('a', BODY),
+    () => bucket.list('a'),
+    () => bucket.delete('a'),
+  ];
+  const message = expect.stringContaining('is not from an S3 store') as string;
+  for (const request of requests) await expect(request()).rejects.toMatchObject({ isRetriable: true, message });
+});
+
+test('an empty response is not a listing, and a stored web page is an object', async () => {
+  await expect(open().list('a')).rejects.toThrow('is not from an S3 store');
+  mock.reply = () => [200, '<html></html>', { 'content-type': 'text/html', 'x-amz-request-id': '1' }];
+  expect(String(await open().get('a'))).toBe('<html></html>');
+});

@@ -1,8 +1,12 @@
 /** Configures the SDK's client for a bucket: credentials, addressing and checksums. */
 import { createHash } from 'node:crypto';
+import { stat } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import path from 'node:path';
 import { S3Client } from '@aws-sdk/client-s3';
 import type { S3ClientConfig } from '@aws-sdk/client-s3';
 import { reasonOf, S3Error } from './errors.js';
+import { checkIsFromStore } from './foreign-responses.js';
 import { keysFromEnvironment } from './options.js';
 import type { S3Options } from './options.js';
 import { fetchTransport } from './transport.js';
@@ -27,7 +31,13 @@ export function createClient(options: S3Options): S3Client {
     expectContinueHeader: false,
     requestHandler: fetchTransport(options.timeoutMs) as NonNullable<S3ClientConfig['requestHandler']>,
   };
-  const client = new S3Client({ ...config, credentials: credentialsOf(options, config) });
+  const client = new S3Client({
+    ...config,
+    requestHandler: fetchTransport(options.timeoutMs, checkIsFromStore) as NonNullable<
+      S3ClientConfig['requestHandler']
+    >,
+    credentials: credentialsOf(options, config),
+  });
   if (endpoint !== undefined) {
     client.middlewareStack.add(
       (next) => (args) => {
@@ -48,13 +58,34 @@ function credentialsOf(options: S3Options, config: S3ClientConfig): NonNullable<
   if (accessKeyId && secretAccessKey) return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
   // The chain caches temporary credentials and renews them before they expire. It is wrapped so that a failure is not taken
   // for a response of the bucket.
-  const chain = new S3Client(config).config.credentials;
-  const provider = () =>
-    chain().catch((error: unknown) => {
+  let current: { readonly files: string; readonly chain: S3Client['config']['credentials'] } | undefined;
+  const provider = async () => {
+    // A chain keeps a profile's keys forever, and the SDK keeps the files' content unless ignoreCache is set.
+    const files = await versionOfProfileFiles();
+    const uncached = { ...config, ignoreCache: true };
+    if (current?.files !== files) current = { files, chain: new S3Client(uncached).config.credentials };
+    return current.chain().catch((error: unknown) => {
       const remedy = 'Assign an IAM role, or set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
       throw new S3Error(`cannot obtain AWS credentials: ${reasonOf(error)}. ${remedy}`, true);
     });
+  };
   return Object.assign(provider, { memoized: true });
+}
+
+/** A text that changes whenever the credentials file or the config file appears, changes or is replaced. */
+async function versionOfProfileFiles(): Promise<string> {
+  const home = process.env['HOME'] || homedir();
+  const files = [
+    process.env['AWS_SHARED_CREDENTIALS_FILE'] || '~/.aws/credentials',
+    process.env['AWS_CONFIG_FILE'] || '~/.aws/config',
+  ];
+  const versions = files.map((file) =>
+    stat(file.startsWith('~/') ? path.join(home, file.slice(2)) : file).then(
+      ({ ino, size, ctimeMs }) => `${ino}:${size}:${ctimeMs}`,
+      () => 'missing',
+    ),
+  );
+  return (await Promise.all(versions)).join();
 }
 
 /**

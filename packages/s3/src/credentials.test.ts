@@ -109,3 +109,12 @@ test('a failure of STS is not taken for a missing object, and is not cached', as
   mock.reply = issuer;
   expect(await keyOf(bucket)).toBe('role-1');
 });
+
+test('a credentials file that appears or changes later is read', async () => {
+  const bucket = open({ AWS_SHARED_CREDENTIALS_FILE: path.join(directory, 'later') });
+  await expect(bucket.resolveCredentials()).rejects.toThrow('cannot obtain AWS credentials');
+  for (const key of ['first', 'the-second']) {
+    file('later', `[default]\naws_access_key_id = ${key}\naws_secret_access_key = s\n`);
+    expect(await keyOf(bucket)).toBe(key);
+  }
+});

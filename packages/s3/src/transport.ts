@@ -37,7 +37,13 @@ function urlOf({ protocol, hostname, port, path, query = {} }: HttpRequest): str
   return `${protocol}//${hostname}${port ? `:${port}` : ''}${path}${pairs.length > 0 ? `?${pairs.join('&')}` : ''}`;
 }
 
-export function fetchTransport(timeoutMs: number): Transport {
+/** Throws to reject a response before the SDK parses it. */
+export type ResponseCheck = (
+  request: HttpRequest,
+  response: { readonly status: number; readonly headers: Record<string, string>; readonly body: Buffer },
+) => void;
+
+export function fetchTransport(timeoutMs: number, check?: ResponseCheck): Transport {
   return {
     async handle(request, { abortSignal } = {}) {
       abortSignal?.throwIfAborted();
@@ -53,6 +59,7 @@ export function fetchTransport(timeoutMs: number): Transport {
         const response = await fetch(urlOf(request), body === undefined ? init : { ...init, body });
         const bytes = Buffer.from(await response.arrayBuffer());
         const received = Object.fromEntries(response.headers);
+        check?.(request, { status: response.status, headers: received, body: bytes });
         const stream = Readable.from([bytes], { objectMode: false });
         return { response: { statusCode: response.status, headers: received, body: stream } };
       } finally {

@@ -269,7 +269,7 @@ export class StoredLogTier implements LogTier {
     const batches: Buffer[] = [];
     let nextOffset = offset;
     let bytes = 0;
-    for (const batch of await remote.read(segment, offset)) {
+    for (const batch of await remote.read(segment, offset, maxBytes)) {
       const { lastOffset } = readBatchHeader(batch);
       bytes += batch.length;
       if (lastOffset >= maxOffset || (bytes > maxBytes && !(minOneBatch && batches.length === 0))) break;

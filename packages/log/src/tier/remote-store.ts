@@ -9,6 +9,8 @@ import { BarnabasError, readBatchHeader, validateBatch } from '@barnabas/protoco
 import type { ObjectStore } from '@barnabas/store';
 import { directoryName } from '../log-directory.js';
 import type { RemoteSegments, TopicPartition } from '../types.js';
+import { RangeCache } from './range-cache.js';
+import type { CachedRange } from './range-cache.js';
 import { decodeIndex, parseSegmentName } from './remote-segment.js';
 import type { IndexEntry, RemoteSegment, SegmentBuilder } from './remote-segment.js';
 
@@ -18,19 +20,11 @@ export interface RemoteStoreOptions {
   readonly metrics: Metrics;
 }
 
-/** Bytes fetched per request. Reading ahead pays off because a reader of old records usually continues. */
-const FETCH_BYTES = 4 * 1024 * 1024;
-const CACHED_RANGES = 16;
 const CACHED_INDEXES = 4096;
-
-interface CachedRange {
-  readonly position: number;
-  readonly bytes: Buffer;
-}
 
 export class RemoteStore implements RemoteSegments {
   readonly #indexes = new Map<string, Promise<readonly IndexEntry[]>>();
-  readonly #ranges = new Map<string, Promise<CachedRange>>();
+  readonly #ranges = new RangeCache();
   readonly #copied;
   readonly #fetched;
   readonly #calls;
@@ -82,13 +76,21 @@ export class RemoteStore implements RemoteSegments {
     for (const segment of await this.segments(log)) await this.delete(segment);
   }
 
-  async read(segment: RemoteSegment, offset: number): Promise<Buffer[]> {
-    const index = await cachedOrLoad(this.#indexes, segment.name, CACHED_INDEXES, () => this.#index(segment));
-    const entry = index.findLast(({ baseOffset }) => baseOffset <= offset);
-    const { position } = entry ?? { position: 0 };
-    const key = `${segment.name}@${position}`;
-    const range = await cachedOrLoad(this.#ranges, key, CACHED_RANGES, () => this.#readRange(segment, index, position));
-    return batchesFrom(segment, range, offset);
+  async read(segment: RemoteSegment, offset: number, maxBytes = Infinity): Promise<Buffer[]> {
+    const { name } = segment;
+    const index = await cachedOrLoad(this.#indexes, name, CACHED_INDEXES, () => this.#index(segment));
+    const position = index.findLast(({ baseOffset }) => baseOffset <= offset)?.position ?? 0;
+    const range = this.#ranges.find(name, position) ?? this.#download(segment, index, position, maxBytes);
+    const bytes = (await range.bytes).subarray(position - range.from);
+    try {
+      const { batches, isAtEnd } = batchesFrom(name, bytes, offset, maxBytes);
+      range.isConsumed ||= isAtEnd;
+      return batches;
+    } catch (error) {
+      // The bytes may have been damaged in transit, so a retry must download them again.
+      this.#ranges.delete(range);
+      throw error;
+    }
   }
 
   async #index({ name, batchBytes }: RemoteSegment): Promise<readonly IndexEntry[]> {
@@ -98,14 +100,16 @@ export class RemoteStore implements RemoteSegments {
     return index;
   }
 
-  /** Fetches a range that ends at a batch boundary. */
-  async #readRange(
-    { name, batchBytes }: RemoteSegment,
-    index: readonly IndexEntry[],
-    position: number,
-  ): Promise<CachedRange> {
-    const next = index.find((entry) => entry.position >= position + FETCH_BYTES);
-    return { position, bytes: await this.#bytes(name, position, next?.position ?? batchBytes) };
+  /** Starts to download a range that ends at a batch boundary. */
+  #download(segment: RemoteSegment, index: readonly IndexEntry[], from: number, wantedBytes: number): CachedRange {
+    const { name, batchBytes } = segment;
+    const end = this.#ranges.endOfDownload(name, from, wantedBytes);
+    // Round down if possible: a remainder would keep the whole range in the cache until the next read.
+    const ends = [...index.map(({ position }) => position).filter((position) => position > from), batchBytes];
+    const to = ends.findLast((position) => position <= end) ?? ends[0] ?? batchBytes;
+    const range = { name, from, to, bytes: this.#bytes(name, from, to), isConsumed: false };
+    this.#ranges.add(range);
+    return range;
   }
 
   async #bytes(name: string, from: number, to: number): Promise<Buffer> {
@@ -147,21 +151,32 @@ function cachedOrLoad<T>(
   return value;
 }
 
-function batchesFrom({ name }: RemoteSegment, { bytes }: CachedRange, offset: number): Buffer[] {
+/** Verifies and returns up to `maxBytes` of batches, but at least the one that contains the offset. */
+function batchesFrom(
+  name: string,
+  bytes: Buffer,
+  offset: number,
+  maxBytes: number,
+): { readonly batches: Buffer[]; readonly isAtEnd: boolean } {
   const batches: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
-    let header;
-    try {
-      header = readBatchHeader(bytes.subarray(at));
-      if (header.lastOffset >= offset) validateBatch(bytes.subarray(at, at + header.sizeInBytes));
-    } catch (error) {
-      throw damaged(name, error instanceof Error ? error.message : String(error), error);
+  let at = 0;
+  try {
+    for (let taken = 0; at < bytes.length; ) {
+      const { lastOffset, sizeInBytes } = readBatchHeader(bytes.subarray(at));
+      if (lastOffset >= offset) {
+        taken += sizeInBytes;
+        if (taken > maxBytes && batches.length > 0) break;
+        const batch = bytes.subarray(at, at + sizeInBytes);
+        validateBatch(batch);
+        batches.push(batch);
+      }
+      at += sizeInBytes;
     }
-    if (header.lastOffset >= offset) batches.push(bytes.subarray(at, at + header.sizeInBytes));
-    at += header.sizeInBytes;
+  } catch (error) {
+    throw damaged(name, error instanceof Error ? error.message : String(error), error);
   }
   if (batches.length === 0) throw damaged(name, `it has no batch with offset ${offset}`);
-  return batches;
+  return { batches, isAtEnd: at >= bytes.length };
 }
 
 function damaged(name: string, reason: string, cause?: unknown): BarnabasError {

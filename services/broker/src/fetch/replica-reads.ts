@@ -11,6 +11,7 @@
  *   F2  a subscription's batches are sent once each and in order, and nothing follows its `ended`
  *   F3  batches are sent only while credit is positive, so credit is overdrawn by at most one message
  *   F4  read-ahead is limited to MAX_READS reads for a client that stops reading or granting credit
+ *   F5  reads from tiered storage have their own MAX_READS slots and reserve no credit, so they never delay local reads
  * Fairness: subscriptions with data to send are served round-robin, one read each.
  * Protocol: docs/protocols/fetch.md.
  */
@@ -65,12 +66,15 @@ interface Unsent {
 export class ReplicaReads implements PartitionReads {
   readonly #subscriptions = new Set<Subscription>();
   readonly #ready = new Fifo<Subscription>();
+  /** Ready subscriptions whose position is in tiered storage. */
+  readonly #readyRemote = new Fifo<Subscription>();
   /** Data that has been read and is waiting for credit or for the sink. */
   readonly #unsent = new Fifo<Unsent>();
   #credit = 0;
   /** Credit reserved by reads in flight, in bytes. */
   #reserved = 0;
   #reads = 0;
+  #remoteReads = 0;
   #blocked = false;
   #closed = false;
 
@@ -110,6 +114,7 @@ export class ReplicaReads implements PartitionReads {
     for (const subscription of this.#subscriptions) subscription.end();
     this.#subscriptions.clear();
     this.#ready.drain();
+    this.#readyRemote.drain();
     this.#unsent.drain();
   }
 
@@ -186,9 +191,13 @@ export class ReplicaReads implements PartitionReads {
   #consider(subscription: Subscription): void {
     if (subscription.state !== 'waiting') return;
     if (!subscription.isDue(() => this.#consider(subscription))) return;
-    subscription.state = 'ready';
-    this.#ready.push(subscription);
+    this.#enqueue(subscription);
     this.#pump();
+  }
+
+  #enqueue(subscription: Subscription): void {
+    subscription.state = 'ready';
+    (isInTieredStorage(subscription) ? this.#readyRemote : this.#ready).push(subscription);
   }
 
   #end(subscription: Subscription, error: BarnabasError, diverging?: v1.DivergingLog): void {
@@ -207,20 +216,35 @@ export class ReplicaReads implements PartitionReads {
   }
 
   #continueReading(): void {
-    while (!this.#blocked && this.#reads + this.#unsent.length < MAX_READS && this.#credit > this.#reserved) {
+    // Tiered storage goes first, because local reads may reserve all the credit.
+    while (this.#mayRead(this.#remoteReads)) {
+      const subscription = this.#readyRemote.shift();
+      if (subscription === undefined) break;
+      if (subscription.state === 'ready') this.#read(subscription, true);
+    }
+    while (this.#mayRead(this.#reads)) {
       const subscription = this.#ready.shift();
       if (subscription === undefined) return;
-      if (subscription.state === 'ready') this.#read(subscription);
+      if (subscription.state !== 'ready') continue;
+      if (!isInTieredStorage(subscription)) this.#read(subscription, false);
+      else if (this.#mayRead(this.#remoteReads)) this.#read(subscription, true);
+      else this.#readyRemote.push(subscription);
     }
   }
 
-  #read(subscription: Subscription): void {
+  #mayRead(inFlight: number): boolean {
+    return !this.#blocked && inFlight + this.#unsent.length < MAX_READS && this.#credit > this.#reserved;
+  }
+
+  #read(subscription: Subscription, isRemote: boolean): void {
     const { log, position: offset, limit: maxOffset } = subscription;
     assert(log !== undefined, 'the log of a ready subscription is open');
     const maxBytes = Math.min(subscription.maxBytes, this.#credit - this.#reserved);
     subscription.state = 'reading';
-    this.#reads += 1;
-    this.#reserved += maxBytes;
+    const reserved = isRemote ? undefined : maxBytes;
+    if (isRemote) this.#remoteReads += 1;
+    else this.#reads += 1;
+    this.#reserved += reserved ?? 0;
     log
       .read({ offset, maxBytes, maxOffset, minOneBatch: true, committedOnly: subscription.isCommittedOnly })
       .then((result) => {
@@ -228,16 +252,18 @@ export class ReplicaReads implements PartitionReads {
           nextOffset: result.nextOffset,
           maxOffset,
         });
-        this.#hasRead(subscription, maxBytes, () => this.#take(subscription, result, maxOffset));
+        this.#hasRead(subscription, reserved, () => this.#take(subscription, result, maxOffset));
       })
       .catch((error: unknown) => {
-        this.#hasRead(subscription, maxBytes, () => this.#end(subscription, this.#toBarnabasError(error)));
+        this.#hasRead(subscription, reserved, () => this.#end(subscription, this.#toBarnabasError(error)));
       });
   }
 
-  #hasRead(subscription: Subscription, reserved: number, use: () => void): void {
-    this.#reads -= 1;
-    this.#reserved -= reserved;
+  /** `reserved` is undefined for a read from tiered storage. */
+  #hasRead(subscription: Subscription, reserved: number | undefined, use: () => void): void {
+    if (reserved === undefined) this.#remoteReads -= 1;
+    else this.#reads -= 1;
+    this.#reserved -= reserved ?? 0;
     if (this.#closed) return;
     if (subscription.state === 'reading') use();
     this.#pump();
@@ -297,10 +323,7 @@ export class ReplicaReads implements PartitionReads {
     if (isLast) {
       subscription.state = 'waiting';
       // Requeue at the back for fairness. The next read starts while this message is being sent.
-      if (subscription.isDue(() => this.#consider(subscription))) {
-        subscription.state = 'ready';
-        this.#ready.push(subscription);
-      }
+      if (subscription.isDue(() => this.#consider(subscription))) this.#enqueue(subscription);
       this.#continueReading();
     }
     this.#send(this.#message(subscription, joined(batches), nextOffset));
@@ -331,6 +354,10 @@ export class ReplicaReads implements PartitionReads {
     if (caught instanceof InvariantError) this.parts.onFault(caught);
     return toBarnabasError(caught);
   }
+}
+
+function isInTieredStorage({ log, position }: Subscription): boolean {
+  return log?.tier?.isUsed === true && position < log.tier.localStartOffset;
 }
 
 /**

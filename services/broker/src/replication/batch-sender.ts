@@ -26,6 +26,8 @@ import type { LeaderThrottle, Throttled } from './throttle.js';
  * partitions' batches in one message. Large reads are bounded by the credit that each one reserves.
  */
 const MAX_READS = 32;
+/** A bucket that hangs must not take the reads and the credit that other partitions need to catch up. */
+const MAX_REMOTE_READS = 2;
 
 export interface BatchSenderOptions {
   readonly metrics: BrokerMetrics;
@@ -81,6 +83,7 @@ export class BatchSender implements Throttled {
   readonly #credit = new Credit();
   readonly #throttledCredit = new Credit();
   #reads = 0;
+  readonly #readingRemote = new Set<ServedPartition>();
 
   constructor(
     private readonly options: BatchSenderOptions,
@@ -162,6 +165,7 @@ export class BatchSender implements Throttled {
   #isHeldBack(served: ServedPartition): boolean {
     const { throttle } = this.options;
     const mustWait =
+      (this.#readingRemote.size >= MAX_REMOTE_READS && isInTieredStorage(served)) ||
       (served.throttled && !this.#throttledCredit.isOpen()) ||
       !throttle.admits(served.partition, this.followerId, this);
     if (mustWait) this.#heldBack.add(served);
@@ -182,6 +186,7 @@ export class BatchSender implements Throttled {
     const credit = served.throttled ? this.#throttledCredit : this.#credit;
     served.state = 'reading';
     this.#reads += 1;
+    if (isInTieredStorage(served)) this.#readingRemote.add(served);
     credit.reserve(maxBytes);
     // If the follower started at a batch that straddles the log start, that batch is sent first.
     const offset = Math.max(position, log.logStartOffset);
@@ -193,10 +198,12 @@ export class BatchSender implements Throttled {
 
   #hasRead(served: ServedPartition, credit: Credit, use: () => boolean | void): void {
     this.#reads -= 1;
+    const wasRemote = this.#readingRemote.delete(served);
     if (this.sendGate.isClosed) return;
     const isKept = served.state === 'reading' && use() === true;
     if (!isKept) credit.release(this.options.maxMessageBytes);
-    this.#pump();
+    if (wasRemote) this.#admitThrottled();
+    else this.#pump();
   }
 
   /** Returns true if the result was queued for sending. */
@@ -245,6 +252,10 @@ export class BatchSender implements Throttled {
     // Requeue at the back for fairness.
     if (served.position < served.partition.logEndOffset) this.#queue(served);
   }
+}
+
+function isInTieredStorage({ log, position }: ServedPartition): boolean {
+  return log?.tier?.isUsed === true && position < log.tier.localStartOffset;
 }
 
 function joined(batches: readonly Buffer[]): Buffer {
