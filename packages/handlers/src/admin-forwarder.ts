@@ -6,9 +6,10 @@
  *   replicas         describe-replicas.ts
  *   mirrors          describe-mirrors.ts, alter-mirrors.ts
  *   directories      log-dirs.ts
- * Forwarded calls fail with the controller's errors, or with ControllerClient's if no controller responds.
+ * Forwarded calls fail with the controller's errors, or with ControllerClient's if no controller responds. Without
+ * a quorum, those that only read metadata are served locally (local-reads.ts).
  */
-import { v1 } from '@barnabas/protocol';
+import { toBarnabasError, v1 } from '@barnabas/protocol';
 import { REQUEST_ID_HEADER, service } from '@barnabas/rpc';
 import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { forControllerCalls } from '@barnabas/metadata/admin';
@@ -23,6 +24,7 @@ import type { DescribeMirrorsOptions } from './describe-mirrors.js';
 import { describeReplicas } from './describe-replicas.js';
 import type { DescribeReplicasOptions } from './describe-replicas.js';
 import { timed } from './forwarding.js';
+import { LOCAL_READS } from './local-reads.js';
 import { alterReplicaLogDirs, describeLogDirs } from './log-dirs.js';
 import type { LogDirsOptions } from './log-dirs.js';
 import { assertLoaded } from './views.js';
@@ -32,7 +34,7 @@ export interface AdminForwarderOptions
     DescribeReplicasOptions,
     DescribeMirrorsOptions,
     LogDirsOptions {
-  readonly controller: AdminController;
+  readonly controller: AdminController & { readonly isLeaderless?: boolean };
 }
 
 type AdminHandlers = Handlers<typeof v1.AdminServiceDefinition>;
@@ -55,9 +57,16 @@ export function adminForwarder(options: AdminForwarderOptions): ServiceRegistrat
       await source.waitFor((image) => image.offset >= metadataOffset, APPEARANCE_TIMEOUT_MS);
     return response;
   };
-  const forwarded = forControllerCalls<Pick<AdminHandlers, ControllerMethod>>((method) => (request, context) => {
+  const forwarded = forControllerCalls<Pick<AdminHandlers, ControllerMethod>>((method) => async (request, context) => {
     const { timeoutMs = 0 }: { readonly timeoutMs?: number } = request;
-    return shown<object>(controller[method](request, forwarding({ timeoutMs }, context)));
+    const local = source.image.clusterId === '' ? undefined : LOCAL_READS[method];
+    if (local !== undefined && controller.isLeaderless === true) return local(source.image, request);
+    try {
+      return await shown<object>(controller[method](request, forwarding({ timeoutMs }, context)));
+    } catch (error) {
+      if (local === undefined || toBarnabasError(error).errorName !== 'NO_CONTROLLER_QUORUM') throw error;
+      return local(source.image, request);
+    }
   });
   const handlers: AdminHandlers = {
     ...forwarded,

@@ -1,6 +1,7 @@
 export * from './changes.js';
 export * from './config-values.js';
 export * from './delta.js';
+export * from './descriptions.js';
 export * from './effective-config.js';
 export * from './features.js';
 export * from './group-config.js';

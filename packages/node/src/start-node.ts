@@ -524,6 +524,7 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         openLogs: (options) => openLogDisks({ ...options, encrypt: encryption.encrypt }),
         endpoints: () => kafka?.endpoints ?? [],
         samplesHistory: true,
+        reservesProducerIds: true,
         kafkaLink,
         ...remoteStoreOf(own, encryption, environment.logger),
       })),

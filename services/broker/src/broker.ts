@@ -81,6 +81,8 @@ export interface BrokerOptions {
   readonly coordinator?: ChangeCoordinator;
   /** Sample disks and groups every 30 seconds for HistoryService. Traffic is counted regardless. */
   readonly samplesHistory?: boolean;
+  /** Request producer ids before they are needed, so that producers can start without a controller quorum. */
+  readonly reservesProducerIds?: boolean;
   /** Observes the role's internal state. */
   readonly observer?: BrokerObserver;
 }
@@ -314,6 +316,7 @@ class Broker implements Role {
     const others = (this.options.endpoints?.() ?? []).map((endpoint) => ({ ...endpoint }));
     await this.#lifecycle.start([...own, ...others], clusterId, node);
     await node.begin();
+    if (this.options.reservesProducerIds === true) await node.serving.producerIds.keepReserve();
     this.#assertStarting();
     this.#isServing = true;
     this.#environment.logger.info('Started broker', { clusterId });
@@ -390,7 +393,8 @@ class Broker implements Role {
     this.#subscribe.stop(stopping());
     this.#transact.stop(stopping());
     this.#shares.stop(stopping());
-    if (this.#isServing && this.options.config['controlled.shutdown.enable']) {
+    // Without a controller, nobody can take over the leaderships.
+    if (this.#isServing && this.options.config['controlled.shutdown.enable'] && !this.#controller.isLeaderless) {
       await this.#lifecycle.leave(graceMs * CONTROLLED_SHUTDOWN_FRACTION);
     }
     await this.#drain(graceMs * DRAIN_FRACTION);

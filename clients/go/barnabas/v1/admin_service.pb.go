@@ -1004,6 +1004,7 @@ type Tenant struct {
 	// Number of partitions in those topics, not counting replicas.
 	Partitions int32 `protobuf:"varint,6,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	// Bytes stored in those partitions, not counting replicas, as reported by their leaders within the last few seconds.
+	// This field and the rates are 0 while there is no controller quorum.
 	StoredBytes int64 `protobuf:"varint,7,opt,name=stored_bytes,json=storedBytes,proto3" json:"stored_bytes,omitempty"`
 	// Bytes per second written to the tenant's topics over the last 30 seconds.
 	WriteRate float64 `protobuf:"fixed64,8,opt,name=write_rate,json=writeRate,proto3" json:"write_rate,omitempty"`

@@ -145,6 +145,7 @@ const (
 	ErrorCode_ERROR_CODE_APPEND_CONFLICT                       ErrorCode = 1000
 	ErrorCode_ERROR_CODE_INVALID_SCHEMA                        ErrorCode = 1001
 	ErrorCode_ERROR_CODE_INCOMPATIBLE_SCHEMA                   ErrorCode = 1002
+	ErrorCode_ERROR_CODE_NO_CONTROLLER_QUORUM                  ErrorCode = 1010
 )
 
 // Enum value maps for ErrorCode.
@@ -267,6 +268,7 @@ var (
 		1000: "ERROR_CODE_APPEND_CONFLICT",
 		1001: "ERROR_CODE_INVALID_SCHEMA",
 		1002: "ERROR_CODE_INCOMPATIBLE_SCHEMA",
+		1010: "ERROR_CODE_NO_CONTROLLER_QUORUM",
 	}
 	ErrorCode_value = map[string]int32{
 		"ERROR_CODE_NONE":                                  0,
@@ -386,6 +388,7 @@ var (
 		"ERROR_CODE_APPEND_CONFLICT":                       1000,
 		"ERROR_CODE_INVALID_SCHEMA":                        1001,
 		"ERROR_CODE_INCOMPATIBLE_SCHEMA":                   1002,
+		"ERROR_CODE_NO_CONTROLLER_QUORUM":                  1010,
 	}
 )
 
@@ -645,7 +648,7 @@ const file_barnabas_v1_error_proto_rawDesc = "" +
 	"_key_index\"O\n" +
 	"\rCurrentLeader\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\x05R\bleaderId\x12!\n" +
-	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch*\xa6#\n" +
+	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch*\xcc#\n" +
 	"\tErrorCode\x12\x13\n" +
 	"\x0fERROR_CODE_NONE\x10\x00\x12,\n" +
 	"\x1fERROR_CODE_UNKNOWN_SERVER_ERROR\x10\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x12\"\n" +
@@ -764,7 +767,8 @@ const file_barnabas_v1_error_proto_rawDesc = "" +
 	"%ERROR_CODE_INVALID_REGULAR_EXPRESSION\x10\x80\x01\x12\x1f\n" +
 	"\x1aERROR_CODE_APPEND_CONFLICT\x10\xe8\a\x12\x1e\n" +
 	"\x19ERROR_CODE_INVALID_SCHEMA\x10\xe9\a\x12#\n" +
-	"\x1eERROR_CODE_INCOMPATIBLE_SCHEMA\x10\xea\aB\x9a\x01\n" +
+	"\x1eERROR_CODE_INCOMPATIBLE_SCHEMA\x10\xea\a\x12$\n" +
+	"\x1fERROR_CODE_NO_CONTROLLER_QUORUM\x10\xf2\aB\x9a\x01\n" +
 	"\x0fcom.barnabas.v1B\n" +
 	"ErrorProtoP\x01Z.barnabas.example/client/barnabas/v1;barnabasv1\xa2\x02\x03BXX\xaa\x02\vBarnabas.V1\xca\x02\vBarnabas\\V1\xe2\x02\x17Barnabas\\V1\\GPBMetadata\xea\x02\fBarnabas::V1b\x06proto3"
 

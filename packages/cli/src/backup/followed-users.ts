@@ -16,7 +16,8 @@ export async function followedUsers(
   configFile: string | undefined,
   dataDir: string,
 ): Promise<Record<string, Record<string, string>>> {
-  const { voters } = await admin.describeQuorum();
+  // Unlike DescribeQuorum, this works without a quorum, and a single controller is enough to follow.
+  const { controllers: voters } = await admin.describeCluster();
   const controllers = voters.map(({ address }) => address);
   let source: Parameters<NonNullable<NodeOptions['onMetadata']>>[0] | undefined;
   try {

@@ -5,12 +5,14 @@
  *
  * NOT_CONTROLLER and back-off errors are always retried, because the call had no effect. NETWORK_EXCEPTION and
  * REQUEST_TIMED_OUT are retried only for idempotent (`repeatable`) calls, because the controller may have acted.
+ *
+ * Calls that a client waits for do not wait for the deadline once the node has been without a controller for a while.
+ * Admin calls fail with NO_CONTROLLER_QUORUM, and the others with NOT_CONTROLLER, which every client retries.
  */
 import { Backoff } from '@barnabas/common';
 import type { Clock, Logger, Random, Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
-import { internal, toBarnabasError, v1 } from '@barnabas/protocol';
-import type { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, internal, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallOptions, Caller, Channel, Connector, MessageStream, ServiceClient } from '@barnabas/rpc';
 import { ADMIN_CALLS, forControllerCalls } from '../admin/admin-calls.js';
 import type { ControllerMethod } from '../admin/admin-calls.js';
@@ -43,12 +45,23 @@ interface Call<Res> {
   readonly what: string;
   /** Whether the call is idempotent. */
   readonly repeatable: boolean;
+  /** How long to look for a quorum before failing, if the node knows of none. Absent: until the deadline. */
+  readonly quorumWaitMs?: number | undefined;
   readonly send: (channel: Channel, options: CallOptions) => Promise<Res>;
 }
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 /** DescribeQuorum is cheap and served from memory, so a controller that takes longer is treated as unavailable. */
 const DESCRIBE_QUORUM_TIMEOUT_MS = 2_000;
+/** Covers controllers that have just been started, and that this node has not reconnected to yet. */
+const ADMIN_QUORUM_WAIT_MS = 1_500;
+const QUORUM_PROBE_MS = 250;
+/** Clients retry these calls, which are part of requests that also concern existing topics or other brokers. */
+const CALLS_FOR_CLIENTS: ReadonlySet<string> = new Set([
+  'AutoCreateTopics',
+  'CreateInternalTopic',
+  'AllocateProducerIds',
+]);
 const BACKOFF = { minMs: 20, maxMs: 1_000 };
 
 type AdminStub = ServiceClient<v1.AdminServiceDefinition>;
@@ -75,6 +88,11 @@ export class ControllerClient {
       (method) => (request, given) => this.#admin(method, request, given),
     );
     Object.assign(this, admin);
+  }
+
+  /** Whether this node has been without an active controller for longer than an election takes. */
+  get isLeaderless(): boolean {
+    return this.options.controllers.isLeaderless;
   }
 
   registerBroker(request: internal.RegisterBrokerRequest, options?: ControllerCallOptions) {
@@ -143,7 +161,11 @@ export class ControllerClient {
     send: (client: ReturnType<typeof controllerOf>, options: CallOptions) => Promise<Res>,
     options: ControllerCallOptions | undefined,
   ): Promise<Res> {
-    return this.#call({ what, repeatable, send: (channel, o) => send(controllerOf(channel), o) }, options);
+    const quorumWaitMs = CALLS_FOR_CLIENTS.has(what) ? 0 : undefined;
+    return this.#call(
+      { what, repeatable, quorumWaitMs, send: (channel, o) => send(controllerOf(channel), o) },
+      options,
+    );
   }
 
   #admin(method: ControllerMethod, request: never, options: ControllerCallOptions | undefined): Promise<unknown> {
@@ -151,7 +173,10 @@ export class ControllerClient {
     const headers = options?.headers ?? {};
     const send = (channel: Channel, o: CallOptions): Promise<unknown> =>
       adminOf(channel)[method](request, { ...o, headers });
-    return this.#call({ what: v1.AdminServiceDefinition.methods[method].name, repeatable, send }, options);
+    return this.#call(
+      { what: v1.AdminServiceDefinition.methods[method].name, repeatable, quorumWaitMs: ADMIN_QUORUM_WAIT_MS, send },
+      options,
+    );
   }
 
   async #call<Res>(call: Call<Res>, options: ControllerCallOptions = {}): Promise<Res> {
@@ -159,6 +184,9 @@ export class ControllerClient {
     const deadline = clock.monotonic() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     const backoff = new Backoff(BACKOFF, random);
     for (;;) {
+      if (call.quorumWaitMs !== undefined && this.isLeaderless) {
+        await this.#requireQuorum(call.what, Math.min(deadline, clock.monotonic() + call.quorumWaitMs), options.signal);
+      }
       const target = this.#target ?? this.options.controllers.at(this.#next++);
       const left = deadline - clock.monotonic();
       try {
@@ -180,6 +208,29 @@ export class ControllerClient {
         });
         await delay(timers, wait, options.signal);
       }
+    }
+  }
+
+  /** Resolves if there is a leader, or if enough voters respond to elect one. Otherwise throws at `untilMs`. */
+  async #requireQuorum(what: string, untilMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const { controllers, clock, timers } = this.options;
+    for (;;) {
+      const options = callOptions(Math.max(QUORUM_PROBE_MS, untilMs - clock.monotonic()), signal);
+      const { places, voters } = controllers;
+      const asked = places.map((place) => controllerOf(this.#channel(place)).describeQuorum({}, options));
+      const responses = (await Promise.allSettled(asked)).flatMap((one) =>
+        one.status === 'fulfilled' ? [one.value] : [],
+      );
+      if (!this.isLeaderless) return;
+      if (responses.some((one) => one.leaderId !== -1 || responses.length > (one.voters.length || Infinity) / 2))
+        return;
+      if (signal?.aborted === true || clock.monotonic() + QUORUM_PROBE_MS >= untilMs) {
+        throw new BarnabasError(
+          CALLS_FOR_CLIENTS.has(what) ? 'NOT_CONTROLLER' : 'NO_CONTROLLER_QUORUM',
+          `${what} needs the controller quorum, but this node reaches only ${responses.length} of ${voters.length || places.length} controllers. Existing partitions keep working. Start the controllers, or see "Recover from quorum loss" in docs/operations.md.`,
+        );
+      }
+      await delay(timers, QUORUM_PROBE_MS, signal);
     }
   }
 

@@ -24,6 +24,8 @@ export interface ControllerSeeds {
 }
 
 export class ControllerDirectory {
+  /** Set by the metadata follower while no controller has reported a leader for longer than an election takes. */
+  isLeaderless = false;
   readonly #seeds: readonly ControllerPlace[];
   #voters: readonly QuorumVoter[];
   #addresses: readonly ControllerPlace[];

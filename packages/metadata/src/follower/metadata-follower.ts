@@ -9,6 +9,7 @@
  *   MF2  publishers see every change once and in order, and never a partly loaded snapshot
  *   MF3  publishers are not notified after a fault (`failed`) or stop()
  *   MF4  the follower switches away from a controller that has known no leader for LEADERLESS_MS
+ *   MF5  `controllers.isLeaderless` is set after LEADERLESS_MS without a leader from any controller
  */
 import { Backoff, InvariantError, assert, deferred } from '@barnabas/common';
 import type { Deferred, Logger, Random, Timer, Timers } from '@barnabas/common';
@@ -62,6 +63,8 @@ export class MetadataFollower implements MetadataSource {
   /** Runs while the followed controller knows no leader. */
   #leaderless: Timer | undefined;
   #node: v1.NodeVersion | undefined;
+  /** Runs from the loss of the leader, across reconnections. */
+  #outage: Timer | undefined;
   #started = false;
   #over = false;
   readonly #publishers: MetadataPublisher[] = [];
@@ -149,6 +152,7 @@ export class MetadataFollower implements MetadataSource {
     this.#leaderless?.cancel();
     this.#leaderless = undefined;
     if (error?.errorName === 'INCONSISTENT_CLUSTER_ID') return this.#fail(error);
+    this.#lostLeader();
     const delayMs = this.#backoff.next();
     this.options.logger.debug('Metadata stream ended; following another controller', {
       controller: controller.id ?? formatAddress(controller),
@@ -181,8 +185,12 @@ export class MetadataFollower implements MetadataSource {
     if (leaderId !== -1) {
       this.#leaderless?.cancel();
       this.#leaderless = undefined;
+      this.#outage?.cancel();
+      this.#outage = undefined;
+      this.options.controllers.isLeaderless = false;
       return;
     }
+    this.#lostLeader();
     this.#leaderless ??= this.options.timers.after(LEADERLESS_MS, () => {
       const stream = this.#stream;
       const controller = this.options.controllers.at(this.#next);
@@ -192,6 +200,12 @@ export class MetadataFollower implements MetadataSource {
       );
       stream?.cancel();
     });
+  }
+
+  /** Enforces MF5. */
+  #lostLeader(): void {
+    const { timers, controllers } = this.options;
+    this.#outage ??= timers.after(LEADERLESS_MS, () => (controllers.isLeaderless = true));
   }
 
   #checkCluster(clusterId: string): void {
@@ -253,6 +267,7 @@ export class MetadataFollower implements MetadataSource {
   #end(reason: Error): void {
     this.#over = true;
     this.#retry?.cancel();
+    this.#outage?.cancel();
     this.#leaderless?.cancel();
     const stream = this.#stream;
     this.#stream = undefined;

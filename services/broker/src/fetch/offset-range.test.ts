@@ -51,3 +51,9 @@ test.each([
 test('a follower does not know', async () => {
   expect(await outcome(21, log({ isLeader: false }))).toBe('OFFSET_NOT_AVAILABLE');
 });
+
+test('an offset below the log start, or beyond the end of the only replica, needs no controller', async () => {
+  const unconfirmed = () => new Promise<void>(() => {});
+  expect(await outcome(9, log(), unconfirmed)).toBe('OFFSET_OUT_OF_RANGE');
+  expect(await outcome(21, Object.assign(log(), { replicas: [1] }), unconfirmed)).toBe('OFFSET_OUT_OF_RANGE');
+});

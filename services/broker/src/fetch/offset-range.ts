@@ -3,7 +3,8 @@
  *
  * A leader may have been replaced without knowing it, and its successor may have the missing offsets. A consumer that
  * gets OFFSET_OUT_OF_RANGE resets its position, possibly to the start of the log, so a leader returns that error only
- * after confirming its leadership.
+ * after confirming its leadership. Two cases need no confirmation, and so work without a controller: an offset below the
+ * log start was deleted by retention or by a client, and a partition with one replica can have no other leader.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { replicaErrors } from '../core/index.js';
@@ -13,7 +14,7 @@ import type { ReplicaPartition } from '../runtime/replica-driver.js';
 type LogOfPartition = Pick<
   ReplicaPartition,
   'topic' | 'partition' | 'isLeader' | 'logStartOffset' | 'logEndOffset' | 'highWatermark'
->;
+> & { readonly replicas?: readonly number[] };
 
 export function isInLog({ logStartOffset, logEndOffset }: LogOfPartition, offset: number): boolean {
   return offset >= logStartOffset && offset <= logEndOffset;
@@ -25,7 +26,7 @@ export async function requireLeadership(
   offset: number,
   confirmLeadership: ConfirmLeadership,
 ): Promise<void> {
-  if (!partition.isLeader) return;
+  if (!partition.isLeader || partition.replicas?.length === 1) return;
   await confirmLeadership();
   if (!partition.isLeader || confirmLeadership() !== undefined)
     throw replicaErrors.leadershipUnconfirmed(partition, offset);
@@ -44,7 +45,7 @@ export async function checkInLog(
   if (!partition.isLeader && offset > partition.logEndOffset) {
     throw replicaErrors.offsetNotReplicatedYet(partition, offset, partition.highWatermark);
   }
-  await requireLeadership(partition, offset, confirmLeadership);
+  if (offset > partition.logEndOffset) await requireLeadership(partition, offset, confirmLeadership);
   if (!isInLog(partition, offset)) throw outOfRange(partition, offset);
 }
 

@@ -1,8 +1,9 @@
 /**
  * LogService/InitProducerId. Producer ids come from blocks that the controller allocates exclusively to this broker
- * (KIP-730), so most calls do not contact the controller.
+ * (KIP-730), so most calls do not contact the controller. After `keepReserve`, the next block is requested before it is
+ * needed, so that new producers can start while there is no controller quorum.
  *
- * Errors: NETWORK_EXCEPTION, REQUEST_TIMED_OUT or NOT_CONTROLLER from the call to the controller, and
+ * Errors: NO_CONTROLLER_QUORUM, NETWORK_EXCEPTION, REQUEST_TIMED_OUT or NOT_CONTROLLER from the call to the controller, and
  * BROKER_NOT_AVAILABLE while the broker is re-registering.
  */
 import type { v1 } from '@barnabas/protocol';
@@ -18,26 +19,47 @@ export interface ProducerIdBlock {
   readonly count: number;
 }
 
+const MIN_RESERVED_IDS = 900;
+
 export class ProducerIds {
   #block: Block = { next: 0, left: 0 };
+  #reserve: Block | undefined;
+  #keepsReserve = false;
   #asking: Promise<void> | undefined;
 
   constructor(private readonly allocate: () => Promise<ProducerIdBlock>) {}
+
+  /** Resolves when the first block has arrived or its request has failed. */
+  keepReserve(): Promise<void> {
+    this.#keepsReserve = true;
+    return this.#fillReserve();
+  }
 
   /** Returns a producer id that is unique in the cluster. */
   async next(): Promise<number> {
     // There may be more waiting callers than a block has ids.
     while (this.#block.left === 0) {
-      this.#asking ??= this.#refill().finally(() => (this.#asking = undefined));
-      await this.#asking;
+      if (this.#reserve === undefined) await this.#ask();
+      else [this.#block, this.#reserve] = [this.#reserve, undefined];
     }
     this.#block.left -= 1;
+    if (this.#keepsReserve && this.#block.left < MIN_RESERVED_IDS) void this.#fillReserve();
     return this.#block.next++;
+  }
+
+  /** After a failure, the next producer triggers another attempt. */
+  async #fillReserve(): Promise<void> {
+    if (this.#reserve === undefined) await this.#ask().catch(() => {});
+  }
+
+  #ask(): Promise<void> {
+    this.#asking ??= this.#refill().finally(() => (this.#asking = undefined));
+    return this.#asking;
   }
 
   async #refill(): Promise<void> {
     const { firstProducerId, count } = await this.allocate();
-    this.#block = { next: firstProducerId, left: count };
+    this.#reserve = { next: firstProducerId, left: count };
   }
 }
 

@@ -21,7 +21,6 @@ import {
   REPLICATION_METADATA_VERSION,
   STORAGE_VERSION,
   STREAMS_VERSION,
-  SUPPORTED_FEATURES,
   supportsLevel,
   USERS_METADATA_VERSION,
 } from '@barnabas/metadata';
@@ -33,19 +32,12 @@ import { Plan, reply } from './decision.js';
 import type { Decision } from './decision.js';
 import { MAX_FEATURES } from './limits.js';
 
+export { describeFeatures } from '@barnabas/metadata';
+
 /** A controller and its supported features, which are undefined if it did not respond. */
 export interface ControllerFeatures {
   readonly id: number;
   readonly supported: ReadonlyMap<string, FeatureRangeImage> | undefined;
-}
-
-/** Returns each feature's current level and the range that this controller supports, sorted by name. */
-export function describeFeatures(image: MetadataImage): v1.Feature[] {
-  const names = new Set([...SUPPORTED_FEATURES.keys(), ...image.features.keys()]);
-  return [...names].sort().map((name) => {
-    const { minLevel, maxLevel } = SUPPORTED_FEATURES.get(name) ?? { minLevel: 0, maxLevel: 0 };
-    return { name, level: image.features.get(name) ?? 0, minSupported: minLevel, maxSupported: maxLevel };
-  });
 }
 
 /** `controllers` lists every member of the quorum, including this one. */

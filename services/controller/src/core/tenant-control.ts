@@ -5,11 +5,11 @@
  * Errors: INVALID_CONFIG (the prefix overlaps another tenant's, or a user belongs to another tenant), POLICY_VIOLATION
  * (max.topics, max.partitions).
  */
-import { Tenants, tenantOf } from '@barnabas/metadata';
+import { sizeOfTenant, Tenants, tenantOf } from '@barnabas/metadata';
 import type { MetadataImage, Tenant } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
-import type { v1 } from '@barnabas/protocol';
-import type { TenantUsage } from './tenant-usage.js';
+
+export { describeTenants } from '@barnabas/metadata';
 
 /** Throws if the proposed configuration of a tenant is invalid. Empty `entries` delete the tenant. */
 export function checkTenant(
@@ -44,7 +44,7 @@ export function checkGrowth(
   if (tenant === undefined) return;
   const { 'max.topics': maxTopics, 'max.partitions': maxPartitions } = tenant.settings;
   if (maxTopics === null && maxPartitions === null) return;
-  const { topics, partitions } = sizeOf(image, tenant);
+  const { topics, partitions } = sizeOfTenant(image, tenant);
   rejectAbove(tenant, 'max.topics', { limit: maxTopics, has: topics, more: more.topics });
   rejectAbove(tenant, 'max.partitions', { limit: maxPartitions, has: partitions, more: more.partitions });
 }
@@ -60,42 +60,6 @@ function rejectAbove(
     `Tenant ${name} would have ${has + more} ${key.slice('max.'.length)}, which exceeds its limit of ${limit} (${key}). Delete some, or ask for a higher limit.`,
     { tenant: name, limit },
   );
-}
-
-/** Counts a tenant's topics and partitions. */
-function sizeOf(
-  { topics }: MetadataImage,
-  { prefix }: Tenant,
-): { readonly topics: number; readonly partitions: number } {
-  const size = { topics: 0, partitions: 0 };
-  for (const { name, partitions } of topics.values()) {
-    if (!name.startsWith(prefix)) continue;
-    size.topics += 1;
-    size.partitions += partitions.length;
-  }
-  return size;
-}
-
-export function describeTenants(
-  image: MetadataImage,
-  { names }: v1.DescribeTenantsRequest,
-  usage: TenantUsage,
-): v1.Tenant[] {
-  const { all } = Tenants.of(image.configs);
-  const missing = names.find((name) => !all.some((tenant) => tenant.name === name));
-  if (missing !== undefined) {
-    throw new BarnabasError('RESOURCE_NOT_FOUND', `Tenant ${JSON.stringify(missing)} does not exist`, {
-      tenant: missing,
-    });
-  }
-  return all
-    .filter(({ name }) => names.length === 0 || names.includes(name))
-    .sort((one, other) => (one.name < other.name ? -1 : 1))
-    .map((tenant) => {
-      const { name, prefix, settings, entries } = tenant;
-      const known = { name, prefix, users: [...settings.users], configs: Object.fromEntries(entries) };
-      return { ...known, ...sizeOf(image, tenant), ...usage.of(image, name) };
-    });
 }
 
 const invalid = (text: string) => new BarnabasError('INVALID_CONFIG', text);

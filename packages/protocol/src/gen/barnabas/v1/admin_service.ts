@@ -244,7 +244,10 @@ export interface Tenant {
   topics: number;
   /** Number of partitions in those topics, not counting replicas. */
   partitions: number;
-  /** Bytes stored in those partitions, not counting replicas, as reported by their leaders within the last few seconds. */
+  /**
+   * Bytes stored in those partitions, not counting replicas, as reported by their leaders within the last few seconds.
+   * This field and the rates are 0 while there is no controller quorum.
+   */
   storedBytes: number;
   /** Bytes per second written to the tenant's topics over the last 30 seconds. */
   writeRate: number;
