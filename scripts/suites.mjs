@@ -22,6 +22,7 @@ export const suites = {
     sim: ['whole clusters in virtual time', [...YOUNG_HEAP, 'packages/sim/dist/main.js']],
     'injected-bugs': ['the simulator detects each injected bug', jest('scenario.test')],
     crash: ['acknowledged records survive SIGKILL', program('faults/crash/main')],
+    recovery: ['the runbooks for lost controllers', program('faults/recovery/disasters')],
     quorum: ['controllers while their leader is killed', program('faults/quorum/main')],
     chaos: ['a cluster under process, network and disk faults', program('faults/chaos/main')],
     restarts: ['a rolling restart of all nodes under load', program('faults/chaos/restarts')],

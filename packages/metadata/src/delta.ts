@@ -46,6 +46,8 @@ export class MetadataDelta implements ImageChanges {
   #nextProducerId: number;
   #features: ReadonlyMap<string, number>;
 
+  #controllerState: MetadataImage['controllerState'];
+  #recovery: MetadataImage['recovery'];
   readonly #drafts = new Map<string, TopicDraft>();
   readonly #removedTopics = new Map<string, TopicImage>();
   readonly #touchedBrokers = new Set<number>();
@@ -60,6 +62,8 @@ export class MetadataDelta implements ImageChanges {
     this.#clusterId = base.clusterId;
     this.#nextProducerId = base.nextProducerId;
     this.#features = base.features;
+    this.#controllerState = base.controllerState;
+    this.#recovery = base.recovery;
   }
 
   /** Available only after the delta is applied. */
@@ -108,6 +112,8 @@ export class MetadataDelta implements ImageChanges {
       configs: this.#configs,
       nextProducerId: this.#nextProducerId,
       features: this.#features,
+      controllerState: this.#controllerState,
+      ...(this.#recovery && { recovery: this.#recovery }),
     };
   }
 
@@ -135,6 +141,8 @@ export class MetadataDelta implements ImageChanges {
         return this.#replayProducerIds(body.producerIds);
       case 'featureLevel':
         return this.#replayFeatureLevel(body.featureLevel);
+      case 'controllerState':
+        return this.#replayControllerState(body.controllerState);
       case 'mirrorTopic':
         this.#draft(body.mirrorTopic.topicId).mirror = mirrorTopicOf(body.mirrorTopic);
         return;
@@ -150,6 +158,12 @@ export class MetadataDelta implements ImageChanges {
       got: record.clusterId,
     });
     this.#clusterId = record.clusterId;
+    this.#recovery = record.recovery ?? this.#recovery;
+  }
+
+  #replayControllerState({ key, value }: internal.ControllerStateRecord): void {
+    const state = this.#controllerState;
+    this.#controllerState = value === undefined ? state.delete(key) : state.set(key, value);
   }
 
   #replayRegisterBroker(record: internal.RegisterBrokerRecord): void {

@@ -11,6 +11,7 @@
  *   5  client metrics subscriptions, consumer group configurations
  *   6  tenants
  *   7  groups of users, the audit log topic, request ids that are scoped to their principal and content
+ *   8  the controller's own state: deleted topics, self-healing
  * A broker's registration includes its supported features and its machine at every level. No decision of an older
  * release depends on them, and losing the machine field only affects how replicas are spread across machines.
  */
@@ -64,9 +65,11 @@ export const CLIENT_METRICS_METADATA_VERSION = 5;
 export const TENANTS_METADATA_VERSION = 6;
 /** The level at which users may have groups, the audit log has a topic, and request ids are scoped to a principal. */
 export const ACCESS_METADATA_VERSION = 7;
+/** The level at which the log may hold the controller's own state. */
+export const CONTROLLER_STATE_METADATA_VERSION = 8;
 
 /** The level that this release uses for a new cluster, and the highest that it supports. */
-export const SUPPORTED_METADATA_VERSION = 7;
+export const SUPPORTED_METADATA_VERSION = 8;
 
 /** The range of a feature's levels that a node supports. */
 export interface FeatureRangeImage {

@@ -12,6 +12,7 @@
  *   IM4  offset and term never decrease from one image to the next
  *   IM5  every configuration has at least one key, and a topic's is deleted with the topic
  */
+import type { internal } from '@barnabas/protocol';
 import type { FeatureRangeImage } from './features.js';
 import { PersistentMap } from './persistent-map.js';
 
@@ -254,6 +255,10 @@ export interface MetadataImage {
   readonly nextProducerId: number;
   /** Feature name to level; a feature at 0 is absent. */
   readonly features: ReadonlyMap<string, number>;
+  /** See controller-state.ts. */
+  readonly controllerState: PersistentMap<string, string>;
+  /** The latest recovery of the quorum, if there was one. */
+  readonly recovery?: Readonly<internal.QuorumRecovery> | undefined;
 }
 
 /** The image of an empty log. */
@@ -266,6 +271,7 @@ export const emptyImage: MetadataImage = Object.freeze({
   configs: ConfigsImage.empty,
   nextProducerId: 0,
   features: new Map<string, number>(),
+  controllerState: PersistentMap.empty<string, string>(),
 });
 
 /** The broker's endpoint with this name, if any. */

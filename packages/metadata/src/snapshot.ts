@@ -6,6 +6,7 @@
  */
 import { assert } from '@barnabas/common';
 import { internal } from '@barnabas/protocol';
+import { stateRecord } from './controller-state.js';
 import { MetadataDelta } from './delta.js';
 import { emptyImage } from './image.js';
 import type { MetadataImage, PartitionImage } from './image.js';
@@ -15,7 +16,9 @@ const { ConfigRecordResourceType } = internal;
 
 /** The image's records; cluster id and features first, then brokers, topics and configurations. */
 export function* snapshotRecords(image: MetadataImage): Generator<internal.MetadataRecord, void, undefined> {
-  if (image.clusterId !== '') yield { record: { $case: 'clusterId', clusterId: { clusterId: image.clusterId } } };
+  const { clusterId, recovery } = image;
+  if (clusterId !== '')
+    yield { record: { $case: 'clusterId', clusterId: { clusterId, ...(recovery && { recovery }) } } };
   for (const [name, level] of image.features)
     yield { record: { $case: 'featureLevel', featureLevel: { name, level } } };
   yield* brokerRecords(image);
@@ -29,6 +32,7 @@ export function* snapshotRecords(image: MetadataImage): Generator<internal.Metad
   yield* configRecords(ConfigRecordResourceType.CLIENT_METRICS, image.configs.clientMetrics);
   yield* configRecords(ConfigRecordResourceType.GROUP, image.configs.groups);
   yield* configRecords(ConfigRecordResourceType.TENANT, image.configs.tenants);
+  for (const [key, value] of image.controllerState) yield stateRecord(key, value);
   if (image.nextProducerId > 0) {
     // Only the next unallocated id matters, not which broker received the last block.
     const producerIds = { brokerId: -1, brokerEpoch: -1, nextProducerId: image.nextProducerId };
@@ -84,6 +88,8 @@ export function estimatedRecordBytes({ record }: internal.MetadataRecord): numbe
       );
     case 'registerBroker':
       return 64 + record.registerBroker.endpoints.length * 64;
+    case 'controllerState':
+      return 8 + record.controllerState.key.length + (record.controllerState.value?.length ?? 0);
     case 'topic':
       return 40 + record.topic.name.length;
     case 'config':

@@ -4,6 +4,7 @@
  *   <data-dir>/.lock                  the process that has the directory open
  *   <data-dir>/meta/meta.properties   cluster.id and node.id, in Kafka's format
  *   <data-dir>/controller             the metadata log
+ *   <data-dir>/metadata-copy          the brokers' copies of the metadata
  *   <data-dir>/broker                 partition logs
  *
  * Invariant: once written, a directory's cluster.id and node.id never change. A node with different ids is rejected

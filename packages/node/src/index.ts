@@ -13,3 +13,4 @@ export type { RoleName } from './role-set.js';
 export { runNode } from './run-node.js';
 export { startNode } from './start-node.js';
 export type { NodeOptions, RunningNode } from './start-node.js';
+export { readMetadataCopies } from './metadata-copies.js';

@@ -46,6 +46,7 @@ import { NodeEncryption } from './encryption.js';
 import type { DiskDirectory } from './disk-metrics.js';
 import type { NodeLogLevel } from './log-level.js';
 import { KafkaPort } from './kafka-port.js';
+import { openMetadataCopies } from './metadata-copies.js';
 import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
 import { NodeSecurity } from './node-security.js';
@@ -499,6 +500,7 @@ function controllerSetup(parts: NodeParts): RoleSetup {
         connector: controllers,
         store: encryption.stores,
         firstUsers: readFirstUsers(parts.dataDir),
+        watchesRecoveries: true,
       }),
     aliases: self.map(formatAddress),
   };
@@ -525,6 +527,7 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         endpoints: () => kafka?.endpoints ?? [],
         samplesHistory: true,
         reservesProducerIds: true,
+        metadataCopies: encryption.objects(openMetadataCopies(parts.dataDir)),
         kafkaLink,
         ...remoteStoreOf(own, encryption, environment.logger),
       })),

@@ -14,3 +14,4 @@ export { damaged as damagedMetadataLog, readIdentity } from './storage/recovery.
 export type { Identity } from './storage/layout.js';
 export { readStoredLog } from './storage/read-log.js';
 export type { StoredPart } from './storage/read-log.js';
+export { formatNewQuorum, isSuperseded, markSuperseded } from './storage/new-quorum.js';

@@ -49,6 +49,7 @@ import type { ChangeCoordinator, OpenLogs } from './replica-node.js';
 import { endpointsOf } from './runtime/endpoints.js';
 import { whenInSync } from './runtime/in-sync.js';
 import { BrokerLifecycle } from './runtime/lifecycle.js';
+import { MetadataCopy } from './runtime/metadata-copy.js';
 import { ReplicaPublisher } from './runtime/metadata-publisher.js';
 import { BrokerMetrics } from './runtime/metrics.js';
 import { TenantMeter } from './runtime/tenant-meter.js';
@@ -81,6 +82,8 @@ export interface BrokerOptions {
   readonly coordinator?: ChangeCoordinator;
   /** Sample disks and groups every 30 seconds for HistoryService. Traffic is counted regardless. */
   readonly samplesHistory?: boolean;
+  /** Where the broker keeps its copy of the metadata. If absent, it keeps none. */
+  readonly metadataCopies?: ObjectStore;
   /** Request producer ids before they are needed, so that producers can start without a controller quorum. */
   readonly reservesProducerIds?: boolean;
   /** Observes the role's internal state. */
@@ -123,6 +126,8 @@ class Broker implements Role {
   readonly #publisher: ReplicaPublisher;
   readonly #follower: MetadataFollower;
   readonly #controller: ControllerClient;
+  readonly #controllers: ControllerDirectory;
+  readonly #copy: MetadataCopy | undefined;
   readonly #metadataService: MetadataService;
   readonly #lifecycle: BrokerLifecycle;
   readonly #readers = new LogReaders(() => this.#serving().reads);
@@ -167,6 +172,9 @@ class Broker implements Role {
     this.#history = new BrokerHistory(nodeId, clock);
     this.#metrics = new BrokerMetrics(metrics, this.#tenants, this.#history);
     this.#metadataService = createMetadataService({ source, controllers, controller: this.#controller, clock });
+    this.#controllers = controllers;
+    this.#copy = options.metadataCopies && new MetadataCopy({ nodeId, files: options.metadataCopies, timers, logger });
+    if (this.#copy !== undefined) this.#follower.addPublisher(this.#copy);
     // Replicas first: a client that learns here that this broker leads a partition must find its leader ready.
     this.#follower.addPublisher(this.#publisher);
     this.#follower.addPublisher(this.#tenants);
@@ -295,6 +303,7 @@ class Broker implements Role {
 
   async #start(bound: BoundAddress): Promise<void> {
     const assignors = await loadAssignors(this.options.config['group.consumer.assignors'], this.#environment.logger);
+    if (this.#copy !== undefined) this.#controllers.learnRecoveryEpoch(await this.#copy.load());
     this.#follower.failed.catch(this.#fail);
     const id = this.options.config['node.id'];
     this.#follower.start({ role: v1.NodeRole.BROKER, id, address: '', version: BUILD_VERSION });
@@ -315,7 +324,7 @@ class Broker implements Role {
     }
     const others = (this.options.endpoints?.() ?? []).map((endpoint) => ({ ...endpoint }));
     await this.#lifecycle.start([...own, ...others], clusterId, node);
-    await node.begin();
+    await node.begin({ hasForgotten: this.#copy !== undefined && (await this.#copy.begin()) });
     if (this.options.reservesProducerIds === true) await node.serving.producerIds.keepReserve();
     this.#assertStarting();
     this.#isServing = true;
@@ -405,6 +414,7 @@ class Broker implements Role {
     this.#follower.stop();
     // A startup in progress notices the shutdown, and fails along with whatever it was waiting for.
     await this.#starting?.catch(() => {});
+    if (this.#copy !== undefined) await this.#withTimeout(this.#copy.stop(), MIN_CLOSE_MS);
     if (this.#node !== undefined) await this.#withTimeout(this.#node.close(), Math.max(MIN_CLOSE_MS, graceMs));
     logger.info('Stopped broker');
   }

@@ -6,7 +6,7 @@ import type { ClusterRouter } from '@barnabas/client/internals';
 import { RemoteStore } from '@barnabas/log';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import { ProduceHandler, WriteBudget } from '@barnabas/log-service';
-import { STORAGE_VERSION, VALUE_FILES_STORAGE_VERSION } from '@barnabas/metadata';
+import { STORAGE_VERSION, VALUE_FILES_STORAGE_VERSION, wasDeleted } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import {
@@ -60,7 +60,7 @@ import type { BrokerMetrics } from './runtime/metrics.js';
 import type { TenantMeter } from './runtime/tenant-meter.js';
 import { ReplicaDriver } from './runtime/replica-driver.js';
 import type { ReplicaPartition } from './runtime/replica-driver.js';
-import { quarantineStrayLogs } from './runtime/stray-logs.js';
+import { KEEP_INDEFINITELY_MS, quarantineStrayLogs } from './runtime/stray-logs.js';
 import type { TopicConfigs } from './runtime/topic-configs.js';
 import { makeShares } from './share/make-shares.js';
 import type { Shares } from './share/make-shares.js';
@@ -184,7 +184,8 @@ export class ReplicaNode {
       diskSpace,
       configs,
       replicaLagTimeMaxMs,
-      strayKeepMs: config['barnabas.log.stray.delete.delay.ms'],
+      strayKeepMs: (topicId) =>
+        wasDeleted(follower.image, topicId) ? config['barnabas.log.stray.delete.delay.ms'] : KEEP_INDEFINITELY_MS,
       clock,
       timers,
       logger,
@@ -229,10 +230,15 @@ export class ReplicaNode {
   }
 
   /** Starts replication and background work. Call once the broker has caught up with the metadata log. */
-  async begin(): Promise<void> {
+  async begin({ hasForgotten = false } = {}): Promise<void> {
     const { config, environment, follower } = this.options;
     const keepMs = config['barnabas.log.stray.delete.delay.ms'];
-    await quarantineStrayLogs(this.logs, follower.image, config['node.id'], keepMs, environment.logger);
+    await quarantineStrayLogs(this.logs, follower.image, {
+      nodeId: config['node.id'],
+      keepMs,
+      hasForgotten,
+      logger: environment.logger,
+    });
     this.driver.startReplication(this.#followerSide);
     this.cleanup.start();
     this.groups.begin();

@@ -55,7 +55,7 @@ test('a new cluster gets an id, brokers, topics, and followers see them', async 
   controller = await startController();
   const follower = await following();
   expect(follower.image.clusterId).toMatch(/^[A-Za-z0-9_-]{22}$/);
-  expect(follower.image.features.get('metadata.version')).toBe(7);
+  expect(follower.image.features.get('metadata.version')).toBe(8);
   expect(follower.controllerId).toBe(1);
 
   await join(3);

@@ -8,7 +8,14 @@
 import { deferred } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { createGrpcTransport, damagedMetadataLog, readIdentity, startRaft } from '@barnabas/raft';
+import {
+  createGrpcTransport,
+  damagedMetadataLog,
+  isSuperseded,
+  markSuperseded,
+  readIdentity,
+  startRaft,
+} from '@barnabas/raft';
 import type { RaftConfig, RaftNode } from '@barnabas/raft';
 import type { BoundAddress, Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
 import { StoreError } from '@barnabas/store';
@@ -22,6 +29,7 @@ import { registerMetrics } from './metrics.js';
 import { membershipOf } from './membership.js';
 import { OwnPolicies } from './policies.js';
 import { ControllerRuntime } from './runtime/controller-runtime.js';
+import { RecoveryFence, superseded } from './runtime/recovery-fence.js';
 
 export interface ControllerOptions {
   readonly config: ControllerConfig;
@@ -32,6 +40,8 @@ export interface ControllerOptions {
   readonly store: StoreFactory;
   /** The initial users of a new cluster, created if this controller is its first leader. */
   readonly firstUsers?: readonly FirstUser[] | undefined;
+  /** Ask voters that are out of contact whether a recovery has replaced this quorum. */
+  readonly watchesRecoveries?: boolean;
   /** A read-only hook that lets the simulator inspect the running role. */
   readonly observer?: (runtime: ControllerRuntime) => void;
 }
@@ -53,6 +63,7 @@ class ControllerRole implements Role {
   readonly #policies = new OwnPolicies();
   readonly #runtime: ControllerRuntime;
   readonly #quorum: ReturnType<typeof createGrpcTransport>;
+  readonly #fence: RecoveryFence;
   readonly #fault = deferred<never>();
   readonly #stopped = deferred<never>();
   #starting: Promise<void> | undefined;
@@ -73,10 +84,20 @@ class ControllerRole implements Role {
       onFault: (fault) => this.#fault.reject(fault),
     });
     options.observer?.(this.#runtime);
+    this.#fence = new RecoveryFence({
+      image: () => this.#runtime.timeline.committed,
+      connector: options.connector,
+      timers: environment.timers,
+      onSuperseded: () => void this.#retire(),
+    });
     // A sole controller needs the transport too, so that others can join it.
-    this.#quorum = createGrpcTransport({ connector: options.connector, ...environment });
+    this.#quorum = createGrpcTransport({
+      connector: options.connector,
+      ...environment,
+      recoveryEpoch: () => this.#fence.epoch,
+    });
     const admin = adminService(this.#runtime, options.connector);
-    this.services = [controllerService(this.#runtime), admin, this.#quorum.service];
+    this.services = [controllerService(this.#runtime, this.#fence), admin, this.#quorum.service];
     registerMetrics(environment.metrics, this.#runtime);
   }
 
@@ -100,6 +121,7 @@ class ControllerRole implements Role {
     this.#store = await openMetadataLog(store, config['metadata.log.dir']);
     if (this.#stopping !== undefined) return this.#closeStore();
     const identity = await readIdentity(this.#store);
+    if (await isSuperseded(this.#store)) throw superseded(config['metadata.log.dir']);
     const membership = membershipOf(config, { identity, bound, random: environment.random });
     const raft = await startRaft({
       nodeId: config['node.id'],
@@ -111,10 +133,12 @@ class ControllerRole implements Role {
       config: raftConfigOf(config),
     });
     this.#runtime.attach(raft, membership);
+    this.#fence.attach(raft, membership.clusterId);
     raft.failed.catch((fault: Error) => this.#fault.reject(fault));
     this.#raft = raft;
     if (this.#stopping !== undefined) return this.#closeStore();
     this.#announceQuorum();
+    if (this.options.watchesRecoveries === true) this.#fence.watch(raft);
     if (isAlone(raft)) await this.#runtime.active;
     else if (!isVoter(raft)) await this.#followed(raft);
   }
@@ -127,7 +151,15 @@ class ControllerRole implements Role {
     }
   }
 
+  async #retire(): Promise<void> {
+    this.#runtime.stop();
+    // If the mark cannot be written, the controller is stopped again after its next start.
+    if (this.#store !== undefined) await markSuperseded(this.#store).catch(() => {});
+    this.#fault.reject(superseded(this.options.config['metadata.log.dir']));
+  }
+
   async #stop(): Promise<void> {
+    this.#fence.stop();
     this.#stopped.reject(new BarnabasError('NOT_CONTROLLER', 'The controller was stopped during startup'));
     this.#announcement?.cancel();
     this.#runtime.stop();

@@ -144,7 +144,7 @@ test('a broker is emptied, then forgotten', async () => {
 test('features are told and changed', async () => {
   await start();
   const { features } = await controller.client.describeFeatures({});
-  expect(features[0]).toEqual({ name: 'metadata.version', level: 7, minSupported: 1, maxSupported: 7 });
+  expect(features[0]).toEqual({ name: 'metadata.version', level: 8, minSupported: 1, maxSupported: 8 });
   const update = (level: number, allowDowngrade: boolean) => {
     const updates = [{ name: 'metadata.version', level, allowDowngrade }];
     return controller.client.updateFeatures({ updates, validateOnly: false, timeoutMs: 0 });

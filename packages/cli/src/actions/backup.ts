@@ -24,7 +24,7 @@ import {
   writeState,
 } from '../backup/cluster-state.js';
 import type { ClusterState } from '../backup/cluster-state.js';
-import { followedUsers } from '../backup/followed-users.js';
+import { copiedUsers, followedUsers } from '../backup/followed-users.js';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
 import { count } from '../text/quantities.js';
@@ -38,6 +38,7 @@ const STUCK_MS = 60_000;
 interface CreateFlags extends KeysFlag {
   readonly users: boolean;
   readonly nodeConfig?: string;
+  readonly usersFrom?: string;
 }
 
 export const create: Action<CreateFlags> = async (context, [given = ''], flags) => {
@@ -129,8 +130,13 @@ function mustBeOurs(directory: string): void {
     throw new CliError(`${directory} contains other files. Specify an empty directory or an earlier backup.`);
 }
 
-async function usersOf(client: BarnabasClient, { users, nodeConfig }: CreateFlags, directory: string) {
+async function usersOf(
+  client: BarnabasClient,
+  { users, nodeConfig, usersFrom, encryptionKeys }: CreateFlags,
+  directory: string,
+) {
   if (!users || (await userNames(client)).length === 0) return {};
+  if (usersFrom !== undefined) return copiedUsers(client.admin(), usersFrom, encryptionKeys ?? null);
   return followedUsers(client.admin(), nodeConfig, directory);
 }
 

@@ -141,7 +141,7 @@ function foundersOf(config: ControllerConfig, flags: FormatFlags): readonly Foun
 }
 
 /** The address at which other controllers reach this one. */
-function endpointOf(config: ControllerConfig): string {
+export function endpointOf(config: ControllerConfig): string {
   const self = config['controller.quorum.voters']?.find(({ id }) => id === config['node.id']);
   const place = config['controller.advertised.listeners']?.[0] ?? self ?? config['controller.listeners'][0];
   if (place === undefined || place.port === 0 || ['', '0.0.0.0', '::'].includes(place.host)) {

@@ -1,11 +1,12 @@
 /**
  * Reads the password hashes of users. No RPC returns them; only nodes receive them, through the metadata log. This
- * process therefore joins the cluster briefly as a gateway that serves no clients.
+ * process therefore joins the cluster briefly as a gateway that serves no clients, or reads a broker's copy of the
+ * metadata.
  */
 import { silentLogger } from '@barnabas/common';
 import { loadYaml } from '@barnabas/common/node';
 import type { Admin } from '@barnabas/client';
-import { startNode } from '@barnabas/node';
+import { readMetadataCopies, startNode } from '@barnabas/node';
 import type { NodeOptions } from '@barnabas/node';
 import { CliError } from '../errors.js';
 
@@ -44,7 +45,26 @@ export async function followedUsers(
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw new CliError(
-      `Cannot copy users, because this machine cannot connect to the controllers as a node (${controllers.join(', ')}: ${why}). Use --node-config with a gateway's configuration, or --no-users.`,
+      `Cannot copy users, because this machine cannot connect to the controllers as a node (${controllers.join(', ')}: ${why}). Use --node-config with a gateway's configuration, --users-from with a broker's data directory, or --no-users.`,
     );
   }
+}
+
+export async function copiedUsers(
+  admin: Admin,
+  location: string,
+  keysFile: string | null,
+): Promise<Record<string, Record<string, string>>> {
+  const { clusterId } = await admin.describeCluster();
+  const { copies, problems } = await readMetadataCopies(location, keysFile);
+  const images = copies.map(({ image }) => image).filter((image) => image.clusterId === clusterId);
+  const [newest] = images.sort((one, other) => other.offset - one.offset);
+  if (newest === undefined) {
+    throw new CliError(
+      problems[0] ?? `${location} has no metadata of cluster ${clusterId}. Specify a broker's data directory.`,
+    );
+  }
+  return Object.fromEntries(
+    [...newest.configs.users].map(([name, credentials]) => [name, Object.fromEntries(credentials)]),
+  );
 }

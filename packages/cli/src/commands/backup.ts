@@ -17,6 +17,10 @@ export function addBackupCommands(program: Command, run: Run): void {
       '--node-config <file>',
       'gateway configuration for reaching the controllers, which hold the password hashes',
     )
+    .option(
+      '--users-from <directory>',
+      "read the password hashes from a broker's data directory, for when no controller runs",
+    )
     .addOption(encryptionKeys())
     .action(run(async () => (await actions()).create));
   backup

@@ -48,6 +48,29 @@ export function addStorageCommands(program: Command, run: Run): void {
     .addOption(encryptionKeys())
     .action(run(async () => (await actions()).acceptLoss));
   storage
+    .command('recover-quorum')
+    .description('make this stopped controller the only voter, after most or all controllers are lost for good')
+    .option(
+      '--from <directory>',
+      "a broker's data directory, or a copy of its metadata-copy directory; may be repeated. The newest metadata is used",
+      gather,
+    )
+    .option('--use <source>', 'use this one of the listed sources instead of the newest')
+    .option('-c, --config <file>', "the controller's YAML configuration file")
+    .option('-d, --data-dir <directory>', "the controller's data directory; may be new", DATA_DIR)
+    .option('--node-id <n>', "the controller's id (default: the directory's, or 1)", wholeNumber(0, 2 ** 31 - 1))
+    .option('--host <address>', 'the address that the controller will listen on', undefined)
+    .option('--controller-port <n>', "the controller's gRPC port (default: 7800)", port)
+    .option('--set <key=value>', 'any configuration key; may be repeated', gather)
+    .addOption(encryptionKeys())
+    .option(
+      '--accept-loss',
+      'let brokers continue even if they have seen newer metadata; can lose acknowledged records',
+    )
+    .option('--dry-run', 'show the plan without changing anything')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .action(run(async () => (await import('../actions/storage-recover.js')).recoverQuorum));
+  storage
     .command('random-uuid')
     .description('print a random id for a cluster or directory')
     .action(run(async () => (await actions()).randomUuid));

@@ -96,11 +96,21 @@ export class ControllerClient {
   }
 
   registerBroker(request: internal.RegisterBrokerRequest, options?: ControllerCallOptions) {
-    return this.#controller('RegisterBroker', true, (c, o) => c.registerBroker(request, o), options);
+    return this.#controller(
+      'RegisterBroker',
+      true,
+      (c, o) => c.registerBroker({ ...request, ...this.options.controllers.recovery }, o),
+      options,
+    );
   }
 
   brokerHeartbeat(request: internal.BrokerHeartbeatRequest, options?: ControllerCallOptions) {
-    return this.#controller('BrokerHeartbeat', true, (c, o) => c.brokerHeartbeat(request, o), options);
+    return this.#controller(
+      'BrokerHeartbeat',
+      true,
+      (c, o) => c.brokerHeartbeat({ ...request, ...this.options.controllers.recovery }, o),
+      options,
+    );
   }
 
   /** Opens the stream to the controller that last responded, if any. It is not retried. */

@@ -26,6 +26,7 @@ export interface ControllerSeeds {
 export class ControllerDirectory {
   /** Set by the metadata follower while no controller has reported a leader for longer than an election takes. */
   isLeaderless = false;
+  #recoveryEpoch = 0;
   readonly #seeds: readonly ControllerPlace[];
   #voters: readonly QuorumVoter[];
   #addresses: readonly ControllerPlace[];
@@ -51,6 +52,15 @@ export class ControllerDirectory {
   /** The voters that the quorum last reported, initially the configured ones. */
   get voters(): readonly QuorumVoter[] {
     return this.#voters;
+  }
+
+  /** The request field that makes the controllers of a superseded quorum stop instead of responding. */
+  get recovery(): { readonly recoveryEpoch?: number } {
+    return this.#recoveryEpoch === 0 ? {} : { recoveryEpoch: this.#recoveryEpoch };
+  }
+
+  learnRecoveryEpoch(epoch: number): void {
+    this.#recoveryEpoch = Math.max(this.#recoveryEpoch, epoch);
   }
 
   withId(id: number | undefined): ControllerPlace | undefined {

@@ -23,6 +23,7 @@ import { MetadataDelta } from '../delta.js';
 import { emptyImage } from '../image.js';
 import type { MetadataImage } from '../image.js';
 import type { MetadataPublisher, MetadataSource } from '../publisher.js';
+import { recoveryEpochOf } from '../recovery.js';
 import { SnapshotLoader } from '../snapshot.js';
 import type { ControllerDirectory, ControllerPlace } from './controller-directory.js';
 
@@ -133,7 +134,13 @@ export class MetadataFollower implements MetadataSource {
     const { connector, controllers, nodeId } = this.options;
     const controller = controllers.at(this.#next);
     const client = connector.channel(formatAddress(controller)).client(internal.ControllerServiceDefinition);
-    const request = { nodeId, fromOffset: this.#image.offset, clusterId: this.#clusterId, node: this.#node };
+    const request = {
+      nodeId,
+      fromOffset: this.#image.offset,
+      clusterId: this.#clusterId,
+      node: this.#node,
+      ...controllers.recovery,
+    };
     this.#loading = undefined;
     const stream = client.followMetadata(request);
     this.#stream = stream;
@@ -247,6 +254,7 @@ export class MetadataFollower implements MetadataSource {
     for (const publisher of this.#publishers) {
       if (!this.#over) publisher.publish(changes, image);
     }
+    this.options.controllers.learnRecoveryEpoch(recoveryEpochOf(image));
     if (image.clusterId !== '') this.#ready.resolve();
     for (const waiter of this.#waiters) if (waiter.condition(image)) this.#settle(waiter, true);
   }

@@ -5,6 +5,7 @@
  *   m                  identity       crc u32, JSON {formatVersion, clusterId, nodeId, directoryId}
  *   h                  hard state     crc u32, term u64, has vote u8, vote u32
  *   p                  snapshot       crc u32, id u64, index u64, term u64, chunks u32, configuration
+ *   s                  superseded     any value; present once a recovery has replaced the quorum (new-quorum.ts)
  *   c id u64 seq u32   snapshot chunk crc u32, (length u32, record)*
  *   e index u64        entry          crc u32, length u32, ~length u32, index u64, term u64, kind u8, command
  *

@@ -21,6 +21,8 @@ export interface GrpcTransportOptions {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
+  /** Identifies this node's quorum among the cluster's successive ones. Undefined until the node has joined one. */
+  readonly recoveryEpoch?: () => number | undefined;
 }
 
 const BACKOFF = { minMs: 50, maxMs: 1_000 };
@@ -182,7 +184,8 @@ class GrpcTransport implements RaftTransport {
   }
 
   #hello({ clusterId, nodeId: from, directoryId: fromDirectory }: TransportSelf, to: number): internal.RaftHello {
-    return { clusterId, from, fromDirectory, to };
+    const recoveryEpoch = this.options.recoveryEpoch?.();
+    return { clusterId, from, fromDirectory, to, ...(recoveryEpoch !== undefined && { recoveryEpoch }) };
   }
 
   /** Returns the reason that a stream is unusable, if any. `expected` is the expected peer's node id. */
@@ -196,6 +199,13 @@ class GrpcTransport implements RaftTransport {
       return new BarnabasError(
         'INCONSISTENT_CLUSTER_ID',
         `Node ${hello.from} belongs to cluster ${hello.clusterId}, but node ${nodeId} belongs to ${clusterId}. Correct the controller addresses.`,
+      );
+    }
+    const epoch = this.options.recoveryEpoch?.() ?? hello.recoveryEpoch;
+    if ((hello.recoveryEpoch ?? epoch) !== epoch) {
+      return new BarnabasError(
+        'INVALID_REQUEST',
+        `Nodes ${hello.from} and ${nodeId} belong to different quorums, because one of them predates a quorum recovery. Let that one rejoin with an empty directory.`,
       );
     }
     if (hello.from === nodeId && hello.fromDirectory === directoryId) {

@@ -46,8 +46,8 @@ export interface ReplicaDriverOptions {
   readonly configs: TopicConfigs;
   /** Kafka's replica.lag.time.max.ms. */
   readonly replicaLagTimeMaxMs: number;
-  /** barnabas.log.stray.delete.delay.ms. Defaults to one week. */
-  readonly strayKeepMs?: number;
+  /** How long to keep the logs of a topic that is missing from a metadata snapshot. Defaults to one week. */
+  readonly strayKeepMs?: (topicId: string) => number;
   /** If absent, free space is not checked and writes continue until the disk fails them. */
   readonly diskSpace?: DiskSpaceMonitor;
   readonly clock: Clock;
@@ -98,7 +98,7 @@ export class ReplicaDriver {
       logger,
       aggregatedLog,
       onFailed,
-      strayKeepMs: options.strayKeepMs ?? WEEK_MS,
+      strayKeepMs: options.strayKeepMs ?? (() => WEEK_MS),
       onOpened: (partition, log) => {
         const { logStartOffset, stableEndOffset: logEndOffset, highWatermark } = log;
         const offsets = { logStartOffset, logEndOffset, highWatermark };

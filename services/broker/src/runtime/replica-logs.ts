@@ -11,6 +11,7 @@ import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { LogCut } from '../core/index.js';
 import type { AggregatingLogger } from './aggregating-logger.js';
 import type { ReplicaPartition } from './replica-partition.js';
+import { strayAction } from './stray-logs.js';
 import type { TopicConfigs } from './topic-configs.js';
 
 export interface ReplicaLogsOptions {
@@ -18,8 +19,8 @@ export interface ReplicaLogsOptions {
   readonly configs: TopicConfigs;
   readonly logger: Logger;
   readonly aggregatedLog: AggregatingLogger;
-  /** barnabas.log.stray.delete.delay.ms. */
-  readonly strayKeepMs: number;
+  /** How long to keep the logs of a topic that is missing from a metadata snapshot. */
+  readonly strayKeepMs: (topicId: string) => number;
   /** The log has been opened, truncated or emptied: its offsets are known, and all of it is stable. */
   readonly onOpened: (partition: ReplicaPartition, log: PartitionLog) => void;
   /** Records below this offset have been deleted. */
@@ -178,11 +179,12 @@ export class ReplicaLogs {
 
   /** With `isKept`, the files are moved aside and reused if the partition reappears. */
   delete(partition: ReplicaPartition, isKept: boolean): void {
-    const { strayKeepMs: keepMs, logger } = this.options;
+    const { strayKeepMs, logger } = this.options;
+    const keepMs = strayKeepMs(partition.topicId);
     if (isKept) {
       const { topic, topicId, partition: number } = partition;
       logger.warn('Moving a stray log aside because its topic is no longer in the cluster metadata', {
-        action: `no action is needed if the topic was deleted; otherwise restore the metadata within ${keepMs} ms`,
+        action: strayAction(keepMs),
         topic,
         topicId,
         partition: number,

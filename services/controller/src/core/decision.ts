@@ -70,3 +70,12 @@ export class Plan {
     return { units: this.#units, image: this.#image, response };
   }
 }
+
+/** Appends records, each as its own unit, to a decision that was made on `image`. */
+export function withRecords<R>(image: MetadataImage, decision: Decision<R>, records: Unit): Decision<R> {
+  if (records.length === 0) return decision;
+  const plan = new Plan(decision.image ?? image);
+  const units = records.map((record) => [record]);
+  plan.addAll(units);
+  return { units: [...decision.units, ...units], image: plan.image, response: decision.response };
+}

@@ -75,7 +75,7 @@ test('not while a controller does not, or does not answer', () => {
 });
 
 test('not to an unknown level, nor of an unknown feature', () => {
-  expect(() => update(99)).toThrow(refused(/controller 1 supports levels 1 to 7/));
+  expect(() => update(99)).toThrow(refused(/controller 1 supports levels 1 to 8/));
   expect(() => update(1, { name: 'warp' })).toThrow(refused(/controller 1 does not support this feature/));
   expect(update(0, { name: 'warp' })).toBe(0);
   expect(() => update(0, { allowDowngrade: true })).toThrow(refused(/Cannot set metadata.version to 0/));

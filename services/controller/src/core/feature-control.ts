@@ -14,6 +14,7 @@
 import {
   ACCESS_METADATA_VERSION,
   METADATA_VERSION,
+  CONTROLLER_STATE_METADATA_VERSION,
   CLIENT_METRICS_METADATA_VERSION,
   TENANTS_METADATA_VERSION,
   MIRRORS_METADATA_VERSION,
@@ -21,6 +22,7 @@ import {
   REPLICATION_METADATA_VERSION,
   STORAGE_VERSION,
   STREAMS_VERSION,
+  stateRecord,
   supportsLevel,
   USERS_METADATA_VERSION,
 } from '@barnabas/metadata';
@@ -54,6 +56,7 @@ export function updateFeatures(
     checkDirection(image, update);
     checkControllers(controllers, name, level);
     checkBrokers(image, name, level);
+    if (name === METADATA_VERSION) for (const record of stateChanges(image, level)) records.push(record);
     records.push({ record: { $case: 'featureLevel', featureLevel: { name, level } } });
   }
   if (request.validateOnly) return reply(undefined);
@@ -61,6 +64,12 @@ export function updateFeatures(
   // A single unit makes the update atomic.
   plan.add(records);
   return plan.decide(undefined);
+}
+
+/** A downgrade drops the controller's own state. */
+function stateChanges(image: MetadataImage, level: number): readonly internal.MetadataRecord[] {
+  if (level >= CONTROLLER_STATE_METADATA_VERSION) return [];
+  return [...image.controllerState].map(([key]) => stateRecord(key, undefined));
 }
 
 function checkShape(updates: readonly v1.FeatureUpdate[]): void {

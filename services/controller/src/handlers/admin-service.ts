@@ -32,6 +32,7 @@ import {
   describeTenants,
   electLeaders,
   listReassignments,
+  rememberDeletions,
   unregisterBroker,
   updateFeatures,
 } from '../core/index.js';
@@ -62,7 +63,7 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
     createTopics: (request, context) =>
       change(request, context, (image) => runtime.topics.createTopics(image, request)),
     deleteTopics: (request, context) =>
-      change(request, context, (image) => runtime.topics.deleteTopics(image, request.names)),
+      change(request, context, (image) => rememberDeletions(image, runtime.topics.deleteTopics(image, request.names))),
     createPartitions: (request, context) =>
       change(request, context, (image) => runtime.topics.createPartitions(image, request)),
     incrementalAlterConfigs: (request, context) =>

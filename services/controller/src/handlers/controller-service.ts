@@ -17,12 +17,24 @@ import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { allocateProducerIds, alterMirrorPartition, alterPartitions, reportOffline } from '../core/index.js';
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
 import { localVersions } from '../runtime/node-versions.js';
+import type { RecoveryFence } from '../runtime/recovery-fence.js';
 import { timeoutOf } from './deadline.js';
 
-export function controllerService(runtime: ControllerRuntime): ServiceRegistration {
+export function controllerService(
+  runtime: ControllerRuntime,
+  fence?: Pick<RecoveryFence, 'check'>,
+): ServiceRegistration {
   const handlers: Handlers<typeof internal.ControllerServiceDefinition> = {
-    registerBroker: (request, context) => registerBroker(runtime, request, context),
-    brokerHeartbeat: (request, context) => brokerHeartbeat(runtime, request, context),
+    registerBroker: async (request, context) => {
+      fence?.check(request);
+      return registerBroker(runtime, request, context);
+    },
+    brokerHeartbeat: async (request, context) => {
+      // A heartbeat has no cluster id, so it counts only if this cluster knows the broker.
+      if (runtime.timeline.committed.brokers.get(request.brokerId)?.epoch === request.brokerEpoch)
+        fence?.check(request);
+      return brokerHeartbeat(runtime, request, context);
+    },
     watchBroker: ({ brokerId, brokerEpoch }, stream) => {
       runtime.checkActive();
       runtime.brokerWatch.add(runtime.cluster.registered(runtime.timeline.latest, brokerId, brokerEpoch), stream);
@@ -65,7 +77,10 @@ export function controllerService(runtime: ControllerRuntime): ServiceRegistrati
       ...describeQuorum(runtime),
       ...(withVersions === true && { versions: localVersions(runtime) }),
     }),
-    followMetadata: (request, stream) => runtime.feeds.add(request, stream),
+    followMetadata: (request, stream) => {
+      fence?.check(request);
+      runtime.feeds.add(request, stream);
+    },
   };
   return service(internal.ControllerServiceDefinition, handlers);
 }
@@ -131,9 +146,17 @@ async function reportOfflineReplicas(
 }
 
 function describeQuorum({ raft, quorum, timeline }: ControllerRuntime): internal.DescribeQuorumResponse {
-  const { clusterId } = timeline.committed;
+  const { clusterId, recovery } = timeline.committed;
   const features = announcedFeatures();
   const { leaderId, voters } = quorum;
   const { term = 0, commitIndex = -1 } = raft?.status ?? {};
-  return { clusterId, leaderId, term, committedOffset: commitIndex + 1, voters: [...voters], features };
+  return {
+    clusterId,
+    leaderId,
+    term,
+    committedOffset: commitIndex + 1,
+    voters: [...voters],
+    features,
+    ...(recovery && { recoveryEpoch: recovery.epoch }),
+  };
 }

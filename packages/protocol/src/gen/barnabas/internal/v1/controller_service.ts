@@ -63,7 +63,11 @@ export interface RegisterBrokerRequest {
     | string
     | undefined;
   /** The latest metadata that the broker has seen, including in its previous run. Absent if unknown. */
-  seen?: MetadataSeen | undefined;
+  seen?:
+    | MetadataSeen
+    | undefined;
+  /** The latest QuorumRecovery.epoch that the sender knows; absent if none. A controller with a lower one stops. */
+  recoveryEpoch?: number | undefined;
 }
 
 /** The latest metadata that a broker has seen. A controller that is behind it was restored from an older copy. */
@@ -119,7 +123,11 @@ export interface BrokerHeartbeatRequest {
     | FullReplicas
     | undefined;
   /** A counter that the broker increments and persists every few seconds before reporting it. Absent if it keeps none. */
-  diskGeneration?: number | undefined;
+  diskGeneration?:
+    | number
+    | undefined;
+  /** The latest QuorumRecovery.epoch that the sender knows; absent if none. A controller with a lower one stops. */
+  recoveryEpoch?: number | undefined;
 }
 
 /** Wraps a list so that it can be absent. */
@@ -188,6 +196,10 @@ export interface FollowMetadataRequest {
   fromOffset: number;
   /** The follower's cluster id; empty if it is not known yet. */
   clusterId: string;
+  /** The latest QuorumRecovery.epoch that the sender knows; absent if none. A controller with a lower one stops. */
+  recoveryEpoch?:
+    | number
+    | undefined;
   /** The follower's role and version, for DescribeNodes. Absent if its release does not report them. */
   node?: NodeVersion | undefined;
 }
@@ -436,6 +448,10 @@ export interface DescribeQuorumResponse {
   voters: QuorumVoter[];
   /** The feature levels that this controller supports. */
   features: FeatureRange[];
+  /** The QuorumRecovery.epoch of this controller's quorum; absent if it was never recovered. */
+  recoveryEpoch?:
+    | number
+    | undefined;
   /** Present if with_versions was set. */
   versions?: NodeVersions | undefined;
 }
@@ -628,6 +644,7 @@ function createBaseRegisterBrokerRequest(): RegisterBrokerRequest {
     logDirectoryId: undefined,
     machine: undefined,
     seen: undefined,
+    recoveryEpoch: undefined,
   };
 }
 
@@ -665,6 +682,9 @@ export const RegisterBrokerRequest = {
     }
     if (message.seen !== undefined) {
       MetadataSeen.encode(message.seen, writer.uint32(90).fork()).ldelim();
+    }
+    if (message.recoveryEpoch !== undefined) {
+      writer.uint32(120).int64(message.recoveryEpoch);
     }
     return writer;
   },
@@ -753,6 +773,13 @@ export const RegisterBrokerRequest = {
 
           message.seen = MetadataSeen.decode(reader, reader.uint32());
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.recoveryEpoch = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -780,6 +807,7 @@ export const RegisterBrokerRequest = {
     message.seen = (object.seen !== undefined && object.seen !== null)
       ? MetadataSeen.fromPartial(object.seen)
       : undefined;
+    message.recoveryEpoch = object.recoveryEpoch ?? undefined;
     return message;
   },
 };
@@ -950,6 +978,7 @@ function createBaseBrokerHeartbeatRequest(): BrokerHeartbeatRequest {
     tenants: undefined,
     fullReplicas: undefined,
     diskGeneration: undefined,
+    recoveryEpoch: undefined,
   };
 }
 
@@ -978,6 +1007,9 @@ export const BrokerHeartbeatRequest = {
     }
     if (message.diskGeneration !== undefined) {
       writer.uint32(64).int64(message.diskGeneration);
+    }
+    if (message.recoveryEpoch !== undefined) {
+      writer.uint32(120).int64(message.recoveryEpoch);
     }
     return writer;
   },
@@ -1045,6 +1077,13 @@ export const BrokerHeartbeatRequest = {
 
           message.diskGeneration = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.recoveryEpoch = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1071,6 +1110,7 @@ export const BrokerHeartbeatRequest = {
       ? FullReplicas.fromPartial(object.fullReplicas)
       : undefined;
     message.diskGeneration = object.diskGeneration ?? undefined;
+    message.recoveryEpoch = object.recoveryEpoch ?? undefined;
     return message;
   },
 };
@@ -1466,7 +1506,7 @@ export const TenantNames = {
 };
 
 function createBaseFollowMetadataRequest(): FollowMetadataRequest {
-  return { nodeId: 0, fromOffset: 0, clusterId: "", node: undefined };
+  return { nodeId: 0, fromOffset: 0, clusterId: "", recoveryEpoch: undefined, node: undefined };
 }
 
 export const FollowMetadataRequest = {
@@ -1479,6 +1519,9 @@ export const FollowMetadataRequest = {
     }
     if (message.clusterId !== "") {
       writer.uint32(26).string(message.clusterId);
+    }
+    if (message.recoveryEpoch !== undefined) {
+      writer.uint32(32).int64(message.recoveryEpoch);
     }
     if (message.node !== undefined) {
       NodeVersion.encode(message.node, writer.uint32(82).fork()).ldelim();
@@ -1514,6 +1557,13 @@ export const FollowMetadataRequest = {
 
           message.clusterId = reader.string();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.recoveryEpoch = longToNumber(reader.int64() as Long);
+          continue;
         case 10:
           if (tag !== 82) {
             break;
@@ -1538,6 +1588,7 @@ export const FollowMetadataRequest = {
     message.nodeId = object.nodeId ?? 0;
     message.fromOffset = object.fromOffset ?? 0;
     message.clusterId = object.clusterId ?? "";
+    message.recoveryEpoch = object.recoveryEpoch ?? undefined;
     message.node = (object.node !== undefined && object.node !== null)
       ? NodeVersion.fromPartial(object.node)
       : undefined;
@@ -2995,7 +3046,16 @@ export const DescribeQuorumRequest = {
 };
 
 function createBaseDescribeQuorumResponse(): DescribeQuorumResponse {
-  return { clusterId: "", leaderId: 0, term: 0, committedOffset: 0, voters: [], features: [], versions: undefined };
+  return {
+    clusterId: "",
+    leaderId: 0,
+    term: 0,
+    committedOffset: 0,
+    voters: [],
+    features: [],
+    recoveryEpoch: undefined,
+    versions: undefined,
+  };
 }
 
 export const DescribeQuorumResponse = {
@@ -3017,6 +3077,9 @@ export const DescribeQuorumResponse = {
     }
     for (const v of message.features) {
       FeatureRange.encode(v!, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.recoveryEpoch !== undefined) {
+      writer.uint32(56).int64(message.recoveryEpoch);
     }
     if (message.versions !== undefined) {
       NodeVersions.encode(message.versions, writer.uint32(82).fork()).ldelim();
@@ -3073,6 +3136,13 @@ export const DescribeQuorumResponse = {
 
           message.features.push(FeatureRange.decode(reader, reader.uint32()));
           continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.recoveryEpoch = longToNumber(reader.int64() as Long);
+          continue;
         case 10:
           if (tag !== 82) {
             break;
@@ -3100,6 +3170,7 @@ export const DescribeQuorumResponse = {
     message.committedOffset = object.committedOffset ?? 0;
     message.voters = object.voters?.map((e) => QuorumVoter.fromPartial(e)) || [];
     message.features = object.features?.map((e) => FeatureRange.fromPartial(e)) || [];
+    message.recoveryEpoch = object.recoveryEpoch ?? undefined;
     message.versions = (object.versions !== undefined && object.versions !== null)
       ? NodeVersions.fromPartial(object.versions)
       : undefined;

@@ -51,6 +51,7 @@ export interface MetadataRecord {
     | { $case: "featureLevel"; featureLevel: FeatureLevelRecord }
     | { $case: "clusterId"; clusterId: ClusterIdRecord }
     | { $case: "mirrorTopic"; mirrorTopic: MirrorTopicRecord }
+    | { $case: "controllerState"; controllerState: ControllerStateRecord }
     | undefined;
 }
 
@@ -70,6 +71,8 @@ export interface MirrorTopicRecord {
 export interface ClusterIdRecord {
   /** A UUID in base64url. */
   clusterId: string;
+  /** The latest recovery of the quorum; absent if there was none. Earlier releases ignore it. */
+  recovery?: QuorumRecovery | undefined;
 }
 
 /** A broker's endpoint. */
@@ -341,6 +344,36 @@ export interface FeatureLevelRecord {
   level: number;
 }
 
+/** Sets or removes an entry of the controller's own state. packages/metadata/src/controller-state.ts lists the keys. */
+export interface ControllerStateRecord {
+  /** The key. */
+  key: string;
+  /** The value; absent to remove the entry. */
+  value?: string | undefined;
+}
+
+/** The creation of a new quorum by `barnabas storage recover-quorum`. */
+export interface QuorumRecovery {
+  /** The new quorum's first Raft term. The epoch of a cluster that was never recovered is 0. */
+  epoch: number;
+  /** How much of each earlier quorum's log the recovered metadata includes. */
+  bases: RecoveryBase[];
+  /** The epochs of quorums whose changes beyond their base were knowingly given up. */
+  discardedEpochs: number[];
+  /** Whether the operator has accepted the loss of all changes beyond the bases. */
+  acceptsLoss: boolean;
+}
+
+/** A position in the metadata log of an earlier quorum. */
+export interface RecoveryBase {
+  /** That quorum's recovery epoch. */
+  epoch: number;
+  /** The first metadata offset that is not included. */
+  offset: number;
+  /** The Raft term of the last included record. */
+  term: number;
+}
+
 function createBaseMetadataRecord(): MetadataRecord {
   return { record: undefined };
 }
@@ -384,6 +417,9 @@ export const MetadataRecord = {
         break;
       case "mirrorTopic":
         MirrorTopicRecord.encode(message.record.mirrorTopic, writer.uint32(98).fork()).ldelim();
+        break;
+      case "controllerState":
+        ControllerStateRecord.encode(message.record.controllerState, writer.uint32(122).fork()).ldelim();
         break;
     }
     return writer;
@@ -492,6 +528,16 @@ export const MetadataRecord = {
 
           message.record = { $case: "mirrorTopic", mirrorTopic: MirrorTopicRecord.decode(reader, reader.uint32()) };
           continue;
+        case 15:
+          if (tag !== 122) {
+            break;
+          }
+
+          message.record = {
+            $case: "controllerState",
+            controllerState: ControllerStateRecord.decode(reader, reader.uint32()),
+          };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -597,6 +643,16 @@ export const MetadataRecord = {
     ) {
       message.record = { $case: "mirrorTopic", mirrorTopic: MirrorTopicRecord.fromPartial(object.record.mirrorTopic) };
     }
+    if (
+      object.record?.$case === "controllerState" &&
+      object.record?.controllerState !== undefined &&
+      object.record?.controllerState !== null
+    ) {
+      message.record = {
+        $case: "controllerState",
+        controllerState: ControllerStateRecord.fromPartial(object.record.controllerState),
+      };
+    }
     return message;
   },
 };
@@ -671,13 +727,16 @@ export const MirrorTopicRecord = {
 };
 
 function createBaseClusterIdRecord(): ClusterIdRecord {
-  return { clusterId: "" };
+  return { clusterId: "", recovery: undefined };
 }
 
 export const ClusterIdRecord = {
   encode(message: ClusterIdRecord, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
+    }
+    if (message.recovery !== undefined) {
+      QuorumRecovery.encode(message.recovery, writer.uint32(18).fork()).ldelim();
     }
     return writer;
   },
@@ -696,6 +755,13 @@ export const ClusterIdRecord = {
 
           message.clusterId = reader.string();
           continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.recovery = QuorumRecovery.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -711,6 +777,9 @@ export const ClusterIdRecord = {
   fromPartial(object: DeepPartial<ClusterIdRecord>): ClusterIdRecord {
     const message = createBaseClusterIdRecord();
     message.clusterId = object.clusterId ?? "";
+    message.recovery = (object.recovery !== undefined && object.recovery !== null)
+      ? QuorumRecovery.fromPartial(object.recovery)
+      : undefined;
     return message;
   },
 };
@@ -2277,6 +2346,219 @@ export const FeatureLevelRecord = {
     const message = createBaseFeatureLevelRecord();
     message.name = object.name ?? "";
     message.level = object.level ?? 0;
+    return message;
+  },
+};
+
+function createBaseControllerStateRecord(): ControllerStateRecord {
+  return { key: "", value: undefined };
+}
+
+export const ControllerStateRecord = {
+  encode(message: ControllerStateRecord, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== undefined) {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ControllerStateRecord {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseControllerStateRecord();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ControllerStateRecord>): ControllerStateRecord {
+    return ControllerStateRecord.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ControllerStateRecord>): ControllerStateRecord {
+    const message = createBaseControllerStateRecord();
+    message.key = object.key ?? "";
+    message.value = object.value ?? undefined;
+    return message;
+  },
+};
+
+function createBaseQuorumRecovery(): QuorumRecovery {
+  return { epoch: 0, bases: [], discardedEpochs: [], acceptsLoss: false };
+}
+
+export const QuorumRecovery = {
+  encode(message: QuorumRecovery, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.epoch !== 0) {
+      writer.uint32(8).int64(message.epoch);
+    }
+    for (const v of message.bases) {
+      RecoveryBase.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    writer.uint32(26).fork();
+    for (const v of message.discardedEpochs) {
+      writer.int64(v);
+    }
+    writer.ldelim();
+    if (message.acceptsLoss !== false) {
+      writer.uint32(32).bool(message.acceptsLoss);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): QuorumRecovery {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseQuorumRecovery();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.epoch = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.bases.push(RecoveryBase.decode(reader, reader.uint32()));
+          continue;
+        case 3:
+          if (tag === 24) {
+            message.discardedEpochs.push(longToNumber(reader.int64() as Long));
+
+            continue;
+          }
+
+          if (tag === 26) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.discardedEpochs.push(longToNumber(reader.int64() as Long));
+            }
+
+            continue;
+          }
+
+          break;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.acceptsLoss = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<QuorumRecovery>): QuorumRecovery {
+    return QuorumRecovery.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<QuorumRecovery>): QuorumRecovery {
+    const message = createBaseQuorumRecovery();
+    message.epoch = object.epoch ?? 0;
+    message.bases = object.bases?.map((e) => RecoveryBase.fromPartial(e)) || [];
+    message.discardedEpochs = object.discardedEpochs?.map((e) => e) || [];
+    message.acceptsLoss = object.acceptsLoss ?? false;
+    return message;
+  },
+};
+
+function createBaseRecoveryBase(): RecoveryBase {
+  return { epoch: 0, offset: 0, term: 0 };
+}
+
+export const RecoveryBase = {
+  encode(message: RecoveryBase, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.epoch !== 0) {
+      writer.uint32(8).int64(message.epoch);
+    }
+    if (message.offset !== 0) {
+      writer.uint32(16).int64(message.offset);
+    }
+    if (message.term !== 0) {
+      writer.uint32(24).int64(message.term);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RecoveryBase {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRecoveryBase();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.epoch = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.offset = longToNumber(reader.int64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.term = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RecoveryBase>): RecoveryBase {
+    return RecoveryBase.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecoveryBase>): RecoveryBase {
+    const message = createBaseRecoveryBase();
+    message.epoch = object.epoch ?? 0;
+    message.offset = object.offset ?? 0;
+    message.term = object.term ?? 0;
     return message;
   },
 };

@@ -46,6 +46,8 @@ export interface RaftHello {
   to: number;
   /** The sender's directory id. Messages on this stream are bound to the disks that the two hellos identify. */
   fromDirectory: string;
+  /** The recovery epoch of the sender's quorum; absent if it has not joined one. Nodes of different quorums do not connect. */
+  recoveryEpoch?: number | undefined;
 }
 
 /** A Raft message. */
@@ -329,7 +331,7 @@ export const ConnectResponse = {
 };
 
 function createBaseRaftHello(): RaftHello {
-  return { clusterId: "", from: 0, to: 0, fromDirectory: "" };
+  return { clusterId: "", from: 0, to: 0, fromDirectory: "", recoveryEpoch: undefined };
 }
 
 export const RaftHello = {
@@ -345,6 +347,9 @@ export const RaftHello = {
     }
     if (message.fromDirectory !== "") {
       writer.uint32(34).string(message.fromDirectory);
+    }
+    if (message.recoveryEpoch !== undefined) {
+      writer.uint32(40).int64(message.recoveryEpoch);
     }
     return writer;
   },
@@ -384,6 +389,13 @@ export const RaftHello = {
 
           message.fromDirectory = reader.string();
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.recoveryEpoch = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -402,6 +414,7 @@ export const RaftHello = {
     message.from = object.from ?? 0;
     message.to = object.to ?? 0;
     message.fromDirectory = object.fromDirectory ?? "";
+    message.recoveryEpoch = object.recoveryEpoch ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,69 @@
+/**
+ * The directory in which a node's brokers keep their copies of the metadata: `<data-dir>/metadata-copy`. The copies
+ * contain password hashes, so only the owner can read them, and they are encrypted like the node's other data.
+ */
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { CliError } from '@barnabas/common/exit';
+import { decodeImageFile } from '@barnabas/metadata';
+import type { MetadataImage } from '@barnabas/metadata';
+import { EncryptedObjects, FolderObjects } from '@barnabas/store';
+import type { ObjectStore } from '@barnabas/store';
+import { readMasterKeys } from './encryption.js';
+
+const DIRECTORY = 'metadata-copy';
+const COPY_NAME = /^broker-(\d+)(\.forgotten-[\d-]+)?$/;
+/** A temporary file of this age is not being written by another broker of the machine. */
+const LEFTOVER_AGE_MS = 60_000;
+
+export function openMetadataCopies(dataDir: string): ObjectStore {
+  const directory = path.join(dataDir, DIRECTORY);
+  try {
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    for (const name of readdirSync(directory).filter((one) => one.startsWith('.'))) {
+      const file = path.join(directory, name);
+      if (statSync(file).mtimeMs < Date.now() - LEFTOVER_AGE_MS) rmSync(file, { force: true });
+    }
+  } catch {
+    // The broker reports a directory that it cannot write to, and runs without a copy.
+  }
+  return new FolderObjects(directory);
+}
+
+export interface FoundCopies {
+  readonly copies: readonly {
+    readonly file: string;
+    readonly brokerId: number;
+    readonly isForgotten: boolean;
+    readonly image: MetadataImage;
+  }[];
+  /** One message for each copy that cannot be read. */
+  readonly problems: readonly string[];
+}
+
+/** Reads the copies at a path: a data directory, its `metadata-copy` directory, or one file in that. */
+export async function readMetadataCopies(location: string, keysFile: string | null): Promise<FoundCopies> {
+  if (!existsSync(location)) throw new CliError(`${location} does not exist. Specify a broker's data directory.`);
+  const isFile = statSync(location).isFile();
+  const inner = path.join(location, DIRECTORY);
+  const directory = isFile ? path.dirname(location) : existsSync(inner) ? inner : location;
+  const files = new EncryptedObjects(new FolderObjects(directory), readMasterKeys(keysFile));
+  const found = { copies: [] as FoundCopies['copies'][number][], problems: [] as string[] };
+  for (const name of isFile ? [path.basename(location)] : readdirSync(directory).sort()) {
+    const [, id, forgotten] = COPY_NAME.exec(name) ?? [];
+    if (id === undefined) continue;
+    const file = path.join(directory, name);
+    try {
+      const bytes = (await files.read(name, 0, Number.MAX_SAFE_INTEGER)) ?? Buffer.alloc(0);
+      found.copies.push({
+        file,
+        brokerId: Number(id),
+        isForgotten: forgotten !== undefined,
+        image: decodeImageFile(bytes),
+      });
+    } catch (error) {
+      found.problems.push(`Cannot use ${file}: ${(error as Error).message}`);
+    }
+  }
+  return found;
+}

@@ -1,0 +1,42 @@
+import { emptyImage, fateInRecovery } from '@barnabas/metadata';
+import type { MetadataImage } from '@barnabas/metadata';
+import { recoverMetadata } from './quorum-recovery.js';
+import type { RecoverySource } from './quorum-recovery.js';
+
+const at = (term: number, offset: number): MetadataImage => ({ ...emptyImage, clusterId: 'a', term, offset });
+const log = (image: MetadataImage): RecoverySource => ({ name: 'log', image, isControllerLog: true });
+const copy = (image: MetadataImage): RecoverySource => ({ name: 'copy', image, isControllerLog: false });
+const recover = (sources: readonly RecoverySource[], acceptsLoss = false) =>
+  recoverMetadata(sources, { nowMs: 0, acceptsLoss });
+
+test.each([
+  ['a log that is ahead', at(3, 100), at(3, 90), 'log'],
+  ['a log that lags', at(3, 80), at(3, 90), 'copy'],
+  ['the uncommitted entries of a deposed leader', at(2, 100), at(3, 90), 'copy'],
+  ['a controller that started with an empty disk', at(5, 10), at(3, 90), 'copy'],
+])('chooses between a copy and %s', (_, own, copied, expected) => {
+  const { newest, image } = recover([log(own), copy(copied)]);
+  expect(newest.name).toBe(expected);
+  expect(fateInRecovery(copied, image)).toBe('kept');
+  expect(image.offset).toBeGreaterThan(1_000_000);
+});
+
+test('a broker that has seen more objects, until the recovery is repeated with its copy or the loss is accepted', () => {
+  const ahead = at(3, 90);
+  const first = recover([log(at(3, 80))]).image;
+  expect(fateInRecovery(ahead, first)).toBe('missing');
+
+  const repeated = recover([log(first), copy(ahead)]);
+  expect(repeated.newest.name).toBe('copy');
+  expect([ahead, first].map((known) => fateInRecovery(known, repeated.image))).toEqual(['kept', 'discarded']);
+  expect(repeated.image.offset).toBeGreaterThan(first.offset);
+
+  const accepted = recover([log(first)], true).image;
+  expect([ahead, first].map((known) => fateInRecovery(known, accepted))).toEqual(['discarded', 'kept']);
+  expect(recover([copy(accepted), copy(ahead)]).newest.image).toBe(accepted);
+  expect(fateInRecovery(ahead, recover([log(accepted)]).image)).toBe('discarded');
+});
+
+test('rejects sources of different clusters', () => {
+  expect(() => recover([log(at(1, 1)), copy({ ...at(1, 2), clusterId: 'b' })])).toThrow('belongs to cluster b');
+});
