@@ -13,6 +13,7 @@ export const suites = {
     packages: ['the packages, installed outside the clone', ['scripts/packages.mjs']],
     data: ['100 MB of real text, written and read back', program('integration/data/main')],
     console: ['the web console in Chromium', program('integration/console/main')],
+    'sign-on': ["the console's single sign-on in Chromium, with a real provider", program('integration/sign-on/main')],
     'k8s:server': ['the chart against a Kubernetes API server', program('integration/k8s/main')],
     'k8s:operator': ['the operator against a Kubernetes API server', program('integration/k8s/operator')],
     containers: ['the image and compose.yaml in network namespaces', program('integration/containers/main')],

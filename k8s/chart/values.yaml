@@ -211,6 +211,17 @@ gateway:
   # KEDA does not support passwords. With auth.enabled, it connects to port 7601 with a certificate signed by this CA, a
   # Secret with ca.crt. Do not use the CA from tls, because its certificates authenticate as nodes.
   keda: { caSecret: "" }
+  # Single sign-on for the console by OpenID Connect (docs/console.md#single-sign-on). It also enables the console.
+  sso:
+    enabled: false
+    issuerUrl: ""
+    clientId: ""
+    redirectUrl: ""      # https://HOST/console/oidc/callback, as registered at the provider.
+    # A Secret with the keys session-secret (32 or more random characters) and, unless the client is public, client-secret.
+    secretName: ""
+    scopes: openid,profile,email
+    userClaim: sub       # The claim that becomes the principal.
+    groupsClaim: groups
 
 # Gateways at RELEASE-kafka:9092 for Apache Kafka clients that cannot reach brokers (docs/kafka-clients.md). Otherwise, prefer
 # broker.kafka. Clients see each replica as a broker. The settings in tls and auth apply.

@@ -187,6 +187,15 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- $_ := set $own "listener.name.keda.ssl.client.auth" "required" -}}
 {{- $_ := set $own "listener.name.keda.ssl.truststore.location" "/etc/barnabas-keda/ca.crt" -}}
 {{- end -}}
+{{- if and (eq .role "gateway") (dig "sso" "enabled" false $values.gateway) -}}
+{{- $sso := $values.gateway.sso -}}
+{{- $_ := set $own "console.oidc.issuer.url" (required "gateway.sso.enabled requires gateway.sso.issuerUrl" $sso.issuerUrl) -}}
+{{- $_ := set $own "console.oidc.client.id" (required "gateway.sso.enabled requires gateway.sso.clientId" $sso.clientId) -}}
+{{- $_ := set $own "console.oidc.redirect.url" (required "gateway.sso.enabled requires gateway.sso.redirectUrl" $sso.redirectUrl) -}}
+{{- $_ := set $own "console.oidc.scopes" $sso.scopes -}}
+{{- $_ := set $own "console.oidc.sub.claim.name" $sso.userClaim -}}
+{{- $_ := set $own "console.oidc.groups.claim.name" $sso.groupsClaim -}}
+{{- end -}}
 {{- if and (eq .role "gateway") $values.connect.enabled -}}
 {{- $_ := set $own "console.connect.url" (printf "%s://%s" (ternary "https" "http" $values.tls.enabled) (include "barnabas.connect" .root)) -}}
 {{- end -}}

@@ -19,7 +19,17 @@
       name: {{ .root.Values.auth.secretName }}
       key: users
 {{- end }}
+{{- if dig "sso" "enabled" false .root.Values.gateway }}
+{{- $secret := required "gateway.sso.enabled requires gateway.sso.secretName" .root.Values.gateway.sso.secretName }}
+- name: BARNABAS_CONSOLE_OIDC_SESSION_SECRET
+  valueFrom:
+    secretKeyRef: { name: {{ $secret | quote }}, key: session-secret }
+- name: BARNABAS_CONSOLE_OIDC_CLIENT_SECRET
+  valueFrom:
+    secretKeyRef: { name: {{ $secret | quote }}, key: client-secret, optional: true }
+{{- end }}
 {{- end -}}
+{{- if and (dig "sso" "enabled" false .Values.gateway) (ne .Values.mode "cluster") }}{{ fail "gateway.sso.enabled requires mode=cluster" }}{{ end }}
 {{- if eq .Values.mode "cluster" }}
 {{- $name := printf "%s-gateway" (include "barnabas.name" .) }}
 {{- $place := dict "root" . "role" "gateway" "name" $name }}

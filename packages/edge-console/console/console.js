@@ -4,7 +4,7 @@ import { connectorPage, connectPage } from './connect.js';
 import { brokerPage, overviewPage } from './cluster.js';
 import { field } from './dialog.js';
 import { button, element, heading, notice, svg } from './elements.js';
-import { ask, signIn, SignInNeeded, signOut } from './gateway.js';
+import { ask, change, signIn, SignInNeeded, signOut } from './gateway.js';
 import { groupPage, groupsPage } from './groups.js';
 import { messagesPage } from './messages.js';
 import { mirrorsPage } from './mirrors.js';
@@ -88,8 +88,12 @@ async function show() {
     if (!shown.signal.aborted) fill(...made.flat(Infinity).filter(Boolean));
   } catch (error) {
     if (shown.signal.aborted) return;
-    if (error instanceof SignInNeeded) fill(signInForm(error.message));
-    else fill(heading('Failed to load the page'), notice('bad', error.message), button('Try again', show));
+    if (!(error instanceof SignInNeeded)) {
+      fill(heading('Failed to load the page'), notice('bad', error.message), button('Try again', show));
+      return;
+    }
+    const methods = await ask('sign-in').catch(() => ({ password: true }));
+    if (!shown.signal.aborted) fill(signInForm(error.message, methods));
   }
 }
 
@@ -113,17 +117,29 @@ function mark(name) {
   if (!isSeen) place.scrollLeft = offsetLeft - (place.clientWidth - offsetWidth) / 2;
 }
 
-function signInForm(problem) {
+/** The provider returns the browser to the current page. */
+function signInAtProvider() {
+  location.assign(`oidc/login?${new URLSearchParams({ page: location.hash })}`);
+}
+
+function signInForm(rejection, { singleSignOn = false, password: hasPasswords }) {
+  const who = document.getElementById('who');
+  const hasExpired = singleSignOn && who.querySelector('button') !== null;
+  const problem = rejection === '' && hasExpired ? 'Your session has expired. Sign in again.' : rejection;
   signOut();
-  document.getElementById('who').replaceChildren();
+  who.replaceChildren();
+  const passwordFields = [
+    field('User', 'user', { required: true, autocomplete: 'username', autofocus: !singleSignOn }),
+    field('Password', 'password', { type: 'password', required: true, autocomplete: 'current-password' }),
+    element('button', { class: singleSignOn ? undefined : 'main' }, 'Sign in'),
+  ];
   const form = element(
     'form',
     { class: 'sign-in' },
     element('h1', {}, 'Sign in'),
     problem !== '' && notice('bad', problem),
-    field('User', 'user', { required: true, autocomplete: 'username', autofocus: true }),
-    field('Password', 'password', { type: 'password', required: true, autocomplete: 'current-password' }),
-    element('button', { class: 'main' }, 'Sign in'),
+    singleSignOn && button('Continue with single sign-on', signInAtProvider, 'main'),
+    ...(hasPasswords ? passwordFields : []),
   );
   form.addEventListener('submit', (event) => {
     event.preventDefault();
@@ -138,8 +154,15 @@ function signInForm(problem) {
 function start() {
   ask('me').then(
     ({ principal, isSignedIn }) => {
-      const leave = () => {
+      const leave = async () => {
         signOut();
+        try {
+          await change('sign-out', {});
+        } catch (error) {
+          document.getElementById('page').prepend(notice('bad', `Failed to sign out: ${error.message}`));
+          return;
+        }
+        document.getElementById('who').replaceChildren();
         start();
       };
       const name = element(

@@ -1,10 +1,12 @@
 /** The console's access to the gateway on behalf of one caller. */
 import { BarnabasClient } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';
+import { ANONYMOUS_PRINCIPAL } from '@barnabas/rpc';
 import type { ServiceClient } from '@barnabas/rpc';
-import { LOCAL_ADDRESS } from '@barnabas/edge/local-server';
+import { addressOfHttpCaller, LOCAL_ADDRESS } from '@barnabas/edge/local-server';
 import type { Admitted, LocalServer, HttpCaller } from '@barnabas/edge/local-server';
 import type { RecentChanges } from './recent-changes.js';
+import type { SingleSignOn } from './sign-on/single-sign-on.js';
 
 const CLIENT_ID = 'console';
 /** The maximum time that a page waits. */
@@ -38,13 +40,36 @@ export interface CallerView {
   close(): Promise<void>;
 }
 
+/** With single sign-on, a session counts unless the request has credentials of its own, and nobody is anonymous. */
+async function admit(localServer: LocalServer, from: HttpCaller, signOn: SingleSignOn | undefined): Promise<Admitted> {
+  if (signOn === undefined) return localServer.admit(from, CLIENT_ID);
+  const identity = from.headers.authorization === undefined ? signOn.identityOf(from) : undefined;
+  if (identity !== undefined) {
+    return localServer.open({
+      identity,
+      principal: identity.principal,
+      address: addressOfHttpCaller(from),
+      clientId: CLIENT_ID,
+    });
+  }
+  const signInNeeded = new BarnabasError('SASL_AUTHENTICATION_FAILED', 'The console requires you to sign in');
+  const admitted = await localServer.admit(from, CLIENT_ID).catch((error: unknown) => {
+    // The gateway's listeners require a certificate, but a session would do as well.
+    throw error instanceof BarnabasError && error.errorName === 'CLUSTER_AUTHORIZATION_FAILED' ? signInNeeded : error;
+  });
+  if (admitted.principal !== ANONYMOUS_PRINCIPAL) return admitted;
+  admitted.connector.close();
+  throw signInNeeded;
+}
+
 /** Throws SASL_AUTHENTICATION_FAILED if credentials are required and are missing or invalid. */
 export async function viewOf(
   localServer: LocalServer,
   from: HttpCaller,
   { connect, changes }: Pick<CallerView, 'connect' | 'changes'>,
+  signOn?: SingleSignOn,
 ): Promise<CallerView> {
-  const { identity, principal, caller, channel, permits, connector } = await localServer.admit(from, CLIENT_ID);
+  const { identity, principal, caller, channel, permits, connector } = await admit(localServer, from, signOn);
   const { clock, timers, random } = localServer.environment;
   const client = new BarnabasClient({
     bootstrap: LOCAL_ADDRESS,
@@ -68,7 +93,7 @@ export async function viewOf(
       if (identity?.isValid() === false) {
         throw new BarnabasError(
           'SASL_AUTHENTICATION_FAILED',
-          'The credentials for this search have expired. Sign in again.',
+          'The credentials for this request have expired. Sign in again.',
         );
       }
     },

@@ -1,7 +1,9 @@
 /** Runs the console as part of a node. */
 import type { Edge, EdgeParts, EdgeSettings } from '@barnabas/edge';
+import { addressOfHttpCaller } from '@barnabas/edge/local-server';
 import type { ConsoleConfig } from './config.js';
 import { RecentChanges } from './recent-changes.js';
+import { SingleSignOn } from './sign-on/single-sign-on.js';
 import { ConsoleSite } from './site.js';
 
 /** The default address of `barnabas connect start`. */
@@ -14,11 +16,16 @@ export function makeConsole(parts: EdgeParts, { config }: EdgeSettings<ConsoleCo
   const connect = { url: (url ?? DEFAULT_CONNECT_URL).replace(/\/+$/, ''), login, isDefault: url === null };
   const changes = new RecentChanges(environment.clock);
   follow(changes);
+  const signOn = SingleSignOn.of(config, {
+    clock: environment.clock,
+    onFailedLogin: (request) => parts.callers?.audit?.failedLogin('console', undefined, addressOfHttpCaller(request)),
+  });
+  const hasPasswords = parts.callers?.authenticator !== undefined;
   let site: ConsoleSite | undefined;
   return {
     isFront: true,
     sites(localServer) {
-      site = new ConsoleSite({ localServer, hosts, connect, changes });
+      site = new ConsoleSite({ localServer, hosts, connect, changes, signOn, hasPasswords });
       return [site];
     },
     start: async () => changes.begin(),

@@ -5,6 +5,6 @@ import { consoleConfig } from './config.js';
 export const consoleEdge = defineEdge({
   name: 'console',
   config: consoleConfig,
-  isOn: ({ config, isLocal }) => config['console.enable'] ?? isLocal,
+  isOn: ({ config, isLocal }) => config['console.enable'] ?? (isLocal || config['console.oidc.issuer.url'] !== null),
   code: async () => (await import('./edge.js')).makeConsole,
 });

@@ -5,6 +5,8 @@
  *   GET  /console/api/NAME?…      a query (api.ts)
  *   GET  /console/api/messages?…  one JSON line per search update (search.ts); closing the connection stops the search
  *   POST /console/api/NAME        a mutation, as JSON (api.ts)
+ *   GET  /console/api/sign-in     how to sign in; like POST /console/api/sign-out, it needs no credentials
+ *   GET  /console/oidc/…          single sign-on (sign-on/)
  *
  * First, http/guards.ts rejects cross-site requests. Static files are then served without authentication. For any other
  * request the caller is identified, and the query or mutation runs as that caller (access.ts).
@@ -21,6 +23,7 @@ import { fail, jsonOf, OriginGuard, Parameters, readBody, send, sendJson } from 
 import type { RecentChanges } from './recent-changes.js';
 import { search } from './search.js';
 import type { SearchNews } from './search.js';
+import type { SingleSignOn } from './sign-on/single-sign-on.js';
 
 export interface ConsoleOptions {
   readonly localServer: LocalServer;
@@ -28,6 +31,9 @@ export interface ConsoleOptions {
   readonly hosts: readonly string[];
   readonly changes: RecentChanges;
   readonly connect: ConnectWorkers;
+  readonly signOn?: SingleSignOn | undefined;
+  /** Whether the gateway accepts passwords. It matters only with `signOn`. */
+  readonly hasPasswords?: boolean;
 }
 
 const ROOT = '/console';
@@ -53,13 +59,17 @@ export class ConsoleSite implements HttpSite {
   readonly #localServer: LocalServer;
   readonly #shared: Pick<CallerView, 'connect' | 'changes'>;
   readonly #guard: OriginGuard;
+  readonly #signOn: SingleSignOn | undefined;
+  readonly #hasPasswords: boolean;
   readonly #files = readFiles();
   readonly #searches = new Set<AbortController>();
 
-  constructor({ localServer, hosts, ...shared }: ConsoleOptions) {
+  constructor({ localServer, hosts, signOn, hasPasswords = true, ...shared }: ConsoleOptions) {
     this.#localServer = localServer;
     this.#shared = shared;
-    this.#guard = new OriginGuard(hosts);
+    this.#signOn = signOn;
+    this.#hasPasswords = hasPasswords;
+    this.#guard = new OriginGuard(signOn === undefined ? hosts : [...hosts, signOn.host]);
   }
 
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -76,10 +86,20 @@ export class ConsoleSite implements HttpSite {
     try {
       this.#guard.check(request, !isApi);
       if (!isApi) {
-        this.#sendFile(name, response);
+        if (!(await this.#signOn?.answer(name, query, response))) this.#sendFile(name, response);
         return;
       }
-      const view = await viewOf(this.#localServer, request, this.#shared);
+      if (name === `${API}sign-in`) {
+        const singleSignOn = this.#signOn !== undefined;
+        sendJson(response, 200, { singleSignOn, password: this.#hasPasswords || !singleSignOn });
+        return;
+      }
+      if (name === `${API}sign-out` && method === 'POST') {
+        this.#signOn?.signOut(response);
+        sendJson(response, 200, {});
+        return;
+      }
+      const view = await viewOf(this.#localServer, request, this.#shared, this.#signOn);
       try {
         await this.#serve(view, name.slice(API.length), new URLSearchParams(query), response);
       } finally {

@@ -2,7 +2,7 @@
  * The entry point to a node's services, with the same access that clients have. Edges make all their calls to the
  * cluster through it.
  */
-export { LocalServer, LOCAL_ADDRESS, accessOf } from '@barnabas/handlers';
+export { LocalServer, LOCAL_ADDRESS, accessOf, addressOfHttpCaller } from '@barnabas/handlers';
 export type { Admitted, CallerAccess, HttpCaller, PortAccess } from '@barnabas/handlers';
 /** Topics that edges of all nodes share. */
 export { SCHEMAS_TOPIC, SQL_TOPIC } from '@barnabas/metadata';

@@ -20,8 +20,10 @@ export const variants = {
       }
     },
   },
-  'protected-metrics': {
+  'protected-http': {
     values: [
+      ...['gateway.sso.enabled=true', 'gateway.sso.issuerUrl=https://id.example.com', 'gateway.sso.clientId=log'],
+      ...['gateway.sso.redirectUrl=https://log.example.com/console/oidc/callback', 'gateway.sso.secretName=sso'],
       ...['tls.enabled=true', 'tls.secretName=t', 'auth.enabled=true', 'auth.secretName=u'],
       ...[
         'auth.metrics.requireCredentials=true',
@@ -31,6 +33,8 @@ export const variants = {
     ],
     holds({ text }) {
       assert.match(text, /http\.metrics\.require\.credentials: true/);
+      assert.match(text, /console\.oidc\.issuer\.url: https:\/\/id\.example\.com/);
+      assert.match(text, /BARNABAS_CONSOLE_OIDC_SESSION_SECRET/);
       assert.match(text, /basicAuth:\s+username: \{ name: "scraper", key: username \}/);
     },
   },
@@ -275,6 +279,7 @@ export const refused = [
   'tls.enabled=true',
   'auth.enabled=true',
   'auth.certificates.enabled=true',
+  'gateway.sso.enabled=true',
   'auth.metrics.requireCredentials=true',
   'tls.enabled=true,tls.secretName=t,auth.enabled=true,auth.secretName=u,auth.certificates.enabled=true',
   'gateway.keda.caSecret=a',

@@ -18,7 +18,8 @@ interface Result {
 export const pages: Readonly<Record<string, Page>> = {};
 
 export const changes: Readonly<Record<string, Change>> = {
-  sql: change(z.strictObject({ sql: z.string().min(1) }), async ({ client }, { sql }) => {
+  sql: change(z.strictObject({ sql: z.string().min(1) }), async (view, { sql }) => {
+    const { client } = view;
     const results: Result[] = [];
     const messages: string[] = [];
     const rows = client.sql(sql, {
@@ -44,6 +45,8 @@ export const changes: Readonly<Record<string, Change>> = {
       // Not awaited, because it waits for the pending row. It completes when the client is closed.
       void rows.return();
     }
+    // A streaming query may have outlasted the credentials.
+    view.check();
     return { results, messages, isCut };
   }),
 };

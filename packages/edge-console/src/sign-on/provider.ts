@@ -1,0 +1,136 @@
+/**
+ * The authorization code flow with PKCE at an OpenID Connect provider, through openid-client. The library and the
+ * provider's metadata are loaded for the first sign-in, so a gateway starts while its provider is down.
+ */
+import type * as OpenId from 'openid-client' with { 'resolution-mode': 'import' };
+import { BarnabasError } from '@barnabas/protocol';
+import { claimedGroups } from '@barnabas/rpc';
+
+export interface ProviderSettings {
+  readonly issuerUrl: string;
+  readonly clientId: string;
+  readonly clientSecret: string | undefined;
+  readonly redirectUrl: string;
+  readonly scopes: readonly string[];
+  readonly userClaim: string;
+  readonly groupsClaim: string;
+}
+
+/** The secrets that tie the provider's response to the browser that started the sign-in. */
+export interface Attempt {
+  readonly state: string;
+  readonly nonce: string;
+  readonly verifier: string;
+}
+
+export interface VerifiedUser {
+  readonly principal: string;
+  readonly groups: readonly string[];
+  /** The expiry of the ID token, in epoch milliseconds. */
+  readonly expiresAtMs: number;
+}
+
+const TIMEOUT_SECONDS = 10;
+const library = (): Promise<typeof OpenId> => import('openid-client');
+
+export class Provider {
+  #configuration: Promise<OpenId.Configuration> | undefined;
+
+  constructor(private readonly settings: ProviderSettings) {}
+
+  /** With `asksAgain`, the provider must authenticate the user even if it has a session. */
+  async begin(asksAgain: boolean): Promise<{ readonly url: URL; readonly attempt: Attempt }> {
+    const [openId, configuration] = await Promise.all([library(), this.#discovered()]);
+    const attempt = {
+      state: openId.randomState(),
+      nonce: openId.randomNonce(),
+      verifier: openId.randomPKCECodeVerifier(),
+    };
+    const url = openId.buildAuthorizationUrl(configuration, {
+      redirect_uri: this.settings.redirectUrl,
+      scope: [...new Set(['openid', ...this.settings.scopes])].join(' '),
+      state: attempt.state,
+      nonce: attempt.nonce,
+      code_challenge: await openId.calculatePKCECodeChallenge(attempt.verifier),
+      code_challenge_method: 'S256',
+      ...(asksAgain && { prompt: 'login' }),
+    });
+    return { url, attempt };
+  }
+
+  /** `query` is that of the callback. Rejects with SASL_AUTHENTICATION_FAILED, or BROKER_NOT_AVAILABLE. */
+  async finish(query: string, { state, nonce, verifier }: Attempt): Promise<VerifiedUser> {
+    const [openId, configuration] = await Promise.all([library(), this.#discovered()]);
+    const { redirectUrl, userClaim, groupsClaim } = this.settings;
+    let claims: Readonly<Record<string, unknown>>;
+    try {
+      const checks = { expectedState: state, expectedNonce: nonce, pkceCodeVerifier: verifier, idTokenExpected: true };
+      const tokens = await openId.authorizationCodeGrant(configuration, new URL(`${redirectUrl}?${query}`), checks);
+      const inToken = tokens.claims() as OpenId.IDToken;
+      // Many providers return the claims of scopes only at the UserInfo endpoint.
+      const isComplete = userClaim in inToken && claimedGroups(inToken, groupsClaim).length > 0;
+      const asks = !isComplete && configuration.serverMetadata().userinfo_endpoint !== undefined;
+      claims = {
+        ...(asks && (await openId.fetchUserInfo(configuration, tokens.access_token, inToken.sub))),
+        ...inToken,
+      };
+    } catch (error) {
+      throw error instanceof BarnabasError
+        ? error
+        : rejected(`The provider did not confirm the sign-in: ${reasonOf(error)}`);
+    }
+    const name = claims[userClaim];
+    if (typeof name !== 'string' || !/^[^\p{Cc}\p{Cs}]+$/u.test(name)) {
+      throw rejected(
+        `The provider returned no claim "${userClaim}". Check console.oidc.sub.claim.name and console.oidc.scopes.`,
+      );
+    }
+    if (userClaim === 'email' && String(claims['email_verified']) === 'false') {
+      throw rejected('The provider has not verified this email address');
+    }
+    return {
+      principal: `User:${name}`,
+      groups: claimedGroups(claims, groupsClaim),
+      expiresAtMs: Number(claims['exp']) * 1_000,
+    };
+  }
+
+  #discovered(): Promise<OpenId.Configuration> {
+    this.#configuration ??= this.#discover().catch((error: unknown) => {
+      this.#configuration = undefined;
+      throw new BarnabasError(
+        'BROKER_NOT_AVAILABLE',
+        `Cannot load the metadata of the OpenID provider at ${this.settings.issuerUrl}: ${reasonOf(error)}. Check console.oidc.issuer.url.`,
+      );
+    });
+    return this.#configuration;
+  }
+
+  async #discover(): Promise<OpenId.Configuration> {
+    const openId = await library();
+    const { issuerUrl, clientId, clientSecret } = this.settings;
+    const issuer = new URL(issuerUrl);
+    const authenticate: OpenId.ClientAuth = (server, ...request) => {
+      if (clientSecret === undefined) return openId.None()(server, ...request);
+      // Basic is the default of the specification.
+      const isBasic = server.token_endpoint_auth_methods_supported?.includes('client_secret_basic') ?? true;
+      return (isBasic ? openId.ClientSecretBasic : openId.ClientSecretPost)(clientSecret)(server, ...request);
+    };
+    // The configuration allows http:// only on a loopback address.
+    const execute = issuer.protocol === 'http:' ? [openId.allowInsecureRequests] : [];
+    return openId.discovery(issuer, clientId, undefined, authenticate, { execute, timeout: TIMEOUT_SECONDS });
+  }
+}
+
+const rejected = (message: string): BarnabasError => new BarnabasError('SASL_AUTHENTICATION_FAILED', message);
+
+/** The OAuth error code if there is one, and otherwise the innermost message. */
+function reasonOf(thrown: unknown): string {
+  const { error, cause, message } = thrown as {
+    readonly error?: unknown;
+    readonly cause?: unknown;
+    readonly message?: string;
+  };
+  if (typeof error === 'string') return /^\w{1,60}$/.test(error) ? error : 'unknown error';
+  return cause instanceof Error ? cause.message : (message ?? String(thrown));
+}

@@ -1,0 +1,78 @@
+/**
+ * Stores values in the browser, encrypted and authenticated, so that gateways need no shared state. A large value is
+ * split over several cookies.
+ */
+import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { BarnabasError } from '@barnabas/protocol';
+
+export interface CookieSettings {
+  readonly secret: string;
+  /** Values that were sealed for another audience are rejected, even with the same secret. */
+  readonly audience: string;
+  readonly path: string;
+  readonly isSecure: boolean;
+}
+
+const CIPHER = 'aes-256-gcm';
+const [NONCE_BYTES, TAG_BYTES] = [12, 16];
+/** Browsers store 4,096 bytes per cookie, and Node.js accepts 16 KiB of headers. */
+const PART_LENGTH = 3_800;
+const PARTS = [0, 1, 2];
+
+export class SealedCookies {
+  readonly #key: Buffer;
+
+  constructor(private readonly settings: CookieSettings) {
+    this.#key = Buffer.from(hkdfSync('sha256', settings.secret, settings.audience, 'barnabas console cookies', 32));
+  }
+
+  /** Throws SASL_AUTHENTICATION_FAILED if the value is too large. */
+  set(response: ServerResponse, name: string, value: object, lifetimeMs: number): void {
+    const nonce = randomBytes(NONCE_BYTES);
+    const cipher = createCipheriv(CIPHER, this.#key, nonce).setAAD(Buffer.from(name));
+    const encrypted = Buffer.concat([cipher.update(deflateRawSync(JSON.stringify(value))), cipher.final()]);
+    const text = Buffer.concat([nonce, cipher.getAuthTag(), encrypted]).toString('base64url');
+    if (text.length > PARTS.length * PART_LENGTH) {
+      throw new BarnabasError(
+        'SASL_AUTHENTICATION_FAILED',
+        "The user's groups do not fit in a session cookie. Configure the provider to include only the groups that ACLs use.",
+      );
+    }
+    this.#write(response, name, text, lifetimeMs);
+  }
+
+  /** Undefined if the cookie is absent, was modified, or was sealed with another key or under another name. */
+  get(request: Pick<IncomingMessage, 'headers'>, name: string): unknown {
+    const cookies = (request.headers.cookie ?? '').split(';').map((cookie) => cookie.trim());
+    const partOf = (prefix: string): string =>
+      cookies.find((one) => one.startsWith(prefix))?.slice(prefix.length) ?? '';
+    const sealed = Buffer.from(PARTS.map((part) => partOf(`${name}.${part}=`)).join(''), 'base64url');
+    if (sealed.length <= NONCE_BYTES + TAG_BYTES) return undefined;
+    try {
+      const decipher = createDecipheriv(CIPHER, this.#key, sealed.subarray(0, NONCE_BYTES));
+      decipher.setAAD(Buffer.from(name)).setAuthTag(sealed.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES));
+      const plain = Buffer.concat([decipher.update(sealed.subarray(NONCE_BYTES + TAG_BYTES)), decipher.final()]);
+      return JSON.parse(inflateRawSync(plain).toString());
+    } catch {
+      return undefined;
+    }
+  }
+
+  clear(response: ServerResponse, name: string): void {
+    this.#write(response, name, '', 0);
+  }
+
+  /** Deletes the parts that the text does not need. */
+  #write(response: ServerResponse, name: string, text: string, lifetimeMs: number): void {
+    const { path, isSecure } = this.settings;
+    for (const part of PARTS) {
+      const value = text.slice(part * PART_LENGTH, (part + 1) * PART_LENGTH);
+      const maxAge = value === '' ? 0 : Math.ceil(lifetimeMs / 1_000);
+      // Lax, because the provider returns the browser with a cross-site navigation.
+      const attributes = `Path=${path}; Max-Age=${maxAge}; HttpOnly; SameSite=Lax${isSecure ? '; Secure' : ''}`;
+      response.appendHeader('set-cookie', `${name}.${part}=${value}; ${attributes}`);
+    }
+  }
+}

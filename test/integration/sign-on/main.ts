@@ -1,0 +1,200 @@
+/**
+ * Single sign-on for the console, in Chromium against a real OpenID provider: group rights, the audit log, a second
+ * gateway, signing out, an expired session, and sign-ins that must fail.
+ *
+ *   npm run suite -- sign-on
+ *
+ * Exits with status 1 at the first step that fails.
+ */
+import assert from 'node:assert/strict';
+import type { Page } from 'playwright-core';
+import { addressOf, Nodes, reservePorts, until } from '../../support/nodes.js';
+import { startBrowser } from '../console/browser.js';
+import { CLIENT, startProvider } from './provider.js';
+
+async function step(name: string, work: () => Promise<void>): Promise<void> {
+  await work();
+  console.log(`ok  ${name}`);
+}
+
+async function main(): Promise<void> {
+  const [httpPort = 0, providerPort = 0] = await reservePorts(2);
+  const home = `http://127.0.0.1:${httpPort}/console/`;
+  const config = {
+    'gateway.listeners': 'GATE://127.0.0.1:0',
+    'listener.security.protocol.map': 'GATE:SASL_PLAINTEXT',
+    'barnabas.sasl.plain.users': 'admin:admin-secret',
+    'authorizer.class.name': 'StandardAuthorizer',
+    // The test prepares the cluster through the broker's listener, which needs no credentials.
+    'super.users': 'User:admin;User:ANONYMOUS',
+    'console.oidc.issuer.url': `http://localhost:${providerPort}`,
+    'console.oidc.client.id': CLIENT.id,
+    'console.oidc.client.secret': CLIENT.secret,
+    'console.oidc.redirect.url': `${home}oidc/callback`,
+    'console.oidc.scopes': 'openid,email,groups',
+    'console.oidc.sub.claim.name': 'email',
+    'console.oidc.session.secret': 'a test secret of thirty-two characters',
+  };
+  const nodes = new Nodes();
+  const browser = await startBrowser();
+  let closeProvider = (): void => {};
+  try {
+    const node = await nodes.start({ name: 'main', config: { ...config, 'http.port': httpPort } });
+    const client = nodes.client({ bootstrap: addressOf(node, 'broker') });
+    await client.admin().createTopics([{ name: 'orders' }, { name: 'salaries' }]);
+    await client.producer().send({ topic: 'orders', value: '{"total":17}' });
+    await client
+      .admin()
+      .acls()
+      .create([
+        { principal: 'Group:sales', operation: 'READ', resourceType: 'TOPIC', resourceName: 'orders' },
+        { principal: 'User:ann@example.org', operation: 'ALL', resourceType: 'TOPIC', resourceName: 'notes' },
+      ]);
+
+    const context = await browser.newContext();
+    // The provider's pages link to a web font.
+    await context.route(
+      ({ hostname }) => hostname !== '127.0.0.1' && hostname !== 'localhost',
+      (route) => route.abort(),
+    );
+    const page = await context.newPage();
+    const problems: string[] = [];
+    page.on('pageerror', (error) => problems.push(error.message));
+    const cookies = async (): Promise<string> =>
+      (await context.cookies(home)).map(({ name, value }) => `${name}=${value}`).join('; ');
+    const call = async (name: string, cookie: string, body?: object, url = home, more = {}): Promise<number> => {
+      const headers = { cookie, 'content-type': 'application/json', 'x-barnabas-console': '1', ...more };
+      const response = await fetch(`${url}api/${name}`, {
+        headers,
+        ...(body && { method: 'POST', body: JSON.stringify(body) }),
+      });
+      await response.text();
+      return response.status;
+    };
+
+    await step('a gateway runs while its provider is down, and says so at sign-in', async () => {
+      const response = await fetch(`${home}oidc/login`, { redirect: 'manual' });
+      assert.equal(response.status, 503);
+      assert.match(await response.text(), /Cannot load the metadata of the OpenID provider/);
+      assert.equal(await call('me', ''), 401);
+    });
+    const provider = await startProvider(providerPort, `${home}oidc/callback`);
+    closeProvider = () => provider.close();
+    // As many groups as Microsoft Entra ID puts in a token.
+    const others = Array.from({ length: 199 }, () => crypto.randomUUID());
+    provider.groups.set('ann', ['sales', ...others]);
+
+    let callback = '';
+    page.on('request', (request) => void (request.url().includes('/oidc/callback?') && (callback = request.url())));
+    await step('a user signs in, returns to the requested page, and sees the topics of its group', async () => {
+      await page.goto(`${home}#/topics`);
+      await signIn(page, 'ann');
+      await page.getByRole('link', { name: 'orders', exact: true }).waitFor();
+      assert.equal(page.url(), `${home}#/topics`);
+      await page.locator('#who').getByText('ann@example.org').waitFor();
+      assert.equal(await page.getByText('salaries').count(), 0);
+      assert.equal(await page.evaluate('document.cookie'), '');
+    });
+
+    await step(
+      'the user has the rights of its principal and groups and no others, and its changes are on record',
+      async () => {
+        const cookie = await cookies();
+        assert.equal(await call('sql', cookie, { sql: 'SELECT * FROM orders' }), 200);
+        assert.equal(await call('delete-topic', cookie, { name: 'orders' }), 403);
+        assert.equal(await call('create-topic', cookie, { name: 'notes' }), 200);
+        assert.equal(await call('delete-topic', cookie, { name: 'notes' }, home, { origin: provider.issuer }), 403);
+        const headers = { authorization: `Basic ${btoa('admin:admin-secret')}` };
+        const log = () => fetch(new URL('/v1/topics/__audit_log/records', home), { headers }).then((one) => one.text());
+        await until(async () => /CreateTopics.*success.*User:ann@example.org.*console.*notes/.test(await log()));
+      },
+    );
+
+    await step('another gateway accepts the session', async () => {
+      const voters = `${node.nodeId}@${addressOf(node, 'controller')}`;
+      const other = await nodes.start({
+        name: 'other',
+        roles: ['gateway'],
+        config: { ...config, 'controller.quorum.voters': voters },
+      });
+      const url = `http://127.0.0.1:${other.http?.port}/console/`;
+      assert.equal(await call('sql', await cookies(), { sql: 'SELECT * FROM orders' }, url), 200);
+    });
+
+    await step("the provider's response cannot be replayed, in this browser or another", async () => {
+      assert.equal((await fetch(callback, { redirect: 'manual' })).status, 403);
+      const started = await fetch(`${home}oidc/login`, { redirect: 'manual' });
+      const cookie = started.headers
+        .getSetCookie()
+        .map((line) => line.split(';')[0])
+        .join('; ');
+      assert.equal((await fetch(callback, { redirect: 'manual', headers: { cookie } })).status, 403);
+    });
+
+    await step('signing out ends the session, also for a copy of its cookie', async () => {
+      const copy = await cookies();
+      await page.getByRole('button', { name: 'Sign out' }).click();
+      await page.getByRole('heading', { name: 'Sign in' }).waitFor();
+      assert.deepEqual([await call('me', await cookies()), await call('me', copy)], [401, 401]);
+    });
+
+    await step('the next sign-in asks for credentials, and the session expires with its ID token', async () => {
+      provider.tokenSeconds = 8;
+      await signIn(page, 'ann');
+      await page.locator('#who').getByText('ann@example.org').waitFor();
+      const copy = await cookies();
+      await until(async () => (await call('me', copy)) === 401, { intervalMs: 500 });
+      await page.getByRole('link', { name: 'Consumer groups' }).click();
+      await page.getByText('Your session has expired').waitFor();
+    });
+
+    await step(
+      'signing in again needs no password while the provider has a session, and renews the groups',
+      async () => {
+        provider.tokenSeconds = 3_600;
+        provider.groups.set('ann', []);
+        await page.getByRole('button', { name: 'Continue with single sign-on' }).click();
+        await page.locator('#who').getByText('ann@example.org').waitFor();
+        assert.equal(await call('sql', await cookies(), { sql: 'SELECT * FROM orders' }), 400);
+      },
+    );
+
+    await step('an unverified email address is rejected, and passwords still work', async () => {
+      await context.clearCookies();
+      await page.reload();
+      await signIn(page, 'unverified');
+      await page.getByText('has not verified this email address').waitFor();
+      await page.goto(`${home}#/topics`);
+      await page.getByLabel('User', { exact: true }).fill('admin');
+      await page.getByLabel('Password', { exact: true }).fill('admin-secret');
+      await page.getByRole('button', { name: 'Sign in', exact: true }).click();
+      await page.getByRole('link', { name: 'salaries', exact: true }).waitFor();
+      await page.getByRole('button', { name: 'Sign out' }).click();
+      await page.getByRole('heading', { name: 'Sign in' }).waitFor();
+    });
+    assert.deepEqual(problems, []);
+  } finally {
+    await browser.close();
+    closeProvider();
+    await nodes.close();
+  }
+}
+
+/** Goes through the provider's login page, and its consent page if it shows one. */
+async function signIn(page: Page, user: string): Promise<void> {
+  await page.getByRole('button', { name: 'Continue with single sign-on' }).click();
+  await page.locator('input[name=login]').fill(user);
+  await page.locator('input[name=password]').fill('any');
+  const loginUrl = page.url();
+  await page.getByRole('button', { name: 'Sign-in' }).click();
+  await page.waitForURL((url) => url.href !== loginUrl);
+  if (page.url().includes('/interaction/')) await page.getByRole('button', { name: 'Continue' }).click();
+}
+
+main().then(
+  () => process.exit(0),
+  (error: unknown) => {
+    console.error(error);
+    process.exit(1);
+  },
+);
