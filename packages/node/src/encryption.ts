@@ -98,7 +98,7 @@ export class NodeEncryption {
       parts.logger.error('Failed to encrypt all databases with the current key', {
         error,
         action:
-          'repair or remove the database named in the error, and restart the node; keep the older keys until then',
+          'check the disk of the database named in the error, and restart the node; keep the database and the older keys',
       });
     });
   }

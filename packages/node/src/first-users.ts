@@ -71,7 +71,9 @@ export function readFirstUsers(dataDir: string): readonly FirstUser[] {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
     if (!(error instanceof SyntaxError)) throw error;
   }
-  throw new CliError(`${file} is damaged. Remove it, and format the new cluster's directory again.`);
+  throw new CliError(
+    `${file} is damaged. It is needed only for a cluster's first start. If the cluster has run before, move this file away and keep the rest of the directory. Otherwise format a new directory.`,
+  );
 }
 
 function isFirstUser(value: unknown): value is FirstUser {

@@ -57,13 +57,13 @@ function authorityIn(directory: string): CertifiedKey {
     return { certificate: readTextFile(certificate), key: readTextFile(key) };
   }
   const authority = makeAuthority({ commonName: 'Barnabas development', days: AUTHORITY_DAYS });
-  writeFileSync(key, authority.key, { mode: 0o600 });
-  writeFileSync(certificate, authority.certificate);
+  writeFileSync(key, authority.key, { mode: 0o600, flush: true });
+  writeFileSync(certificate, authority.certificate, { flush: true });
   return authority;
 }
 
 /** Writes atomically, so that a node reads either the old file or the new one. */
 function write(file: string, { key, certificate }: CertifiedKey): void {
-  writeFileSync(`${file}.new`, key + certificate, { mode: 0o600 });
+  writeFileSync(`${file}.new`, key + certificate, { mode: 0o600, flush: true });
   renameSync(`${file}.new`, file);
 }

@@ -61,7 +61,7 @@ async function create(
     await admin.createTopics([{ name, partitions: partitions.length, replicationFactor, configs }]);
   } catch (error) {
     if (!hasCode(error, 'TOPIC_ALREADY_EXISTS')) throw error;
-    const text = `Topic ${name} already exists. Choose another name, or delete it first. To append to it, run "barnabas consume … | barnabas produce ${name}".`;
+    const text = `Topic ${name} already exists. Choose another name. To append to it, run "barnabas consume … | barnabas produce ${name}".`;
     throw new CliError(text, undefined, 'TOPIC_ALREADY_EXISTS');
   }
 }

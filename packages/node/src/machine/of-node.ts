@@ -32,7 +32,7 @@ export function brokersOfMachine(options: MachineOptions): MachineBrokers | unde
   // A machine that now has fewer processors still holds the logs of all its earlier brokers.
   const count = wanted === 'auto' ? Math.max(usableProcessors(), highestNumber(folders)) : wanted;
   for (const id of brokersLeftOut(broker, count, folders)) {
-    const action = `raise barnabas.brokers.per.machine, or run "barnabas brokers decommission ${id}" and delete its directory`;
+    const action = `raise barnabas.brokers.per.machine, or start that broker and run "barnabas brokers decommission ${id}"; until then, its directory may hold the only copy of some partitions`;
     environment.logger.warn('Found logs of a broker that is not started on this machine', { action, nodeId: id });
   }
   if (count === 1) return undefined;

@@ -39,7 +39,7 @@ export async function readIdentity(store: KeyValueStore): Promise<Identity | und
     throw new BarnabasError(
       'UNSUPPORTED_VERSION',
       `The metadata log has format ${identity.formatVersion}, but this version reads format ${layout.FORMAT_VERSION}. ` +
-        'Format a new directory, or start the version that wrote it.',
+        'Start the version that wrote it, or a later one.',
       { ...identity },
     );
   }

@@ -421,7 +421,7 @@ function divergingOf({ facts }: BarnabasError): { leaderEpoch: number; offset: n
 function recreated(sourceTopic: string, topic: string): BarnabasError {
   return new BarnabasError(
     'INCONSISTENT_TOPIC_ID',
-    `Source topic ${sourceTopic} was deleted and recreated. Delete its mirror ${topic} to copy the new topic, or promote the mirror to keep the old records.`,
+    `Source topic ${sourceTopic} was deleted and recreated. Its mirror ${topic} has the only copy of the old records. Promote the mirror to keep them, or delete it to copy the new topic instead.`,
   );
 }
 

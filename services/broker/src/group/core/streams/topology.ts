@@ -156,7 +156,7 @@ class Work {
       if (actual === undefined) missing.push(name);
       else if (actual !== needed) {
         return mismatch(
-          `Internal topic ${name} has a partition count of ${actual}, but the application needs ${needed}. Delete the topic.`,
+          `Internal topic ${name} has a partition count of ${actual}, but the application needs ${needed}. Use another application id, or delete the topic if the state in it is no longer needed.`,
         );
       }
     }
