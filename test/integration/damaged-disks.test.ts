@@ -11,15 +11,15 @@ beforeEach(() => {
 });
 afterEach(() => nodes.close());
 
-/** Flips one bit of the text's first place in a write-ahead file below the node's directory. */
-function flip(role: 'broker' | 'controller', text: string): void {
+/** Flips bits of the first byte at the text's first place in a write-ahead file below the node's directory. */
+function flip(role: 'broker' | 'controller', text: string, bits = 1): void {
   const root = path.join(nodes.directory('node'), role);
   for (const name of readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((each) => each.endsWith('.log'))) {
     const file = path.join(root, name);
     const bytes = readFileSync(file);
     const at = bytes.indexOf(text);
     if (at === -1) continue;
-    bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
+    bytes.writeUInt8(bytes.readUInt8(at) ^ bits, at);
     writeFileSync(file, bytes);
     return;
   }
@@ -115,7 +115,7 @@ test('an only controller whose log is damaged does not start before the loss is 
     .createTopics([{ name: 'forgotten', partitions: 1 }]);
   await produce(node, 0, 3, 'forgotten');
   await nodes.stop('node');
-  flip('controller', 'forgotten');
+  flip('controller', 'forgotten', 0b11);
 
   await expect(start()).rejects.toMatchObject({ message: expect.stringContaining('storage accept-loss') as string });
   const accepted = await command(['storage', 'accept-loss', '--data-dir', nodes.directory('node')], {
@@ -125,6 +125,7 @@ test('an only controller whose log is damaged does not start before the loss is 
     code: 0,
     out: expect.stringContaining('the metadata log now ends at entry') as string,
   });
+  expect(readdirSync(nodes.directory('node'))).toContainEqual(expect.stringMatching(/^controller\.damaged-\d+$/));
   const again = await start();
   const names = (await nodes.client(again).admin().listTopics()).map(({ name }) => name);
   expect(names).toEqual(['before']);
@@ -132,4 +133,18 @@ test('an only controller whose log is damaged does not start before the loss is 
     name.startsWith('forgotten-0.'),
   );
   expect(kept).toEqual([expect.stringMatching(/\.stray-\d+$/)]);
+}, 180_000);
+
+test('accepting the loss after one flipped bit in the metadata log keeps every topic', async () => {
+  const admin = nodes.client(await start()).admin();
+  for (const name of ['flipped', 'later']) await admin.createTopics([{ name, partitions: 1 }]);
+  await nodes.stop('node');
+  flip('controller', 'flipped');
+  const args = ['storage', 'accept-loss', '--data-dir', nodes.directory('node')];
+  expect(await command(args, { bootstrap: '127.0.0.1:1' })).toMatchObject({ code: 0 });
+  const topics = await nodes
+    .client(await start())
+    .admin()
+    .listTopics();
+  expect(topics.map(({ name }) => name)).toEqual(expect.arrayContaining(['flipped', 'later']));
 }, 180_000);

@@ -1,9 +1,10 @@
 /** What a broker notes of its logs stays readable after a write has failed, on a full disk for example. */
+import { silentLogger } from '@barnabas/common';
 import { MemoryStoreFactory } from '@barnabas/store';
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
 import { Checkpoints } from './checkpoints.js';
 
-const OWNER = { clusterId: 'c', nodeId: 1 };
+const OWNER = { clusterId: 'c', nodeId: 1, clock: { now: () => 0 }, logger: silentLogger };
 const checkpoint = (highWatermark: number) => ({ highWatermark, logStartOffset: 0 });
 const entry = (highWatermark: number) => [{ topicId: 't', partition: 0, checkpoint: checkpoint(highWatermark) }];
 

@@ -8,11 +8,14 @@
  * After a failed write, for example on a full disk, LevelDB keeps appending after the partial entry, and the next open
  * finds corruption there. The database is therefore reopened before the next write.
  */
+import type { Clock, Logger } from '@barnabas/common';
 import { decodeCleanerCheckpoint, encodeCleanerCheckpoint } from './compaction/cleaner-checkpoint.js';
 import type { CleanerCheckpoint } from './compaction/cleaner-checkpoint.js';
+import { openCheckpointStore } from './checkpoint-repair.js';
+import type { OpenedCheckpoints } from './checkpoint-repair.js';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
-import type { KeyValueStore, StoreFactory, StoreOperation } from '@barnabas/store';
+import type { KeyValueStore, LedgerEntries, StoreErrorKind, StoreFactory, StoreOperation } from '@barnabas/store';
 
 export interface Checkpoint {
   readonly highWatermark: number;
@@ -44,6 +47,24 @@ export interface Arrival {
   readonly isWhole: boolean;
 }
 
+/**
+ * Why a log cannot be taken as it is found.
+ *
+ *   journal  the journal has lost records that may have been the log's last
+ *   gap      the journal has lost records that may have been the log's, but not its last
+ *   end      after a crash, the log could not be opened because its end was lost
+ */
+export type Doubt = (typeof DOUBTS)[number];
+const DOUBTS = ['journal', 'gap', 'end'] as const;
+
+export interface CheckpointsOptions {
+  readonly clusterId: string;
+  readonly nodeId: number;
+  readonly newDirectoryId?: string;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly logger: Logger;
+}
+
 interface CleanShutdown {
   readonly brokerEpoch: number;
   readonly syncedLogs: Set<string>;
@@ -57,13 +78,9 @@ const CLEAN_SHUTDOWN_KEY = Buffer.from('clean-shutdown');
 const DIRECTORY_ID_KEY = Buffer.from('directory-id');
 const DIRECTORY_SET_KEY = Buffer.from('directory-set');
 const MARK_KEY = Buffer.from('mark');
-/** Keys that begin with `arrival/`. */
-const INCOMING_MOVES = { gte: Buffer.from('arrival/'), lt: Buffer.from('arrival0') };
 const WHOLE = 'whole';
 const OWNER_VERSION = 1;
 const VALUE_BYTES = 20;
-/** Writes are rare and small, so a small buffer suffices. */
-const WRITE_BUFFER_BYTES = 256 * 1024;
 
 export class Checkpoints {
   /** The values on disk, so that only changes are written. */
@@ -71,6 +88,7 @@ export class Checkpoints {
 
   /** A write has failed since the database was opened. */
   #isTorn = false;
+  #failure: StoreErrorKind | undefined;
   #opening: Promise<KeyValueStore> | undefined;
   #lastWrite: Promise<void> = Promise.resolve();
   #isClosed = false;
@@ -81,38 +99,58 @@ export class Checkpoints {
     private readonly reopen: () => Promise<KeyValueStore>,
     private readonly directory: string,
     private readonly cleanShutdown: CleanShutdown,
-    readonly directoryId: string | undefined,
+    public directoryId: string | undefined,
     /** Whether the directory had no owner before. */
     readonly isNew: boolean,
     readonly markAtOpen: DiskMark | undefined,
+    /** Whether the database was damaged, so that any entry may be missing or outdated. */
+    readonly isRepaired: boolean,
   ) {}
 
-  /** Locks the directory. Throws INCONSISTENT_CLUSTER_ID when it belongs to another cluster or node. */
+  /**
+   * Locks the directory. Throws INCONSISTENT_CLUSTER_ID when it belongs to another cluster or node. Each opening of the
+   * database runs within `locking`.
+   */
   static async open(
-    factory: Pick<StoreFactory, 'open'>,
+    factory: StoreFactory,
     directory: string,
-    owner: {
-      readonly clusterId: string;
-      readonly nodeId: number;
-      readonly newDirectoryId?: string;
-      /** The directory has lost writes. It gets a new id, so that controllers do not rely on its old contents. */
-      readonly isIncomplete?: boolean;
-    },
+    options: CheckpointsOptions,
+    locking = (open: () => Promise<KeyValueStore>): Promise<KeyValueStore> => open(),
   ): Promise<Checkpoints> {
+    const location = `${directory}/${CHECKPOINTS}`;
+    let isRepaired = false;
+    const report = ({ store, damage }: OpenedCheckpoints): KeyValueStore => {
+      if (damage === undefined) return store;
+      isRepaired = true;
+      options.logger.error('Repaired the checkpoint database of a log directory', {
+        directory,
+        damage,
+        action: 'check the disk, and repeat any recent DeleteRecords call; the partition logs were not changed',
+      });
+      return store;
+    };
     const open = (): Promise<KeyValueStore> =>
-      factory.open(`${directory}/${CHECKPOINTS}`, { writeBufferBytes: WRITE_BUFFER_BYTES }).catch((error: unknown) => {
+      locking(() =>
+        openCheckpointStore(factory, location, `${location}.damaged-${Math.floor(options.clock.now())}`).then(report),
+      ).catch((error: unknown) => {
         throw directoryFailure(directory, error);
       });
     const store = await open();
     try {
-      const isNew = await checkOwner(store, directory, owner);
-      const directoryId = await directoryIdOf(store, owner);
+      const isNew = await checkOwner(store, directory, options, isRepaired);
+      const directoryId = await directoryIdOf(store, options.newDirectoryId);
       const mark = decodeMark(await store.get(MARK_KEY));
-      return new Checkpoints(store, open, directory, await takeCleanShutdown(store), directoryId, isNew, mark);
+      const shutdown = await takeCleanShutdown(store, isRepaired);
+      return new Checkpoints(store, open, directory, shutdown, directoryId, isNew, mark, isRepaired);
     } catch (error) {
       await store.close();
       throw error;
     }
+  }
+
+  /** Why the latest write has failed, if it has. The broker writes its mark every few seconds. */
+  get failure(): StoreErrorKind | undefined {
+    return this.#failure;
   }
 
   /** The broker epoch under which this directory was last closed cleanly; -1 if it was not. */
@@ -167,7 +205,7 @@ export class Checkpoints {
   /** The local log start offset. Earlier batches are in remote storage. */
   async readLocalStart(topicId: string, partition: number): Promise<number> {
     const value = await this.#get(tierKeyFor(topicId, partition));
-    return value === undefined ? 0 : Number(value.toString());
+    return /^\d+$/.test(value?.toString() ?? '') ? Number(value?.toString()) : 0;
   }
 
   /** Synced, because the batches below the offset are deleted next. */
@@ -178,7 +216,8 @@ export class Checkpoints {
 
   async readSet(): Promise<DirectorySet | undefined> {
     const value = await this.#get(DIRECTORY_SET_KEY);
-    return value === undefined ? undefined : (JSON.parse(value.toString()) as DirectorySet);
+    const set = parsed(value) as Partial<DirectorySet> | undefined;
+    return typeof set?.id === 'string' && Array.isArray(set.members) ? { id: set.id, members: set.members } : undefined;
   }
 
   /** Synced, because the id is reported to the controllers. */
@@ -192,7 +231,45 @@ export class Checkpoints {
   async replaceId(id: string): Promise<void> {
     const set = await this.readSet();
     if (set !== undefined) await this.writeSet({ ...set, id });
-    else await this.#write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(id) }], { sync: true });
+    else await this.replaceDirectoryId(id);
+  }
+
+  /** Synced. Controllers then no longer rely on the directory's earlier contents. */
+  async replaceDirectoryId(id: string): Promise<void> {
+    await this.#write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(id) }], { sync: true });
+    this.directoryId = id;
+  }
+
+  /** The logs that have a checkpoint, as `topicId/partition`. */
+  async readLogIds(): Promise<Iterable<string>> {
+    return (await this.#readGroup('log')).keys();
+  }
+
+  async readDoubt(topicId: string, partition: number): Promise<Doubt | undefined> {
+    const value = (await this.#get(doubtKeyFor(topicId, partition)))?.toString();
+    return DOUBTS.find((doubt) => doubt === value);
+  }
+
+  /** Synced. Undefined removes a log's doubt. */
+  async writeDoubts(
+    logs: readonly { readonly topicId: string; readonly partition: number; readonly doubt: Doubt | undefined }[],
+  ): Promise<void> {
+    await this.#write(
+      logs.map(({ topicId, partition, doubt }) => changeOf(doubtKeyFor(topicId, partition), doubt)),
+      { sync: true },
+    );
+  }
+
+  readJournalLedger(): Promise<LedgerEntries> {
+    return this.#readGroup('journal');
+  }
+
+  /** Synced. Undefined removes an entry. */
+  async writeJournalLedger(changes: ReadonlyMap<string, string | undefined>): Promise<void> {
+    await this.#write(
+      [...changes].map(([key, value]) => changeOf(Buffer.from(`journal/${key}`), value)),
+      { sync: true },
+    );
   }
 
   /** Synced, because the generation is reported to the controller next. */
@@ -205,14 +282,10 @@ export class Checkpoints {
 
   /** The logs whose move to this directory has started, and whether each copy is complete. */
   async readIncomingMoves(): Promise<readonly Arrival[]> {
-    const found: Arrival[] = [];
-    for await (const entries of (await this.#store()).read({ ...INCOMING_MOVES, chunkBytes: 4096 })) {
-      for (const { key, value } of entries) {
-        const [, topicId = '', partition] = key.toString().split('/');
-        found.push({ topicId, partition: Number(partition), isWhole: value.toString() === WHOLE });
-      }
-    }
-    return found;
+    return [...(await this.#readGroup('arrival'))].map(([id, value]) => {
+      const [topicId = '', partition] = id.split('/');
+      return { topicId, partition: Number(partition), isWhole: value === WHOLE };
+    });
   }
 
   /** Synced. Marks the local copy as invalid until `commitIncomingMove` is called. */
@@ -262,6 +335,16 @@ export class Checkpoints {
     await this.current?.close();
   }
 
+  /** The entries whose keys begin with `group/`, by the rest of their keys. */
+  async #readGroup(group: string): Promise<Map<string, string>> {
+    const found = new Map<string, string>();
+    const range = { gte: Buffer.from(`${group}/`), lt: Buffer.from(`${group}0`), chunkBytes: 64 * 1024 };
+    for await (const entries of (await this.#store()).read(range)) {
+      for (const { key, value } of entries) found.set(key.toString().slice(group.length + 1), value.toString());
+    }
+    return found;
+  }
+
   async #get(key: Uint8Array): Promise<Buffer | undefined> {
     return (await this.#store()).get(key);
   }
@@ -272,8 +355,10 @@ export class Checkpoints {
       const store = this.#isTorn ? await this.#reopenStore() : await this.#store();
       try {
         await store.write(operations, options);
+        this.#failure = undefined;
       } catch (error) {
         this.#isTorn = true;
+        this.#failure = error instanceof StoreError ? error.kind : 'io';
         throw error;
       }
     });
@@ -304,25 +389,20 @@ export class Checkpoints {
 }
 
 /** Persists the directory id before it is reported to a controller. */
-async function directoryIdOf(
-  store: KeyValueStore,
-  {
-    newDirectoryId: newId,
-    isIncomplete = false,
-  }: { readonly newDirectoryId?: string; readonly isIncomplete?: boolean },
-): Promise<string | undefined> {
+async function directoryIdOf(store: KeyValueStore, newId: string | undefined): Promise<string | undefined> {
   const known = await store.get(DIRECTORY_ID_KEY);
-  if ((known !== undefined && !isIncomplete) || newId === undefined) return known?.toString();
+  if (known !== undefined || newId === undefined) return known?.toString();
   await store.write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(newId) }], { sync: true });
   return newId;
 }
 
 /** Reads and deletes the clean shutdown marker, so that a later crash is detected as one. */
-async function takeCleanShutdown(store: KeyValueStore): Promise<CleanShutdown> {
+async function takeCleanShutdown(store: KeyValueStore, mayBeOutdated: boolean): Promise<CleanShutdown> {
   const unclean = { brokerEpoch: -1, syncedLogs: new Set<string>() };
   const value = await store.get(CLEAN_SHUTDOWN_KEY);
   if (value === undefined) return unclean;
   await store.write([{ type: 'del', key: CLEAN_SHUTDOWN_KEY }], { sync: true });
+  if (mayBeOutdated) return unclean;
   try {
     const { brokerEpoch, syncedLogs } = JSON.parse(value.toString()) as {
       brokerEpoch?: unknown;
@@ -353,9 +433,31 @@ function tierKeyFor(topicId: string, partition: number): Buffer {
   return Buffer.from(`tier/${topicId}/${partition}`);
 }
 
+function doubtKeyFor(topicId: string, partition: number): Buffer {
+  return Buffer.from(`doubt/${topicId}/${partition}`);
+}
+
+function changeOf(key: Buffer, value: string | undefined): StoreOperation {
+  return value === undefined ? { type: 'del', key } : { type: 'put', key, value: Buffer.from(value) };
+}
+
+/** Undefined if the value is missing or is not valid JSON. */
+function parsed(value: Buffer | undefined): unknown {
+  try {
+    return value && (JSON.parse(value.toString()) as unknown);
+  } catch {
+    return undefined;
+  }
+}
+
 /** All keys that belong to a log. */
 function keysOf(topicId: string, partition: number): readonly Buffer[] {
-  return [Buffer.from(keyFor(topicId, partition)), cleanerKeyFor(topicId, partition), tierKeyFor(topicId, partition)];
+  return [
+    Buffer.from(keyFor(topicId, partition)),
+    cleanerKeyFor(topicId, partition),
+    tierKeyFor(topicId, partition),
+    doubtKeyFor(topicId, partition),
+  ];
 }
 
 function incomingMoveKeyFor(topicId: string, partition: number): Buffer {
@@ -381,12 +483,13 @@ async function checkOwner(
   store: KeyValueStore,
   directory: string,
   owner: { readonly clusterId: string; readonly nodeId: number },
+  mayBeDamaged: boolean,
 ): Promise<boolean> {
   const found = await store.get(OWNER_KEY);
   const ours = JSON.stringify({ version: OWNER_VERSION, clusterId: owner.clusterId, nodeId: owner.nodeId });
-  if (found === undefined) {
+  if (found === undefined || (mayBeDamaged && parsed(found) === undefined)) {
     await store.write([{ type: 'put', key: OWNER_KEY, value: Buffer.from(ours) }], { sync: true });
-    return true;
+    return !mayBeDamaged;
   }
   if (found.toString() === ours) return false;
   throw new BarnabasError(

@@ -1,6 +1,7 @@
 /**
  * Removes the files of a directory's deleted logs after their delay. A stray log is one that the metadata no longer
- * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again.
+ * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again. The damaged
+ * copies of a log are kept until the log itself is deleted.
  */
 import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
 import type { StoreFactory } from '@barnabas/store';
@@ -33,8 +34,21 @@ export class DeletedLogs {
   readonly #timers = new Set<Timer>();
   /** The locations of stray logs, by log. */
   readonly #strays = new Map<string, Set<string>>();
+  /** The locations of damaged copies, by log. */
+  readonly #damaged = new Map<string, string[]>();
 
   constructor(private readonly options: DeletedLogsOptions) {}
+
+  addDamaged(log: LogId, location: string): void {
+    this.#damaged.set(idOf(log), [...(this.#damaged.get(idOf(log)) ?? []), location]);
+  }
+
+  /** Never rejects. */
+  async destroyDamaged(log: LogId): Promise<void> {
+    const locations = this.#damaged.get(idOf(log)) ?? [];
+    this.#damaged.delete(idOf(log));
+    for (const location of locations) await this.destroy(location);
+  }
 
   /** The stray logs, by topic id and partition. */
   strays(): readonly string[] {

@@ -23,6 +23,21 @@ export class DiskIdentity {
     return this.#mark;
   }
 
+  /** Whether a directory's checkpoints were repaired. Its generation then says nothing about the age of its logs. */
+  get mayHaveLostMark(): boolean {
+    return this.disks.some(({ isRepaired }) => isRepaired);
+  }
+
+  /** Whether the latest write to each directory, such as that of a mark, has failed with an I/O error. */
+  get haveAllFailed(): boolean {
+    return this.disks.every(({ failure }) => failure === 'io');
+  }
+
+  /** Makes the next generation higher than this one. */
+  continueAfter(generation: number): void {
+    this.#highestGeneration = Math.max(this.#highestGeneration, generation);
+  }
+
   /** Writes the next generation to all directories, durably. One call at a time. */
   async advance(metadata: DiskMark['metadata']): Promise<void> {
     const mark = { generation: ++this.#highestGeneration, metadata };

@@ -1,7 +1,7 @@
 /**
  * The names of partition directories within log.dir: `<topic>-<partition>.<topicId>`. A deleted log whose files await
  * removal has the suffix `.deleted`. A stray log has `.stray-<time>`, where the time is when it will be removed, in
- * milliseconds since the epoch. The key index is a sibling directory with the suffix `.keys`. Pure.
+ * milliseconds since the epoch. A copy that recovery has moved aside has `.damaged-<time>`. The key index is a sibling directory with the suffix `.keys`. Pure.
  *
  * The topic id makes the name unique, so a recreated topic gets new directories. The topic name is only for humans, and
  * is truncated to fit the file system's length limit.
@@ -46,6 +46,16 @@ export function deletedName(partition: TopicPartition): string {
 
 export function strayName(partition: TopicPartition, until: number): string {
   return `${directoryName(partition)}.stray-${Math.ceil(until)}`;
+}
+
+export function damagedName(partition: TopicPartition, now: number): string {
+  return `${directoryName(partition)}.damaged-${Math.floor(now)}`;
+}
+
+/** The log of which a directory is a damaged copy, or undefined if it is no such copy. */
+export function logOfDamagedCopy(name: string): TopicPartition | undefined {
+  const [, log] = /^(.*)\.damaged-\d+$/.exec(name) ?? [];
+  return log === undefined ? undefined : parseDirectoryName(log);
 }
 
 export function keyIndexName(partition: TopicPartition): string {

@@ -1,6 +1,6 @@
 /** A broker's logs over several directories: where each is, and what a missing disk means. */
 import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
-import { MemoryStoreFactory } from '@barnabas/store';
+import { MemoryStoreFactory, StoreError } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG, openLogDisks } from './index.js';
 import type { LogManager } from './index.js';
 import { batchOf, readAll, TOPIC_ID } from './test-support.js';
@@ -8,11 +8,13 @@ import { batchOf, readAll, TOPIC_ID } from './test-support.js';
 let memory: MemoryStoreFactory;
 let starts: number;
 let cordoned: readonly string[];
+let hasLedger: boolean;
 
 beforeEach(() => {
   memory = new MemoryStoreFactory();
   starts = 0;
   cordoned = [];
+  hasLedger = true;
 });
 
 function open(...directories: string[]) {
@@ -30,6 +32,7 @@ function open(...directories: string[]) {
     newDirectoryId: `id${++starts}`,
     factory: memory,
     isCordoned: (each) => cordoned.includes(each),
+    mayUseJournalLedger: () => hasLedger,
     limits: { minJournaledWrites: 1 },
   });
 }
@@ -110,7 +113,8 @@ test.each([
   }
 });
 
-test('the id is another one when a journal is damaged, which may have lost writes of any log', async () => {
+test('the id changes if a journal without a ledger is damaged, because any log may have lost writes', async () => {
+  hasLedger = false;
   const logs = await open('/a', '/b');
   for (const partition of [0, 1]) await write(logs, partition, 'a');
   for (const partition of [0, 1]) await write(logs, partition, 'b');
@@ -162,7 +166,37 @@ test('a log in two directories is refused, with both named, and the directories 
   }
   await expect(open('/a', '/b')).rejects.toMatchObject({
     errorName: 'KAFKA_STORAGE_ERROR',
-    message: expect.stringContaining('orders-0 exists in both /a and /b'),
+    message: expect.stringMatching(/orders-0 exists in both \/a\/orders-0\S* and \/b\/orders-0/),
   });
   await (await open('/a')).close();
+});
+
+test.each(['/a', '/b'])('an empty second copy of a log in %s is moved aside', async (empty) => {
+  const logs = await open(empty === '/a' ? '/b' : '/a');
+  await write(logs, 0, 'real');
+  await logs.close();
+  await (await memory.open(`${empty}/orders-0.${TOPIC_ID}`)).close();
+  const again = await open('/a', '/b');
+  expect(await readAll(await again.openLog(of(0), DEFAULT_LOG_CONFIG))).toEqual(['real']);
+  expect(await memory.list(empty)).toContainEqual(expect.stringContaining('.damaged-'));
+});
+
+test('a new log goes to another directory if its disk has failed', async () => {
+  const logs = await open('/a', '/b');
+  const openStore = memory.open.bind(memory);
+  memory.open = (location, options) =>
+    location.startsWith('/b/') ? Promise.reject(new StoreError('io', 'EIO', location)) : openStore(location, options);
+  await Promise.all([0, 1, 2, 3].map((partition) => write(logs, partition, 'a')));
+  expect(await directoriesOf(logs)).toEqual({ 0: 'a', 1: 'a', 2: 'a', 3: 'a' });
+});
+
+test('the loss of a log directory is noticed although another disk has fewer logs', async () => {
+  const logs = await open('/a', '/b');
+  cordoned = ['/a'];
+  for (const partition of [0, 1]) (await write(logs, partition, 'a')).noteHighWatermark(1);
+  await logs.close();
+  cordoned = [];
+  await memory.destroy(`/b/orders-0.${TOPIC_ID}`);
+  const again = await open('/a', '/b');
+  await expect(again.openLog(of(0), DEFAULT_LOG_CONFIG)).rejects.toMatchObject({ facts: { lostFrom: 0, lostTo: 1 } });
 });

@@ -1,5 +1,5 @@
 /**
- * Manages a broker's logs across several directories, one per disk (log.dirs). A new log is placed in the uncordoned
+ * Manages a broker's logs across several directories, one per disk (log.dirs). A new log is placed in the working, uncordoned
  * directory with the fewest logs, and stays there. Each directory has its own lock, checkpoints and share of the
  * limits.
  *
@@ -37,6 +37,8 @@ const FILES_PER_DATABASE = 9;
 /** The rest is left to connections. */
 const OPEN_FILES_SHARE = 0.6;
 
+const DISK_ERRORS: ReadonlySet<unknown> = new Set(['io', 'no-space', 'not-found', 'not-a-directory', 'locked']);
+
 type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
 
 /** Opens the logs of a broker in `directory` and `moreDirectories`. Throws as openLogManager does. */
@@ -59,7 +61,14 @@ export async function openLogDisks(options: LogManagerOptions): Promise<LogManag
     const directoryId = await identify(disks, newDirectoryId);
     await finishMoves(opened);
     const managersByLog = await locateLogs(opened);
-    const manager = new LogDisks(opened, managersByLog, directoryId, cleanShutdownEpochOf(disks), options);
+    const manager = new LogDisks(
+      opened,
+      managersByLog,
+      await locateLostLogs(opened, managersByLog),
+      directoryId,
+      cleanShutdownEpochOf(disks),
+      options,
+    );
     if (opened.length > 1) sampleLogs(options.metrics, () => manager.stats());
     return manager;
   } catch (error) {
@@ -84,6 +93,8 @@ class LogDisks implements LogManager {
   constructor(
     private readonly disks: readonly StoredLogManager[],
     private readonly managersByLog: Map<string, StoredLogManager>,
+    /** The directories that have a checkpoint of a log but not its files. Only there is the loss noticed. */
+    private readonly managersOfLost: Map<string, StoredLogManager>,
     readonly directoryId: string | undefined,
     readonly cleanShutdownEpoch: number,
     private readonly options: Pick<LogManagerOptions, 'logger' | 'isCordoned'>,
@@ -112,11 +123,39 @@ class LogDisks implements LogManager {
     const id = idOf(partition);
     const changing = this.#changing.get(id);
     if (changing !== undefined) return changing.then(() => this.openLog(partition, config, options));
-    const manager = this.managersByLog.get(id) ?? this.#chosen.get(id) ?? this.#leastLoaded();
+    const known = this.managersByLog.get(id) ?? this.managersOfLost.get(id);
+    const manager = known ?? this.#chosen.get(id) ?? this.#leastLoaded(this.disks);
     this.#setManager(id, manager);
     this.#chosen.delete(id);
+    this.managersOfLost.delete(id);
     this.#leaving.delete(id);
-    return manager.openLog(partition, config, options);
+    const open = (disk: StoredLogManager): Promise<PartitionLog> => disk.openLog(partition, config, options);
+    return known === undefined ? this.#create(partition, manager, this.disks, open) : open(manager);
+  }
+
+  /** A disk may have failed without anybody noticing, so a new log that it rejects goes to another one. */
+  async #create(
+    log: TopicPartition,
+    disk: StoredLogManager,
+    candidates: readonly StoredLogManager[],
+    open: (disk: StoredLogManager) => Promise<PartitionLog>,
+  ): Promise<PartitionLog> {
+    try {
+      return await open(disk);
+    } catch (error) {
+      const others = candidates.filter((other) => other !== disk);
+      const isDiskError = error instanceof BarnabasError && DISK_ERRORS.has(error.facts?.['kind']);
+      if (!isDiskError || others.length === 0 || this.#leaving.has(idOf(log))) throw error;
+      const next = this.#leastLoaded(others);
+      this.options.logger.warn('Failed to create a partition log; using another directory', {
+        partition: nameOf(log),
+        directory: disk.directory,
+        error,
+        action: 'check the disk',
+      });
+      this.#setManager(idOf(log), next);
+      return this.#create(log, next, others, open);
+    }
   }
 
   log(topicId: string, partition: number): PartitionLog | undefined {
@@ -136,9 +175,11 @@ class LogDisks implements LogManager {
     const id = idOf({ topicId, partition });
     if (this.#changing.has(id)) await this.#changing.get(id);
     // A stray log is restored in the directory where it is kept, so keep its assignment.
-    if (options.keepMs === undefined) this.#leaving.add(id);
+    if (options.keepMs === undefined && options.isDamaged !== true) this.#leaving.add(id);
     await this.managersByLog.get(id)?.deleteLog(topicId, partition, options);
-    if (this.#leaving.delete(id)) this.#setManager(id, undefined);
+    if (!this.#leaving.delete(id)) return;
+    this.#setManager(id, undefined);
+    await Promise.all(this.disks.map((disk) => disk.destroyDamagedCopies({ topicId, partition })));
   }
 
   async storedLogs(): Promise<readonly StoredLog[]> {
@@ -153,7 +194,7 @@ class LogDisks implements LogManager {
     const only = this.disks.length === 1 ? this.disks[0] : undefined;
     if (only !== undefined) return only.directory;
     const id = idOf({ topicId, partition });
-    return (this.managersByLog.get(id) ?? this.#chosen.get(id) ?? this.#leastLoaded()).directory;
+    return (this.managersByLog.get(id) ?? this.#chosen.get(id) ?? this.#leastLoaded(this.disks)).directory;
   }
 
   diskNow(directory: string): DiskSpace | undefined {
@@ -201,9 +242,10 @@ class LogDisks implements LogManager {
   }
 
   /** A log counts from its first open, so that logs created together are spread across the directories. */
-  #leastLoaded(): StoredLogManager {
-    const open = this.disks.filter(({ directory }) => this.options.isCordoned?.(directory) !== true);
-    return (open.length > 0 ? open : this.disks).reduce((best, disk) =>
+  #leastLoaded(disks: readonly StoredLogManager[]): StoredLogManager {
+    const working = disks.filter(({ checkpoints }) => checkpoints.failure === undefined);
+    const open = working.filter(({ directory }) => this.options.isCordoned?.(directory) !== true);
+    return ([open, working].find(({ length }) => length > 0) ?? disks).reduce((best, disk) =>
       (this.#counts.get(disk) ?? 0) < (this.#counts.get(best) ?? 0) ? disk : best,
     );
   }
@@ -227,16 +269,31 @@ async function finishMoves(disks: readonly StoredLogManager[]): Promise<void> {
 async function locateLogs(disks: readonly StoredLogManager[]): Promise<Map<string, StoredLogManager>> {
   const managersByLog = new Map<string, StoredLogManager>();
   for (const disk of disks) for (const stray of disk.strays()) managersByLog.set(stray, disk);
-  const stored = new Set<string>();
+  const stored = new Map<string, readonly [StoredLogManager, StoredLog]>();
   for (const disk of disks) {
     for (const log of await disk.storedLogs()) {
       const id = idOf(log);
-      if (stored.has(id)) throw duplicateLogError(log, managersByLog.get(id)?.directory ?? '', disk.directory);
-      stored.add(id);
+      const [otherDisk, other] = stored.get(id) ?? [];
+      // A log whose creation failed on one disk can have left an empty directory there.
+      if (otherDisk !== undefined && other !== undefined) {
+        if (await disk.moveAsideIfEmpty(log)) continue;
+        if (!(await otherDisk.moveAsideIfEmpty(other))) throw duplicateLogError(log, other.directory, log.directory);
+      }
+      stored.set(id, [disk, log]);
       managersByLog.set(id, disk);
     }
   }
   return managersByLog;
+}
+
+async function locateLostLogs(
+  disks: readonly StoredLogManager[],
+  found: ReadonlyMap<string, StoredLogManager>,
+): Promise<Map<string, StoredLogManager>> {
+  const lost = new Map<string, StoredLogManager>();
+  if (disks.length === 1) return lost;
+  for (const disk of disks) for (const id of await disk.knownLogIds()) if (!found.has(id)) lost.set(id, disk);
+  return lost;
 }
 
 /** The id of the broker's set of disks. A directory that has always been the only one uses its own id. */
@@ -288,7 +345,7 @@ function shareOf(limits: LogLimits, disks: number): LogLimits {
 function duplicateLogError(log: TopicPartition, one: string, other: string): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `The log of ${nameOf(log)} exists in both ${one} and ${other}. Move the older copy out of its log directory.`,
+    `The log of ${nameOf(log)} exists in both ${one} and ${other}. Both have records. Compare them with "barnabas log dump", and move the one that ends at the lower offset out of its log directory. Keep it until you have checked the partition.`,
     { topic: log.topic, partition: log.partition, directories: `${one},${other}` },
   );
 }

@@ -61,7 +61,7 @@ export class LogHealth {
     this.#offline = error;
     this.options.logger.error('Partition log went offline', {
       partition: nameOf(this.log),
-      action: 'repair the disk or rebuild the replica from an in-sync replica, then restart the broker',
+      action: 'check the disk, and follow the advice in the error; keep the files, which may be the only copy',
       error,
     });
     this.options.onOffline(error);

@@ -1,10 +1,13 @@
 /** Connects a log directory to its journal (packages/store/src/journal): sizes, the pool of databases, and log lines. */
 import { assert } from '@barnabas/common';
 import { findJournal, logStoreFactory, withJournal } from '@barnabas/store';
-import type { FoundJournal, JournaledStores, StoreFactory } from '@barnabas/store';
+import type { FoundJournal, JournaledStores, JournalEnvironment, JournalReport, StoreFactory } from '@barnabas/store';
 import { CHECKPOINTS } from './checkpoints.js';
+import type { Checkpoints, Doubt } from './checkpoints.js';
+import { parseDirectoryName } from './log-directory.js';
 import { DEFAULT_LOG_LIMITS } from './log-limits.js';
 import { OpenStores } from './open-stores.js';
+import { nameOf } from './storage-errors.js';
 import type { LogManagerOptions } from './types.js';
 
 export interface LogJournal {
@@ -20,47 +23,88 @@ export const offlineLogStores: StoreFactory = withJournal(logStoreFactory, CHECK
 const MAX_JOURNAL_SHARE = 0.025;
 /** A disk that keeps failing is reported this often. */
 const REPORT_INTERVAL_MS = 10_000;
+const MAX_LOGGED_PARTITIONS = 20;
 
 /** Returns undefined if each log syncs for itself. */
-export async function findJournalOf(
+export function findJournalOf(
   directory: string,
   factory: StoreFactory,
-  { limits, logger }: LogManagerOptions,
+  { limits }: LogManagerOptions,
 ): Promise<FoundJournal | undefined> {
   const { journalBytes, maxJournaledBytes, minJournaledWrites } = { ...DEFAULT_LOG_LIMITS, ...limits };
   const { totalBytes = Infinity } = factory.diskNow?.(directory) ?? {};
-  const journal = await findJournal(factory, directory, `${directory}/${CHECKPOINTS}`, {
+  return findJournal(factory, directory, `${directory}/${CHECKPOINTS}`, {
     maxBytes: Math.min(journalBytes, Math.floor(totalBytes * MAX_JOURNAL_SHARE)),
     maxPutBytes: maxJournaledBytes,
     minAppends: minJournaledWrites,
   });
-  if (journal?.damage !== undefined) {
-    logger.error('The journal of a log directory is damaged; the latest records of its logs may be missing', {
-      directory,
-      damage: journal.damage,
-      action:
-        'check the disk; replicas are reconciled with their leaders, and partitions with no other replica stay offline',
-    });
+}
+
+/** Logs what is wrong with the journal, and marks the logs that it affects. */
+async function recordLosses(
+  report: JournalReport,
+  checkpoints: Checkpoints,
+  options: LogManagerOptions,
+): Promise<void> {
+  const { directory, logger, newDirectoryId } = options;
+  const { isOutdated, isUnattributed, correctedBits, setAside } = report;
+  const logsOf = (names: readonly string[]) => names.flatMap((name) => parseDirectoryName(name) ?? []);
+  const suspects = logsOf(report.suspects);
+  const doubts = suspects.map(({ topicId, partition }) => ({ topicId, partition, doubt: 'journal' as Doubt }));
+  for (const { topicId, partition } of logsOf(report.interrupted)) {
+    if ((await checkpoints.readDoubt(topicId, partition)) === undefined)
+      doubts.push({ topicId, partition, doubt: 'gap' });
   }
-  if (journal?.isOutdated === true) {
-    logger.warn('Ignoring the journal of a log directory, because it is older than the logs', {
-      directory,
-      action: 'none; an earlier release has used the directory since the journal was written',
+  if (doubts.length > 0) await checkpoints.writeDoubts(doubts);
+  if (isUnattributed && newDirectoryId !== undefined) await checkpoints.replaceDirectoryId(newDirectoryId);
+  const facts = { directory, keptAs: setAside };
+  const affected = { partitions: isUnattributed ? 'all' : suspects.slice(0, MAX_LOGGED_PARTITIONS).map(nameOf) };
+  const outcome = 'these partitions catch up from their leaders, or stay offline if they have no other replica';
+  if (report.damage.size > 0) {
+    logger.error('The journal of a log directory is damaged; the latest records of some partitions may be missing', {
+      ...facts,
+      ...affected,
+      damage: [...report.damage.values()].join('; '),
+      action: `check the disk; ${outcome}`,
     });
+  } else if (isOutdated && suspects.length > 0) {
+    logger.error(
+      'Cannot replay the journal of a log directory, because another program has opened the directory since',
+      {
+        ...facts,
+        ...affected,
+        action: `run "barnabas features upgrade" to prevent this; ${outcome}`,
+      },
+    );
+  } else if (correctedBits > 0) {
+    logger.warn('Corrected flipped bits in the journal of a log directory', {
+      ...facts,
+      correctedBits,
+      action: 'check the disk; no records are lost',
+    });
+  } else if (setAside.length > 0) {
+    const action =
+      'none if the machine lost power, the process was killed or the disk was full; otherwise check the disk';
+    logger.warn('Set aside an incomplete write of the journal', { ...facts, action });
   }
-  return journal;
 }
 
 export async function beginJournal(
   journal: FoundJournal,
+  checkpoints: Checkpoints,
   options: LogManagerOptions,
   onFlushFailed: (location: string, error: unknown) => void,
 ): Promise<LogJournal> {
-  const { directory, logger, clock, mayUseValueFiles = () => true } = options;
+  const { directory, logger, clock, mayUseValueFiles = () => true, mayUseJournalLedger = () => true } = options;
   const { maxOpenDatabases } = { ...DEFAULT_LOG_LIMITS, ...options.limits };
   const pools: OpenStores[] = [];
   let reportedAtMs = -Infinity;
-  const stores = await journal.begin({
+  const ledger = {
+    entries: await checkpoints.readJournalLedger(),
+    isAllowed: mayUseJournalLedger,
+    write: checkpoints.writeJournalLedger.bind(checkpoints),
+  };
+  const environment: JournalEnvironment = {
     createPool: (factory) => {
       const pool = openStoresOf(factory, options, maxOpenDatabases);
       pools.push(pool);
@@ -78,7 +122,8 @@ export async function beginJournal(
         action: 'check the disk; no records are lost, but writes are slower while each log syncs separately',
       });
     },
-  });
+  };
+  const stores = await journal.begin(environment, ledger, (report) => recordLosses(report, checkpoints, options));
   const [databases] = pools;
   assert(databases !== undefined, 'the journal must have created its database pool');
   return { stores, databases };
@@ -96,8 +141,13 @@ export function openStoresOf(
       error,
       action: 'check the disk; the log is recovered when it is next used',
     });
+  const onSetAside = (path: string): void =>
+    logger.warn('Set aside an incomplete write of a partition log', {
+      path,
+      action: 'none if the machine lost power, the process was killed or the disk was full; otherwise check the disk',
+    });
   return new OpenStores({
-    factory,
+    factory: { open: (location, options) => factory.open(location, { ...options, onSetAside }) },
     clock,
     timers,
     maxOpen,

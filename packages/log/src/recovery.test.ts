@@ -7,6 +7,8 @@ import type { LogConfig, PartitionLog } from './index.js';
 import { decodeKey, encodeKey, keyAt } from './keys.js';
 import { ORDERS_LOCATION, readAll, World } from './test-support.js';
 
+const RELAXED = { flushMessages: 1000 };
+
 let world: World;
 beforeEach(() => {
   world = new World({ limits: { tailCacheBytes: 0, maxWriteBytes: 1 } });
@@ -95,15 +97,23 @@ describe('recovery after a crash', () => {
     expect(world.store().bytesWritten).toBe(0);
   });
 
-  it('cuts a torn last batch, says so, and appends there', async () => {
+  it('goes offline for a corrupt last batch if every write is synced, because it was acknowledged', async () => {
+    await fill(await world.open(), 5);
+    world.crash();
+    disk().corrupt(batchKey(4), flip);
+    await offlineAt(world.open(), 4);
+  });
+
+  it('cuts a torn last batch of a relaxed log, says so, and appends there', async () => {
     let log = await world.open();
     await fill(log, 5);
     world.crash();
     disk().corrupt(batchKey(4), flip);
-    log = await world.open();
+    log = await world.open(RELAXED);
     expect(log.logEndOffset).toBe(4);
     expect(world.warnings).toContain('Truncated a torn write at the end of a partition log');
     await world.append(log, ['again']).stable;
+    await log.flush();
     world.crash();
     expect(await readAll(await world.open())).toEqual([...values(4), 'again']);
   });
@@ -113,7 +123,7 @@ describe('recovery after a crash', () => {
     await fill(log, 3);
     world.crash();
     disk().corrupt(batchKey(2), (value) => value.subarray(0, 30));
-    expect((await world.open()).logEndOffset).toBe(2);
+    expect((await world.open(RELAXED)).logEndOffset).toBe(2);
   });
 
   it('does not cut a last batch that is known to be synced', async () => {
@@ -223,7 +233,8 @@ describe('recovery after a crash', () => {
       { type: 'del', key: batchKey(2) },
       { type: 'del', key: keyAt(3) },
     ]);
-    const reopened = await world.open();
+    await expect(world.open()).rejects.toMatchObject({ facts: { corrupt: true, lostFrom: 2, lostTo: 3 } });
+    const reopened = await world.open(RELAXED);
     expect([reopened.logEndOffset, reopened.highWatermark]).toEqual([2, 2]);
     expect(world.warnings).toContain(
       'Partition log ends below its last high watermark; records that were visible to consumers are missing',

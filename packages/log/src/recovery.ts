@@ -6,12 +6,13 @@
  *
  *   | found                                   | where                    | action                 |
  *   |-----------------------------------------|--------------------------|------------------------|
- *   | a corrupt last batch                    | not known to be synced   | torn tail: truncate    |
+ *   | a corrupt last batch of a relaxed log   | not known to be synced   | torn tail: truncate    |
  *   | a gap                                   | not known to be synced   | lost writes: truncate  |
  *   | either of these, or anything else       | anywhere else            | throw CorruptEntry     |
  *
- * "Known to be synced" is everything below the last segment end, and everything below the last batch whose kind says
- * that all earlier data was synced. Truncation loses only data that the flush policy had not yet covered.
+ * "Known to be synced" is everything below the last segment end, below the last batch whose kind says that all earlier
+ * data was synced, and below the offset that the caller knows. Truncation loses only data that the flush policy had not
+ * yet covered. If it covers every write, a corrupt last batch was acknowledged: the store drops a torn write as a whole.
  * For the steps and rationale, see docs/protocols/partition-log.md, section 5.
  */
 import type { Entry, KeyRange, KeyValueStore, StoreOperation } from '@barnabas/store';
@@ -37,6 +38,8 @@ export interface RecoveryOptions {
   /** The checkpointed log start offset, or 0 if there is none. */
   readonly logStartOffset: number;
   readonly now: number;
+  /** Set for a log that syncs every write: everything below this offset is known to have been synced. */
+  readonly syncedTo?: number | undefined;
 }
 
 const CHUNK_BYTES = 1024 * 1024;
@@ -48,7 +51,7 @@ export async function recover(store: KeyValueStore, options: RecoveryOptions): P
   const start = tail.segmentEnd?.offset ?? (tail.damaged.length > 0 ? firstOffset : 0);
   const closed = tail.segmentEnd === undefined ? [] : await loadSegments(store, tail.segmentEnd, firstOffset);
   const state = LogState.at(start, tail.segmentEnd?.end, closed);
-  const replay = new Replay(state, tail, options.now);
+  const replay = new Replay(state, { ...tail, syncedTo: Math.max(tail.syncedTo, options.syncedTo ?? 0) }, options);
   const cut = await replay.run(store, start);
   if (cut !== undefined) await deleteFrom(store, cut.offset);
   state.moveLogStart(Math.min(Math.max(options.logStartOffset, firstOffset), state.logEndOffset));
@@ -127,7 +130,7 @@ class Replay {
   constructor(
     private readonly state: LogState,
     private readonly tail: Tail,
-    private readonly now: number,
+    private readonly options: RecoveryOptions,
   ) {}
 
   /** Returns the truncation point if the replay has to stop early. */
@@ -167,8 +170,9 @@ class Replay {
       take();
       return undefined;
     } catch (error) {
-      const isTorn = error instanceof CorruptEntry && offset === this.tail.lastBatch && offset >= this.tail.syncedTo;
-      if (!isTorn) throw error;
+      if (!(error instanceof CorruptEntry)) throw error;
+      error.isAtEnd = offset === this.tail.lastBatch && offset >= this.tail.syncedTo;
+      if (!error.isAtEnd || this.options.syncedTo !== undefined) throw error;
       return { offset, why: `${error.message}: the last write was torn` };
     }
   }
@@ -180,7 +184,7 @@ class Replay {
         `its leader epoch ${header.partitionLeaderEpoch} is lower than the preceding epoch ${this.state.epochs.latest}`,
       );
     }
-    this.state.appended(header, this.now, outcomeOf(header, bytes));
+    this.state.appended(header, this.options.now, outcomeOf(header, bytes));
     this.batches++;
   }
 }

@@ -6,7 +6,7 @@
 import { MAX_OFFSET_DELTA, fillerBatch } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
 import type { Entry, KeyValueStore, StoreOperation } from '@barnabas/store';
-import { decodeKey, encodeKey } from './keys.js';
+import { decodeKey, encodeKey, keyAfterSegmentEnd } from './keys.js';
 import { batchOf, CorruptEntry } from './stored-batches.js';
 
 /** A range of offsets whose records are lost. `to` is exclusive. */
@@ -16,12 +16,21 @@ export interface LostRange {
 }
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
+const LEADER_EPOCH_AT = 12;
 
-/**
- * Repairs and syncs the log. It is known to have held every offset below `committedTo`. Batches below
- * `localStartOffset` are in remote storage.
- */
-export async function repairLog(store: KeyValueStore, committedTo: number, localStartOffset = 0): Promise<LostRange[]> {
+export interface RepairOptions {
+  /** The log is known to have held every offset below this one. */
+  readonly committedTo: number;
+  /** Batches below this offset are in remote storage. */
+  readonly localStartOffset: number;
+  /** The offsets to leave empty after the last known one, because lost records may have had them. */
+  readonly skippedOffsets: number;
+  readonly maxLeaderEpoch: number;
+}
+
+/** Repairs and syncs the log. */
+export async function repairLog(store: KeyValueStore, options: RepairOptions): Promise<LostRange[]> {
+  const { committedTo, localStartOffset, skippedOffsets, maxLeaderEpoch } = options;
   const lost: LostRange[] = [];
   let leaderEpoch = 0;
   /** The next expected offset. Undefined before the first entry, which defines the log start. */
@@ -36,8 +45,7 @@ export async function repairLog(store: KeyValueStore, committedTo: number, local
     const operations: StoreOperation[] = [];
     for (const entry of entries) {
       const key = decodeKey(entry.key);
-      const header =
-        key === undefined || key.kind === 'segmentEnd' ? undefined : intact(entry, key.offset, leaderEpoch);
+      const header = key === undefined || key.kind === 'segmentEnd' ? undefined : intact(entry, key.offset);
       const isMisplaced = key === undefined || key.offset < (expected ?? 0);
       if (isMisplaced || (key.kind !== 'segmentEnd' && header === undefined)) {
         operations.push({ type: 'del', key: entry.key });
@@ -47,26 +55,43 @@ export async function repairLog(store: KeyValueStore, committedTo: number, local
       }
       operations.push(...fill(key.offset));
       expected = header === undefined ? key.offset : header.lastOffset + 1;
-      leaderEpoch = header?.partitionLeaderEpoch ?? leaderEpoch;
+      if (header === undefined || header.partitionLeaderEpoch === leaderEpoch) continue;
+      // No checksum covers the epoch. If one does not fit, the records are kept with the epoch of the batch before.
+      const { partitionLeaderEpoch: epoch } = header;
+      const next = epoch > leaderEpoch ? await nextEpoch(store, header) : undefined;
+      const isAboveNext = next !== undefined && next >= leaderEpoch && epoch > next;
+      if (epoch > leaderEpoch && epoch <= maxLeaderEpoch && !isAboveNext) leaderEpoch = epoch;
+      else operations.push({ type: 'put', key: entry.key, value: withEpoch(entry.value, leaderEpoch) });
     }
     if (operations.length > 0) await store.write(operations, { sync: false });
   }
   expected ??= 0;
-  const rest = fill(committedTo);
+  const rest = fill(Math.max(expected, committedTo) + skippedOffsets);
   if (rest.length > 0) await store.write(rest, { sync: false });
   await store.sync();
   return lost;
 }
 
 /** Returns undefined for a batch that recovery or a reader would reject. */
-function intact(entry: Entry, offset: number, leaderEpoch: number): BatchHeader | undefined {
+function intact(entry: Entry, offset: number): BatchHeader | undefined {
   try {
-    const { header } = batchOf(entry, offset);
-    return header.partitionLeaderEpoch < leaderEpoch ? undefined : header;
+    return batchOf(entry, offset).header;
   } catch (error) {
     if (error instanceof CorruptEntry) return undefined;
     throw error;
   }
+}
+
+/** The leader epoch of the batch that follows directly, if it is intact. */
+async function nextEpoch(store: KeyValueStore, { lastOffset }: BatchHeader): Promise<number | undefined> {
+  const [entry] = (await store.readChunk({ gte: keyAfterSegmentEnd(lastOffset + 1), limit: 1, chunkBytes: 1 })).entries;
+  return entry && intact(entry, lastOffset + 1)?.partitionLeaderEpoch;
+}
+
+function withEpoch(batch: Buffer, leaderEpoch: number): Buffer {
+  const copy = Buffer.from(batch);
+  copy.writeInt32BE(leaderEpoch, LEADER_EPOCH_AT);
+  return copy;
 }
 
 function fillers(from: number, to: number, partitionLeaderEpoch: number): StoreOperation[] {

@@ -10,6 +10,8 @@ export interface Checkpointed {
   readonly logStartOffset: number;
   /** Batches below this offset exist only in remote storage. */
   readonly localStartOffset?: number;
+  /** See RecoveryOptions. */
+  readonly syncedTo?: number | undefined;
 }
 
 export function reportRecovery(
@@ -43,7 +45,7 @@ export function reportRecovery(
         partition: name,
         logEndOffset,
         highWatermark: checkpointed.highWatermark,
-        action: 'rebuild the replica from an in-sync replica; check the disk and flush.messages',
+        action: 'check the disk and flush.messages; the replica catches up from its leader if it has one',
       },
     );
   }

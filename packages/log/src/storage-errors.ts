@@ -9,9 +9,11 @@ export function nameOf({ topic, partition }: Pick<TopicPartition, 'topic' | 'par
   return `${topic}-${partition}`;
 }
 
-const REPLACE_REMEDY =
-  'rebuild it from an in-sync replica, restore the directory, or accept the loss ("barnabas leader-election --type unclean")';
-const REMEDY = `This replica is offline until it is replaced: ${REPLACE_REMEDY}.`;
+/** Without the topic and partition, the command would accept the losses of all partitions. */
+function remedyFor({ topic, partition }: TopicPartition): string {
+  const accept = `barnabas leader-election --type unclean --topic ${topic} --partition ${partition}`;
+  return `This replica is offline. It is copied again from an in-sync replica. If there is none, restore its directory, or accept the loss ("${accept}").`;
+}
 
 /** Describes the validation failure of a stored batch. */
 export function damagedBatch({ message }: BarnabasError): string {
@@ -20,16 +22,48 @@ export function damagedBatch({ message }: BarnabasError): string {
 
 /** Like `damagedBatch`, for tools that read the directory without a broker. */
 export function damagedBatchOffline(error: BarnabasError): string {
-  return `${damagedBatch(error)}; this replica must be replaced: ${REPLACE_REMEDY}`;
+  return `${damagedBatch(error)}; a broker copies such a log again from an in-sync replica, if there is one`;
 }
 
 /** The data on disk differs from what was written. */
-export function corruptLog(log: TopicPartition, offset: number, reason: string, cause?: unknown): BarnabasError {
+export function corruptLog(
+  log: TopicPartition,
+  offset: number,
+  reason: string,
+  cause?: { readonly isAtEnd?: boolean },
+): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is corrupt at offset ${offset}: ${reason}. ${REMEDY}`,
-    { topic: log.topic, partition: log.partition, topicId: log.topicId, offset, corrupt: true, lostFrom: offset },
+    `${nameOf(log)} is corrupt at offset ${offset}: ${reason}. ${remedyFor(log)}`,
+    {
+      topic: log.topic,
+      partition: log.partition,
+      topicId: log.topicId,
+      offset,
+      corrupt: true,
+      lostFrom: offset,
+      ...(cause?.isAtEnd === true && { isEndLost: true }),
+    },
     { cause },
+  );
+}
+
+/** The log is intact, but ends too early. `to` is exclusive, and undefined if the loss is only possible. */
+export function lostEnd(log: TopicPartition, from: number, to: number | undefined, reason: string): BarnabasError {
+  const { topic, partition, topicId } = log;
+  const loss = to === undefined ? 'onward may be' : `to ${to} are`;
+  return new BarnabasError(
+    'KAFKA_STORAGE_ERROR',
+    `${nameOf(log)} is damaged: records from offset ${from} ${loss} lost (${reason}). ${remedyFor(log)}`,
+    {
+      topic,
+      partition,
+      topicId,
+      corrupt: true,
+      isEndLost: true,
+      lostFrom: from,
+      ...(to !== undefined && { lostTo: to }),
+    },
   );
 }
 
@@ -40,14 +74,14 @@ function damagedDatabase(log: TopicPartition, error: StoreError): BarnabasError 
   const loss = `${begins}${to === undefined ? ' onward' : ` to ${to}`} ${from === undefined ? 'may be' : 'are'} lost`;
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is damaged: ${loss} (${error.message}). ${REMEDY}`,
+    `${nameOf(log)} is damaged: ${loss} (${error.message}). ${remedyFor(log)}`,
     {
       topic: log.topic,
       partition: log.partition,
       topicId: log.topicId,
       corrupt: true,
       ...(from === undefined ? {} : { lostFrom: from }),
-      ...(to === undefined ? {} : { lostTo: to }),
+      ...(to === undefined ? { isEndLost: true } : { lostTo: to }),
     },
     { cause: error },
   );

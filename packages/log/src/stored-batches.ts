@@ -16,6 +16,9 @@ const SCAN_CHUNK_BYTES = 4 * 1024 * 1024;
 /** The data on disk differs from what was written. */
 export class CorruptEntry extends Error {
   override readonly name = 'CorruptEntry';
+  /** No intact entry follows, and no checkpoint shows where the log ended. */
+  isAtEnd = false;
+
   constructor(
     readonly offset: number,
     reason: string,

@@ -16,9 +16,11 @@ import { DiskIdentity } from './disk-identity.js';
 import type { LogConfig } from './log-config.js';
 import type { KeyIndexStore } from './key-index/key-index.js';
 import {
+  damagedName,
   deletedName,
   directoryName,
   keyIndexName,
+  logOfDamagedCopy,
   logOfKeyIndex,
   parseDirectoryName,
   strayName,
@@ -27,8 +29,10 @@ import { LogHome } from './log-home.js';
 import { beginJournal, findJournalOf, openStoresOf } from './log-journal.js';
 import type { LogJournal } from './log-journal.js';
 import { DEFAULT_LOG_LIMITS } from './log-limits.js';
+import { isEndLost, missingEndOf, SKIPPED_OFFSETS, wrongEpochOf } from './log-losses.js';
 import { logMetrics, sampleLogs } from './log-metrics.js';
 import { repairLog } from './repair-log.js';
+import type { RepairOptions } from './repair-log.js';
 import type { LogMetrics } from './log-metrics.js';
 import type { OpenStores } from './open-stores.js';
 import { verifyLastSegment } from './recovery.js';
@@ -67,15 +71,10 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
   });
   const journal = await findJournalOf(directory, factory, options);
   const encrypted = encrypt(factory, directory);
-  const open: StoreFactory['open'] = (location, openOptions) =>
-    journal === undefined
-      ? encrypted.open(location, openOptions)
-      : journal.openLock(() => encrypted.open(location, openOptions));
-  const isIncomplete = journal?.damage !== undefined;
-  const checkpoints = await Checkpoints.open({ open }, directory, { ...options, isIncomplete });
+  const checkpoints = await Checkpoints.open(encrypted, directory, options, journal?.openLock.bind(journal));
   // The journal reports failures only for logs that were used, so the manager exists by then.
   const onFlushFailed = (location: string, error: unknown): void => manager.flushFailed(location, error);
-  const journaled = journal && (await beginJournal(journal, options, onFlushFailed));
+  const journaled = journal && (await beginJournal(journal, checkpoints, options, onFlushFailed));
   const stores = journaled === undefined ? encrypted : encrypt(journaled.stores, directory);
   const manager: StoredLogManager = new StoredLogManager(options, stores, checkpoints, journaled);
   await manager.sweepIncomingMoves();
@@ -111,6 +110,8 @@ export class StoredLogManager implements LogManager {
   readonly #arriving = new Set<string>();
   /** Logs that another directory may own after the next startup. Until then they are neither read nor written here. */
   readonly #undecided = new Set<string>();
+  /** Logs that are closed only because the journal may have lost their latest records. */
+  readonly #incomplete = new Set<string>();
   /** The pending open, close or delete of each log. Each operation waits for the previous one. */
   readonly #changing = new Map<string, Promise<unknown>>();
   /** The locations of the key index databases that exist or may exist. */
@@ -171,40 +172,59 @@ export class StoredLogManager implements LogManager {
   async #recover(
     partition: TopicPartition,
     config: LogConfig,
-    { acceptLoss = false }: OpenLogOptions,
+    { acceptLoss = false, leaderEpoch: maxLeaderEpoch = Infinity }: OpenLogOptions,
     home: LogHome<StoredLogManager>,
   ): Promise<StoredPartitionLog> {
+    const { checkpoints } = this;
+    const { topicId, partition: number } = partition;
     await this.#deleted.restoreStray(partition, this.#location(directoryName(partition)));
-    const checkpointed = await this.checkpoints.read(partition.topicId, partition.partition);
-    const localStartOffset = await this.checkpoints.readLocalStart(partition.topicId, partition.partition);
-    if (acceptLoss) await this.#repair(partition, checkpointed.highWatermark, localStartOffset);
-    const cleaner = await this.checkpoints.readCleaner(partition.topicId, partition.partition);
+    const checkpointed = await checkpoints.read(topicId, number);
+    const { highWatermark: committedTo } = checkpointed;
+    const localStartOffset = await checkpoints.readLocalStart(topicId, number);
+    const doubt = await checkpoints.readDoubt(topicId, number);
+    const skippedOffsets = doubt === 'journal' || doubt === 'end' ? SKIPPED_OFFSETS : 0;
+    if (acceptLoss) await this.#repair(partition, { committedTo, localStartOffset, skippedOffsets, maxLeaderEpoch });
+    const cleaner = await checkpoints.readCleaner(topicId, number);
     const environment = this.#environmentOf(partition, home);
-    const checkpoint = { ...checkpointed, localStartOffset };
+    const isSynced = config.flushMessages === 1 || checkpoints.syncedLogs.has(idOf(partition));
+    const syncedTo = doubt === 'gap' || doubt === 'journal' ? Infinity : isSynced ? committedTo : undefined;
+    const checkpoint = { ...checkpointed, localStartOffset, syncedTo };
+    this.#incomplete.delete(idOf(partition));
     try {
       // Without a checkpoint it is not known which batches were deleted on purpose.
-      if (!acceptLoss && checkpointed.highWatermark > 0) {
+      if (!acceptLoss && committedTo > 0) {
         const storedFrom = Math.max(checkpointed.logStartOffset, localStartOffset);
         await environment.store.use((store) => verifyLastSegment(store, storedFrom));
       }
       const log = await StoredPartitionLog.open(partition, config, environment, checkpoint, cleaner);
-      // With flush.messages=1 the broker checks this after every kind of shutdown.
-      const { highWatermark } = checkpointed;
-      if (!acceptLoss && log.logEndOffset < highWatermark && this.checkpoints.syncedLogs.has(idOf(partition))) {
+      try {
+        const wrongEpoch = wrongEpochOf(log, maxLeaderEpoch);
+        if (wrongEpoch !== undefined) throw wrongEpoch;
+        const loss = acceptLoss ? undefined : missingEndOf(log, { isSynced, doubt });
+        if (loss !== undefined && doubt === 'journal') this.#incomplete.add(idOf(partition));
+        if (loss !== undefined) throw loss;
+        // If the first records were lost, the log starts after them now.
+        if (acceptLoss) await this.#writeCheckpoints([log], true);
+        if (doubt !== undefined) await checkpoints.writeDoubts([{ topicId, partition: number, doubt: undefined }]);
+      } catch (error) {
         await log.abandon();
-        throw new CorruptEntry(
-          log.logEndOffset,
-          `the log ends at this offset, but was synced up to ${highWatermark} at shutdown`,
-        );
+        throw error;
       }
-      this.checkpoints.syncedLogs.delete(idOf(partition));
-      // If the first records were lost, the log starts after them now.
-      if (acceptLoss) await this.#writeCheckpoints([log], true);
+      checkpoints.syncedLogs.delete(idOf(partition));
       return log;
-    } catch (error) {
+    } catch (cause) {
       // A database whose write has failed takes no more until it is reopened.
       await this.#stores.close(this.#location(directoryName(partition)));
-      throw error instanceof CorruptEntry ? corruptLog(partition, error.offset, error.message, error) : error;
+      const error =
+        cause instanceof CorruptEntry
+          ? corruptLog(partition, cause.offset, cause.message, cause)
+          : cause instanceof StoreError
+            ? failedStorage(partition, cause)
+            : cause;
+      // The broker may be restarted cleanly before the loss is accepted.
+      if (isEndLost(error) && checkpoints.cleanShutdownEpoch === -1 && doubt !== 'journal')
+        await checkpoints.writeDoubts([{ topicId, partition: number, doubt: 'end' }]);
+      throw error;
     }
   }
 
@@ -256,19 +276,23 @@ export class StoredLogManager implements LogManager {
     return this.#runSerialized({ topicId, partition }, () => this.#closeLog(topicId, partition));
   }
 
-  deleteLog(topicId: string, partition: number, { keepMs }: DeleteLogOptions = {}): Promise<void> {
+  deleteLog(topicId: string, partition: number, { keepMs, isDamaged = false }: DeleteLogOptions = {}): Promise<void> {
     return this.#runSerialized({ topicId, partition }, async () => {
       const log = this.#logs.get(idOf({ topicId, partition }));
       this.#forget({ topicId, partition });
       const [stored] = await Promise.all([this.#find(topicId, partition), log?.abandon()]);
       const target = log ?? stored;
-      if (target === undefined) return;
+      if (this.#incomplete.delete(idOf({ topicId, partition })) && isDamaged)
+        return this.#continueIncomplete(topicId, partition);
+      if (keepMs === undefined && !isDamaged) await this.destroyDamagedCopies({ topicId, partition });
+      if (target === undefined) return keepMs === undefined ? this.#forgetMissing(topicId, partition) : undefined;
       const location = this.#location(directoryName(target));
       await this.#stores.close(location);
       await this.#keyIndexOf(target).destroy();
       if (keepMs === undefined) await this.#discardJournaled(target, location);
       if (keepMs === undefined) await this.checkpoints.forget(topicId, partition);
       if (stored === undefined) return;
+      if (isDamaged) return this.#moveAside(stored);
       const until = this.options.clock.now() + (keepMs ?? 0);
       const newLocation = this.#location(keepMs === undefined ? deletedName(target) : strayName(target, until));
       await this.factory.rename(stored.directory, newLocation).catch((error: unknown) => {
@@ -277,6 +301,57 @@ export class StoredLogManager implements LogManager {
       if (keepMs === undefined) this.#deleted.destroyAfter(newLocation, log?.config.fileDeleteDelayMs ?? 0);
       else this.#deleted.addStray({ topicId, partition, location: newLocation, until });
     });
+  }
+
+  /** Lets a log open with the records that it has. Its leader sends the rest. */
+  async #continueIncomplete(topicId: string, partition: number): Promise<void> {
+    const { logStartOffset } = await this.checkpoints.read(topicId, partition);
+    await this.checkpoints.write([{ topicId, partition, checkpoint: { highWatermark: 0, logStartOffset } }], {
+      sync: true,
+    });
+    await this.checkpoints.writeDoubts([{ topicId, partition, doubt: undefined }]);
+  }
+
+  /** The checkpoint of a log whose directory is lost would keep it from being created again. */
+  async #forgetMissing(topicId: string, partition: number): Promise<void> {
+    if (!this.strays().includes(idOf({ topicId, partition }))) await this.checkpoints.forget(topicId, partition);
+  }
+
+  async #moveAside(log: StoredLog): Promise<void> {
+    const location = this.#location(damagedName(log, this.options.clock.now()));
+    await this.factory.rename(log.directory, location).catch((error: unknown) => {
+      throw failedStorage(log, error);
+    });
+    this.#deleted.addDamaged(log, location);
+    this.options.logger.warn('Moved an unusable copy of a partition log aside', {
+      partition: nameOf(log),
+      location,
+      action: 'keep it until the partition is in sync and has the records that you expect; then it only takes space',
+    });
+  }
+
+  destroyDamagedCopies(log: LogId): Promise<void> {
+    return this.#deleted.destroyDamaged(log);
+  }
+
+  /** Moves this directory's copy of a log aside if it has no entries, and returns whether it did. */
+  async moveAsideIfEmpty(log: StoredLog): Promise<boolean> {
+    if ((await this.checkpoints.read(log.topicId, log.partition)).highWatermark > 0) return false;
+    const isEmpty = await this.#stores
+      .use(log.directory, (store) => store.readChunk({ keysOnly: true, limit: 1, chunkBytes: 1 }))
+      .then(
+        ({ entries }) => entries.length === 0,
+        () => false,
+      );
+    await this.#stores.close(log.directory);
+    if (isEmpty) await this.#moveAside(log);
+    return isEmpty;
+  }
+
+  /** The logs that the checkpoints or the journal know, even if their directories are lost. */
+  async knownLogIds(): Promise<readonly string[]> {
+    const journaled = (this.journaled?.stores.pendingStores() ?? []).flatMap((name) => parseDirectoryName(name) ?? []);
+    return [...(await this.checkpoints.readLogIds()), ...journaled.map(idOf)];
   }
 
   /** Discards a deleted log's journal records. Replaying them is unnecessary, and impossible if the log is corrupt. */
@@ -492,22 +567,25 @@ export class StoredLogManager implements LogManager {
         if (names.includes(indexed)) this.#keyIndexes.add(location);
         else await this.#deleted.destroy(location);
       }
+      const original = logOfDamagedCopy(name);
+      if (original !== undefined) this.#deleted.addDamaged(original, location);
       if (parsed?.isDeleted === true) await this.#deleted.destroy(location);
       if (parsed?.strayUntil !== undefined) this.#deleted.addStray({ ...parsed, location, until: parsed.strayUntil });
     }
   }
 
   /** Fills the gaps in a log, so that the remaining records can be opened. */
-  async #repair(partition: TopicPartition, committedTo: number, localStartOffset: number): Promise<void> {
+  async #repair(partition: TopicPartition, options: RepairOptions): Promise<void> {
     const location = this.#location(directoryName(partition));
     try {
       await this.#stores.close(location);
       if ((await this.#find(partition.topicId, partition.partition)) !== undefined)
         await this.factory.salvage?.(location);
-      const lost = await this.#stores.handle(location).use((store) => repairLog(store, committedTo, localStartOffset));
+      const lost = await this.#stores.handle(location).use((store) => repairLog(store, options));
       this.options.logger.warn('Brought a partition log back online without its lost records', {
         partition: nameOf(partition),
         lost: lost.map(({ from, to }) => `${from} to ${to - 1}`).join(', ') || 'unknown',
+        ...(options.skippedOffsets > 0 && { skippedOffsets: options.skippedOffsets }),
         action: 'none; the loss was accepted',
       });
     } catch (error) {

@@ -237,6 +237,7 @@ export class StoredPartitionLog implements PartitionLog {
       const recovered = await environment.store.use(async (store) => {
         const found = await recover(store, {
           logStartOffset: checkpointed.logStartOffset,
+          syncedTo: checkpointed.syncedTo,
           now: environment.clock.now(),
         });
         await store.sync();

@@ -341,11 +341,18 @@ export interface OpenLogOptions {
    * offsets of lost records stay empty.
    */
   readonly acceptLoss?: boolean;
+  /** The partition's current leader epoch. A higher epoch in a batch counts as damage. */
+  readonly leaderEpoch?: number;
 }
 
 export interface DeleteLogOptions {
   /** Keeps the files as a stray log for this long, and restores them if the partition is opened in that time. */
   readonly keepMs?: number;
+  /**
+   * The log is damaged, and is about to be copied from its leader. Its files are moved aside until the partition leaves
+   * this broker. A log that only lacks its latest records is kept instead.
+   */
+  readonly isDamaged?: boolean;
 }
 
 /** All logs of one broker. They share the directory lock, the limit on open databases and the tail cache. */
@@ -420,6 +427,8 @@ export interface LogManagerOptions {
   readonly limits?: Partial<LogLimits>;
   /** Whether the cluster's storage.version allows batches to be stored in value files outside LevelDB. */
   readonly mayUseValueFiles?: () => boolean;
+  /** Whether the cluster's storage.version allows the checkpoints to list the journal's files. */
+  readonly mayUseJournalLedger?: () => boolean;
   /** Called when a log goes offline because its disk failed or a stored batch is corrupt. */
   readonly onOffline?: (log: PartitionLog, error: BarnabasError) => void;
 }

@@ -1,8 +1,9 @@
 /** A database whose files are damaged is not opened as a shorter one, and opens with the rest once its owner says so. */
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { appendFile, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { levelStoreFactory } from './index.js';
+import { writeLog } from './write-ahead-log.js';
 
 const COUNT = 40;
 const keyOf = (index: number) => `key-${String(index).padStart(2, '0')}`;
@@ -83,6 +84,54 @@ describe('a damaged database', () => {
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
     await levelStoreFactory.salvage?.(location);
     expect(await keys()).toEqual(all());
+  });
+
+  it.each([0, 4, 6, 9, 15])('loses nothing to a flipped bit in byte %d of the headers of a write', async (at) => {
+    const path = await nameOf(/\.log$/);
+    const bytes = await readFile(path);
+    bytes.writeUInt8(bytes.readUInt8(at) ^ 2, at);
+    await writeFile(path, bytes);
+    await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
+    await levelStoreFactory.salvage?.(location);
+    expect(await keys()).toEqual(all());
+  });
+
+  it.each([
+    ['a write', /\.log$/],
+    ['a table', /\.ldb$/],
+  ])('corrects a flipped bit in a key in %s on request', async (_, file) => {
+    if (file.test('.ldb')) await keys();
+    await flip(file, keyOf(0));
+    await expect(levelStoreFactory.open(location, { verifiesTables: true })).rejects.toMatchObject({ kind: 'corrupt' });
+    await levelStoreFactory.salvage?.(location, { correctsWrites: true });
+    expect(await keys()).toEqual(all());
+  });
+
+  it.each([
+    ['write-ahead file', /\.log$/],
+    ['MANIFEST', /^MANIFEST/],
+  ])('opens after a power cut has left zeros in an unfinished write to its %s', async (_, file) => {
+    const record = writeLog([Buffer.alloc(40, 9)]);
+    for (const written of [0, 3, 7, 20, record.length - 1]) {
+      await appendFile(await nameOf(file), Buffer.from(record).fill(0, written));
+      expect(await keys()).toEqual(all());
+    }
+    expect((await readdir(location)).filter((name) => name.endsWith('.damaged'))).not.toEqual([]);
+  });
+
+  it.each([0, 41])('is created again if a power cut left %d zeros as its first MANIFEST', async (length) => {
+    for (const name of await readdir(location)) await rm(join(location, name));
+    await writeFile(join(location, 'CURRENT'), 'MANIFEST-000001\n');
+    await writeFile(join(location, 'MANIFEST-000001'), Buffer.alloc(length));
+    expect(await keys()).toEqual([]);
+  });
+
+  it('leaves no directory when it is missing and may not be created', async () => {
+    await rm(location, { recursive: true });
+    await expect(levelStoreFactory.open(location, { createIfMissing: false })).rejects.toMatchObject({
+      kind: 'not-found',
+    });
+    expect(await readdir(join(location, '..'))).toEqual([]);
   });
 
   it('is refused when its write-ahead file is missing', async () => {

@@ -1,92 +1,102 @@
 /**
- * Checks a database's small files for corruption before LevelDB opens it, and salvages a corrupt database at its
- * owner's request.
+ * Checks a database's small files for corruption before LevelDB opens it, and undoes what a power cut has left in them.
  *
  * LevelDB skips the unreadable parts of a write-ahead file, loses their contents, and discards the file. These files
- * are therefore checked first, which is cheap because each is at most the size of the write buffer. Tables are not
- * read: both they and their contents have checksums. The torn or lost writes of a machine crash do not count as
- * corruption (write-ahead-log.ts).
+ * are therefore checked first, which is cheap because each is at most the size of the write buffer. Tables are read
+ * only on request. The torn or lost writes of a machine crash do not count as corruption
+ * (write-ahead-log.ts), but a copy of them is kept. salvage.ts repairs a database that fails this check.
  */
-import { copyFile, open, readdir, readFile, rename, stat } from 'node:fs/promises';
+import { readdir, readFile, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Level } from './level.js';
 import { recoverableRecords } from './damaged-writes.js';
 import { StoreError } from './errors.js';
 import type { Neighbours } from './errors.js';
-import { codeOf, toStoreError } from './level-errors.js';
+import { codeOf } from './level-errors.js';
+import { setAside } from './set-aside.js';
+import { checkTable } from './table-blocks.js';
+import type { OpenOptions } from './types.js';
+import { isZero } from './unwritten-bytes.js';
 import { isValueFile } from './value-files/names.js';
 import { filesOf, putsOf } from './write-batches.js';
-import { readLog, writeLog } from './write-ahead-log.js';
+import { readLog } from './write-ahead-log.js';
 import type { LogContent } from './write-ahead-log.js';
 import { syncFile } from './write-ahead-files.js';
 
-/** The suffix of a corrupt file that is kept next to its replacement. LevelDB ignores files with this name. */
-const DAMAGED_SUFFIX = '.damaged';
+/** LevelDB writes this MANIFEST when it creates a database, and replaces it before it accepts a write. */
+const FIRST_MANIFEST = 'MANIFEST-000001';
 
 /**
  * Throws a StoreError of kind 'corrupt' that names the corrupt file. A location without a database passes. `isBehind`
  * means that any writes missing from the write-ahead files are stored elsewhere, so only flipped bits count as
  * corruption in those files.
  */
-export async function verifyIntegrity(location: string, { isBehind = false } = {}): Promise<void> {
+export async function verifyIntegrity(
+  location: string,
+  { isBehind = false, verifiesTables = false, onSetAside }: OpenOptions = {},
+): Promise<void> {
   const current = await readIfExists(join(location, 'CURRENT'));
   if (current === undefined) return checkNoExistingData(location);
-  const manifest = current.toString('latin1');
+  const manifest = manifestNamedBy(current);
   // LevelDB itself reports any other problem with CURRENT.
-  if (!/^MANIFEST-\d+\n$/.test(manifest)) return;
-  const changes = await readIfExists(join(location, manifest.trim()));
-  if (changes === undefined) throw corrupt(location, `${manifest.trim()} is missing`);
+  if (manifest === undefined) return;
+  const changes = await readIfExists(join(location, manifest));
+  if (changes === undefined) throw corrupt(location, `${manifest} is missing`);
   const content = readLog(changes);
-  if (isDamaged(content)) throw damaged(location, manifest.trim(), content);
+  if (isDamaged(content)) throw damaged(location, manifest, content);
   const { logNumber: oldest = 0, tables = new Map<number, number>() } =
     filesOf(content.records.map(({ bytes }) => bytes)) ?? {};
   const all = await readdir(location);
   await checkTableSizes(location, all, tables);
+  for (const name of verifiesTables
+    ? all.filter((each) => isTable(each) && tables.has(Number.parseInt(each, 10)))
+    : []) {
+    const table = await readIfExists(join(location, name));
+    if (table !== undefined && checkTable(table).isDamaged) throw corrupt(location, `${name} is corrupt`);
+  }
   // Older write-ahead files have been flushed to tables and are no longer read.
   const names = all.filter((name) => isWriteAheadFile(name) && Number.parseInt(name, 10) >= oldest);
-  if (oldest > 0 && names.length === 0)
+  // This also reveals a MANIFEST that has lost its last change. LevelDB would delete the table that the change added.
+  if (oldest > 0 && !names.some((name) => Number.parseInt(name, 10) === oldest))
     throw corrupt(location, 'the write-ahead log file with its latest writes is missing');
   for (const name of names.sort()) {
     const file = await readIfExists(join(location, name));
     if (file === undefined) continue;
     const found = readLog(file, { isBehind });
     if (isDamaged(found)) throw damaged(location, name, { ...found, records: recoverableRecords(file, found) });
+    const skipped = file.subarray(found.faults[0]?.from ?? file.length);
+    if (isBehind || isZero(skipped)) continue;
+    const copy = await setAside(join(location, name), skipped);
+    onSetAside?.(copy);
   }
 }
 
 /**
- * Repairs a corrupt database so that it opens with all its intact data. Corrupt files are kept alongside it. The owner
- * must determine what is missing.
+ * Removes an unfinished write from the MANIFEST, which LevelDB rejects as corruption. Returns whether there was one.
+ * Call it only after LevelDB has rejected the database, which shows that no other process is writing to it.
  */
-export async function salvage(location: string): Promise<void> {
-  for (const name of (await readdir(location)).filter(isWriteAheadFile)) {
-    const path = join(location, name);
-    const file = await readFile(path);
-    const content = readLog(file);
-    if (!isDamaged(content)) continue;
-    const successor = await open(`${path}.new`, 'w');
-    try {
-      await successor.writeFile(writeLog(recoverableRecords(file, content).map(({ bytes }) => bytes)));
-      await successor.sync();
-    } finally {
-      await successor.close();
-    }
-    // A copy, so that a crash leaves one of the two versions under the original name.
-    await copyFile(path, `${path}${DAMAGED_SUFFIX}`);
-    await rename(`${path}.new`, path);
+export async function undoTornManifest(location: string): Promise<boolean> {
+  const manifest = manifestNamedBy((await readIfExists(join(location, 'CURRENT'))) ?? Buffer.alloc(0));
+  if (manifest === undefined) return false;
+  const path = join(location, manifest);
+  const file = await readFile(path);
+  const { records, faults } = readLog(file);
+  if (records.length === 0) {
+    // LevelDB does not sync the first MANIFEST before CURRENT names it. Without CURRENT, it starts again.
+    if (manifest !== FIRST_MANIFEST) return false;
+    await checkNoExistingData(location);
+    await rm(join(location, 'CURRENT'));
+    return true;
   }
-  await syncFile(location, 'all');
-  try {
-    await verifyIntegrity(location);
-    const database = new Level(location, { createIfMissing: false, compression: false });
-    await database.open();
-    await database.close();
-  } catch (error) {
-    if (toStoreError(error, location).kind !== 'corrupt') throw error;
-    // Rebuilds the database from its tables and write-ahead files, without the MANIFEST.
-    await Level.repair(location);
-    await syncFile(location, 'all');
-  }
+  const [fault] = faults;
+  if (fault?.kind !== 'torn') return false;
+  if (!isZero(file.subarray(fault.from))) await setAside(path, file.subarray(fault.from));
+  await truncate(path, fault.from);
+  await syncFile(path, 'data');
+  return true;
+}
+
+function manifestNamedBy(current: Buffer): string | undefined {
+  return /^(MANIFEST-\d+)\n$/.exec(current.toString('latin1'))?.[1];
 }
 
 /** LevelDB notices a missing table when it opens, but a truncated one only when it reads it, as an I/O error. */
@@ -103,11 +113,11 @@ async function checkTableSizes(
   }
 }
 
-function isTable(name: string): boolean {
+export function isTable(name: string): boolean {
   return /^\d+\.(ldb|sst)$/.test(name);
 }
 
-function isDamaged({ faults }: LogContent): boolean {
+export function isDamaged({ faults }: LogContent): boolean {
   return faults.some(({ kind }) => kind === 'damaged');
 }
 
@@ -139,7 +149,7 @@ async function checkNoExistingData(location: string): Promise<void> {
   if (table !== undefined) throw corrupt(location, `${table} exists, but CURRENT is missing`);
 }
 
-function isWriteAheadFile(name: string): boolean {
+export function isWriteAheadFile(name: string): boolean {
   return /^\d+\.log$/.test(name);
 }
 

@@ -4,13 +4,14 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, statfs } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { Level } from './level.js';
-import { verifyIntegrity, salvage } from './damage.js';
+import { undoTornManifest, verifyIntegrity } from './damage.js';
 import { StoreError } from './errors.js';
 import { DiskJournalFiles } from './journal/disk-journal-files.js';
 import { codeOf, toStoreError } from './level-errors.js';
 import { LevelStore } from './level-store.js';
 import { makeDirectory } from './make-directory.js';
-import type { DiskSpace, KeyValueStore, OpenOptions, StoreFactory } from './types.js';
+import { salvage } from './salvage.js';
+import type { DiskSpace, KeyValueStore, OpenOptions, SalvageOptions, StoreFactory } from './types.js';
 import { DiskValueFiles } from './value-files/disk-value-files.js';
 import { copyDatabase, sizeOfDatabase, syncFile, updateCopy } from './write-ahead-files.js';
 
@@ -70,9 +71,9 @@ export const levelStoreFactory: StoreFactory = {
     }
   },
 
-  async salvage(location: string): Promise<void> {
+  async salvage(location: string, options?: SalvageOptions): Promise<void> {
     try {
-      await salvage(location);
+      await salvage(location, options);
     } catch (error) {
       throw toStoreError(error, location);
     }
@@ -166,17 +167,26 @@ export const levelStoreFactory: StoreFactory = {
 async function openDatabase(location: string, options: OpenOptions): Promise<Level> {
   const createIfMissing = options.createIfMissing ?? true;
   try {
+    // LevelDB creates the directory even if it may not create the database.
     if (createIfMissing) await makeDirectory(location);
+    else await stat(location);
     // Check before constructing the database, which opens automatically and discards corrupt files.
     await verifyIntegrity(location, options);
+    return await openLevel(location, options).catch(async (error: unknown) => {
+      if (toStoreError(error, location).kind !== 'corrupt' || !(await undoTornManifest(location))) throw error;
+      return openLevel(location, options);
+    });
   } catch (error) {
     throw toStoreError(error, location);
   }
+}
+
+async function openLevel(location: string, options: OpenOptions): Promise<Level> {
   const database: Level = new Level<Uint8Array, Uint8Array>(location, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
     compression: false,
-    createIfMissing,
+    createIfMissing: options.createIfMissing ?? true,
     writeBufferSize: options.writeBufferBytes ?? DEFAULTS.writeBufferBytes,
     cacheSize: options.cacheBytes ?? DEFAULTS.cacheBytes,
     blockSize: BLOCK_BYTES,

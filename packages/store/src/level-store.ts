@@ -26,6 +26,10 @@ const LOWEST = Buffer.alloc(0);
 /** Higher than every key in use. LevelDB's range calls do not accept an open end. */
 const HIGHEST = Buffer.alloc(64, 0xff);
 
+/** No key in use ends like this, or sorts between a key and the same key with this suffix. */
+const UNUSED_SUFFIX = Buffer.concat([Buffer.alloc(32), Buffer.from('barnabas/compaction-bound')]);
+const keyJustAfter = (key: Uint8Array): Buffer => Buffer.concat([key, UNUSED_SUFFIX]);
+
 type LevelOperation = BatchOperation<Level, Uint8Array, Uint8Array>;
 
 export class LevelStore implements KeyValueStore {
@@ -115,7 +119,13 @@ export class LevelStore implements KeyValueStore {
   compactRange(range: KeyRange): Promise<void> {
     const compaction = this.#guard(async () => {
       await this.#flushMemtable();
-      await this.database.compactRange(range.gte ?? LOWEST, range.lt ?? HIGHEST);
+      // LevelDB rewrites a table of the deepest level only to merge another into it. A flushed memtable can go straight
+      // there with both a value and its deletion, so add a table that spans the range.
+      const [from, to] = [keyJustAfter(range.gte ?? LOWEST), range.lt === undefined ? HIGHEST : keyJustAfter(range.lt)];
+      const ends = [from, to].map((key): StoreOperation => ({ type: 'del', key }));
+      await this.#change(false, () => this.#batch(ends, false));
+      await this.#flushMemtable();
+      await this.database.compactRange(range.gte ?? LOWEST, to);
     });
     const ended = compaction.catch(() => undefined).then(() => void this.#compactions.delete(ended));
     this.#compactions.add(ended);

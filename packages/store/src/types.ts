@@ -111,6 +111,15 @@ export interface OpenOptions {
    * definite corruption is then rejected.
    */
   readonly isBehind?: boolean;
+  /** Reads all data once to verify it. For a small store whose values have no checksums of their own. */
+  readonly verifiesTables?: boolean;
+  /** Called with the path of each file in which opening has kept bytes that it could not use. */
+  readonly onSetAside?: (path: string) => void;
+}
+
+export interface SalvageOptions {
+  /** Corrects a flipped bit in a recent write, by its checksum. Otherwise the operation that holds the bit is dropped. */
+  readonly correctsWrites?: boolean;
 }
 
 /** Opens and removes stores by location (a directory path for stores on disk). */
@@ -130,7 +139,7 @@ export interface StoreFactory {
    * Repairs a closed, corrupt store so that it opens with all its intact data. Call it only after the owner has
    * accepted the loss. Absent if the implementation cannot be corrupted.
    */
-  salvage?(location: string): Promise<void>;
+  salvage?(location: string, options?: SalvageOptions): Promise<void>;
   /** Names of the stores directly within a directory, sorted; none if the directory is missing. */
   list(directory: string): Promise<string[]>;
   /** Moves a closed store within its directory, durably. */
@@ -165,6 +174,8 @@ export interface JournalFiles {
   create(name: string): Promise<JournalFile>;
   /** Removes a file durably. */
   remove(name: string): Promise<void>;
+  /** Keeps a copy of a file that recovery cannot use, and returns where. Absent if the files have no disk. */
+  setAside?(name: string, bytes: Buffer): Promise<string>;
   /** Resolves after the I/O events that are ready now have been handled, so that their appends share one write. */
   nextTurn?(): Promise<void>;
 }
@@ -188,6 +199,8 @@ export interface ValueFiles {
   open(name: string): Promise<ValueFile>;
   /** Returns fewer bytes if the file ends first. */
   readSync(name: string, position: number, length: number): Buffer;
+  /** Keeps bytes of a file that recovery cannot use, and returns where. Absent if the files have no disk. */
+  setAside?(name: string, bytes: Buffer): Promise<string>;
   remove(name: string): Promise<void>;
 }
 

@@ -85,6 +85,35 @@ describe('a write-ahead file', () => {
     }
   });
 
+  it('is torn, never damaged, if zeros replace its end from any byte on', () => {
+    const written = [
+      Buffer.from('first'),
+      Buffer.from('second\x01'),
+      Buffer.alloc(600, 'a'),
+      Buffer.from('last\x04\0'),
+    ];
+    const file = writeLog(written);
+    for (let from = 0; from <= file.length; from++) {
+      for (const length of [from + 1, from + 6, from + 7, file.length, file.length + 3, 4096]) {
+        const torn = Buffer.concat([file.subarray(0, from)], length);
+        expect([from, length, kindsOf(torn).filter((kind) => kind !== 'torn')]).toEqual([from, length, []]);
+        expect(countOf(torn, written)).toBeGreaterThanOrEqual(countOf(file.subarray(0, from), written));
+      }
+    }
+  });
+
+  it('has lost writes if a page was written while it was half full', () => {
+    const file = writeLog(Array.from({ length: 40 }, () => Buffer.alloc(193, 1)));
+    for (let from = 0; from < 4096; from += 200)
+      expect(kindsOf(Buffer.from(file).fill(0, from, 4096))).toEqual(['lost']);
+  });
+
+  it('is damaged if bytes of a last record that ends with a zero are overwritten', () => {
+    const file = writeLog([Buffer.from('first'), Buffer.from('a batch without headers\0')]);
+    file.write('xyz', file.indexOf('batch'));
+    expect(kindsOf(file)).toEqual(['damaged']);
+  });
+
   it('with pages that were never written between others has lost them', () => {
     const file = writeLog(Array.from({ length: 200 }, (_, index) => Buffer.alloc(300, 1 + (index % 200))));
     file.fill(0, 8192, 12_288);

@@ -8,15 +8,16 @@
  *
  * LevelDB silently drops the rest of a block after an unreadable fragment. The dropped data is one of three kinds:
  *
- *   torn      no record starts after it, and the file ends early or a sector in it is all zeros: the last
- *             write before a machine crash, which was never synced
- *   lost      records follow, and a sector in it is all zeros: pages of unsynced writes that never reached
- *             the disk
+ *   torn      no record starts after it, and it is cut off, has unwritten bytes (unwritten-bytes.ts) or does not
+ *             begin like a fragment: the last write before a machine crash, which was never synced
+ *   lost      records follow, and it has unwritten bytes: pages of unsynced writes that never reached the disk
  *   damaged   anything else: the disk does not hold what was written. This includes any fragment whose error
  *             a single flipped bit explains, even if it contains zeroed sectors
  */
 import { crc32c } from '@barnabas/protocol';
-import { findFlippedBit } from './flipped-bit.js';
+import { findFlipBetween, findFlippedBit } from './flipped-bit.js';
+import type { Flip } from './flipped-bit.js';
+import { hasZeroGap, isZero, isZeroToSectorEnd, mayBeUnwritten } from './unwritten-bytes.js';
 
 export type FaultKind = 'torn' | 'lost' | 'damaged';
 
@@ -26,6 +27,15 @@ export interface Fault {
   readonly from: number;
   /** Exclusive. */
   readonly to: number;
+  /** One for each fragment whose error a single flipped bit explains. */
+  readonly flips: readonly FragmentFlip[];
+}
+
+export interface FragmentFlip extends Flip {
+  /** False if the bit is in the fragment's header. */
+  readonly isInData: boolean;
+  /** The fragment has zeros that a power cut may have left. The checksum then points to a bit by chance, if rarely. */
+  readonly isDoubtful: boolean;
 }
 
 export interface LogContent {
@@ -36,12 +46,9 @@ export interface LogContent {
 
 const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
+const LENGTH_AT = 4;
 const TYPE_AT = 6;
-/** The unit that a disk writes atomically. */
-const SECTOR_BYTES = 512;
 const MASK_DELTA = 0xa282ead8;
-
-const EMPTY_SECTOR = Buffer.alloc(SECTOR_BYTES);
 
 const WHOLE = 1;
 const FIRST = 2;
@@ -101,11 +108,10 @@ export function readLog(file: Buffer, { isBehind = false } = {}): LogContent {
   const [unfinished] = open;
   if (unfinished !== undefined) addGap(unfinished.at, file.length);
   const lastRecordAt = records.at(-1)?.at ?? -1;
-  const faults = gaps.map((gap) => ({
-    from: gap.from,
-    to: gap.to,
-    kind: kindOf(file, gap, lastRecordAt > gap.from, isBehind),
-  }));
+  const faults = gaps.map((gap) => {
+    const flips = gap.unreadable.flatMap((at) => flipIn(file, at) ?? []);
+    return { from: gap.from, to: gap.to, flips, kind: kindOf(file, gap, flips, lastRecordAt > gap.from, isBehind) };
+  });
   return { records, faults };
 }
 
@@ -143,21 +149,30 @@ export function frameRecord(record: Buffer, target: Buffer, at: number, fileByte
   return end;
 }
 
-/** The data bytes of a fault that differ from what was written by one bit, up to a fragment with other damage. */
-export function flippedBytesIn(file: Buffer, { from, to }: Fault): { position: number; original: number }[] {
-  const found: { position: number; original: number }[] = [];
-  for (let at = from; at < to; ) {
-    const end = at + HEADER_BYTES + lengthAt(file, at);
-    if (end > blockEnd(file, at)) break;
-    if (fragmentAt(file, at) === undefined) {
-      const flip = findFlippedBit(file.subarray(at + TYPE_AT, end), unmask(file.readUInt32LE(at)));
-      if (flip === undefined || flip.index === 0) break;
-      const position = at + TYPE_AT + flip.index;
-      found.push({ position, original: file.readUInt8(position) ^ flip.bit });
-    }
-    at = leftInBlock(end) < HEADER_BYTES ? end + leftInBlock(end) : end;
-  }
-  return found;
+/** The checksum that LevelDB stores for these bytes. */
+export function maskedCrcOf(bytes: Buffer): number {
+  return mask(crc32c(bytes));
+}
+
+/** The one bit that keeps a range of the file from matching the masked CRC32C at `checksumAt`. */
+export function flipInChecked(file: Buffer, from: number, to: number, checksumAt: number): Flip | undefined {
+  const [covered, stored] = [file.subarray(from, to), file.readUInt32LE(checksumAt)];
+  const computed = maskedCrcOf(covered);
+  if (computed === stored) return undefined;
+  const inChecksum = findFlipBetween(computed, stored);
+  if (inChecksum !== undefined) return { position: checksumAt + inChecksum.index, bit: inChecksum.bit };
+  const inCovered = findFlippedBit(covered, unmask(stored));
+  return inCovered && { position: from + inCovered.index, bit: inCovered.bit };
+}
+
+/** The unverified data of a fault that consists of one whole record in one fragment. */
+export function soleDataOf(file: Buffer, { from, to, kind }: Fault): Buffer | undefined {
+  const end = from + HEADER_BYTES + lengthAt(file, from);
+  const isSole = file[from + TYPE_AT] === WHOLE && end <= to && isZero(file.subarray(end, to));
+  // Zeros that follow may have replaced further records, unless they only fill the file.
+  return isSole && (end === to || (to === file.length && kind === 'damaged'))
+    ? file.subarray(from + HEADER_BYTES, end)
+    : undefined;
 }
 
 /** Which byte of a record's data is stored at a position of the file. Each block that it reaches has a header. */
@@ -223,44 +238,45 @@ function dataOf(file: Buffer, fragments: readonly Fragment[]): Buffer {
   return parts.length === 1 && only !== undefined ? only : Buffer.concat(parts);
 }
 
-function kindOf(file: Buffer, gap: Gap, isFollowed: boolean, isBehind: boolean): FaultKind {
-  if (gap.unreadable.some((at) => isFlipped(file, at))) return 'damaged';
-  if (isBehind || hasEmptySector(file, gap)) return isFollowed ? 'lost' : 'torn';
-  return !isFollowed && gap.unreadable.every((at) => isCutOff(file, at)) ? 'torn' : 'damaged';
+function kindOf(file: Buffer, gap: Gap, flips: readonly Flip[], isFollowed: boolean, isBehind: boolean): FaultKind {
+  // A flip that has left only zeros up to the end of the file is more likely a torn write.
+  if (flips.some(({ position }) => !isZero(file.subarray(position)))) return 'damaged';
+  // Nothing after an unsynced write was synced either, so the first unreadable fragment decides.
+  const [first] = gap.unreadable;
+  if (isBehind || (first !== undefined && isUnwritten(file, first))) return isFollowed ? 'lost' : 'torn';
+  if (isFollowed) return 'damaged';
+  if (first === undefined) return 'torn';
+  if (hasHeader(file, first)) return first + HEADER_BYTES + lengthAt(file, first) > file.length ? 'torn' : 'damaged';
+  // Some file systems expose the old contents of a block instead of zeros. A file without any record is suspect.
+  return first > 0 ? 'torn' : 'damaged';
 }
 
-/** A partial sector at the end of the file also counts, because a file grows before its new pages are written. */
-function hasEmptySector(file: Buffer, { from, to }: Gap): boolean {
-  for (let at = Math.ceil(from / SECTOR_BYTES) * SECTOR_BYTES; at < to; at += SECTOR_BYTES) {
-    const end = Math.min(at + SECTOR_BYTES, file.length);
-    if (end <= to && EMPTY_SECTOR.subarray(0, end - at).equals(file.subarray(at, end))) return true;
-  }
-  return false;
+/** Whether the bytes at a position can be the header of a fragment. */
+function hasHeader(file: Buffer, at: number): boolean {
+  const type = file[at + TYPE_AT] ?? 0;
+  return type >= WHOLE && type <= LAST && HEADER_BYTES + lengthAt(file, at) <= leftInBlock(at);
 }
 
-/** The file ends before the fragment does. */
-function isCutOff(file: Buffer, at: number): boolean {
-  if (at + HEADER_BYTES > file.length) return true;
-  const type = file.readUInt8(at + 6);
-  const size = HEADER_BYTES + lengthAt(file, at);
-  return type >= WHOLE && type <= LAST && at + size > file.length && size <= leftInBlock(at);
+function isUnwritten(content: Buffer, at: number): boolean {
+  const file = { content, position: 0 };
+  if (isZeroToSectorEnd(file, at) || isZeroToSectorEnd(file, at + TYPE_AT)) return true;
+  const end = at + HEADER_BYTES + lengthAt(content, at);
+  if (!hasHeader(content, at) || end > content.length) return false;
+  return mayBeUnwritten(file, at + TYPE_AT, end, unmask(content.readUInt32LE(at)));
 }
 
-/** Whether a single flipped bit explains the fragment's corruption. */
-function isFlipped(file: Buffer, at: number): boolean {
-  if (at + HEADER_BYTES > file.length) return false;
+function flipIn(file: Buffer, at: number): FragmentFlip | undefined {
+  if (at + HEADER_BYTES > file.length || isZero(file.subarray(at, at + HEADER_BYTES))) return undefined;
   const length = lengthAt(file, at);
   const end = at + HEADER_BYTES + length;
-  if (end <= blockEnd(file, at)) {
-    const stored = file.readUInt32LE(at);
-    const covered = file.subarray(at + 6, end);
-    if (isPowerOfTwo(stored ^ mask(crc32c(covered))) || findFlippedBit(covered, unmask(stored)) !== undefined)
-      return true;
+  const flip = end <= blockEnd(file, at) ? flipInChecked(file, at + TYPE_AT, end, at) : undefined;
+  if (flip !== undefined) {
+    const isDoubtful = hasZeroGap({ content: file, position: 0 }, at, end) || isZero(file.subarray(end - 4, end));
+    return { ...flip, isInData: flip.position >= at + HEADER_BYTES, isDoubtful };
   }
-  for (let bit = 0; bit < 16; bit++) if (fragmentAt(file, at, length ^ (1 << bit)) !== undefined) return true;
-  return false;
-}
-
-function isPowerOfTwo(value: number): boolean {
-  return value !== 0 && (value & (value - 1)) === 0;
+  for (let place = 0; place < 16; place++) {
+    if (fragmentAt(file, at, length ^ (1 << place)) === undefined) continue;
+    return { position: at + LENGTH_AT + (place >> 3), bit: 1 << (place & 7), isInData: false, isDoubtful: false };
+  }
+  return undefined;
 }

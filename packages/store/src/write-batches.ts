@@ -104,7 +104,7 @@ function skip(reader: Reader, tag: number): boolean {
 }
 
 /** Reading past the end returns zeros and sets `hasFailed`. */
-class Reader {
+export class Reader {
   hasFailed = false;
 
   constructor(

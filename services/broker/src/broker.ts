@@ -450,6 +450,7 @@ class Broker implements Role {
       source: this.#follower,
       tenants: this.#tenants,
       fullReplicas: () => this.#node?.fullReplicas() ?? [],
+      haveAllDisksFailed: () => this.#node?.logs.identity?.haveAllFailed === true,
       heartbeatIntervalMs: config['broker.heartbeat.interval.ms'],
       registrationTimeoutMs: config['initial.broker.registration.timeout.ms'],
       clock,

@@ -6,7 +6,12 @@ import type { ClusterRouter } from '@barnabas/client/internals';
 import { RemoteStore } from '@barnabas/log';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import { ProduceHandler, WriteBudget } from '@barnabas/log-service';
-import { STORAGE_VERSION, VALUE_FILES_STORAGE_VERSION, wasDeleted } from '@barnabas/metadata';
+import {
+  JOURNAL_LEDGER_STORAGE_VERSION,
+  STORAGE_VERSION,
+  VALUE_FILES_STORAGE_VERSION,
+  wasDeleted,
+} from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import {
@@ -606,6 +611,7 @@ function logManagerOptions(
       checkpointIntervalMs: config['replica.high.watermark.checkpoint.interval.ms'],
     },
     mayUseValueFiles: () => (follower.image.features.get(STORAGE_VERSION) ?? 0) >= VALUE_FILES_STORAGE_VERSION,
+    mayUseJournalLedger: () => (follower.image.features.get(STORAGE_VERSION) ?? 0) >= JOURNAL_LEDGER_STORAGE_VERSION,
     onOffline,
   };
 }

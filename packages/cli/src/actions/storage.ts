@@ -188,11 +188,12 @@ export const acceptLoss: Action<DirectoryFlags> = async (context, _args, flags) 
   if (!existsSync(log)) throw new CliError(`${path.resolve(dataDir)} does not contain a controller's metadata log`);
   const directory = openDataDirectory(dataDir);
   try {
-    const { lastIndex, dropped } = await acceptControllerLoss(storesWith(flags.encryptionKeys), log);
-    if (context.json) context.output.json({ directory: log, lastIndex, dropped });
+    const keptAs = `${log}.damaged-${Date.now()}`;
+    const { lastIndex, dropped } = await acceptControllerLoss(storesWith(flags.encryptionKeys), log, keptAs);
+    if (context.json) context.output.json({ directory: log, lastIndex, dropped, keptAs });
     else {
       context.output.line(
-        `the metadata log now ends at entry ${lastIndex}; later entries discarded: ${dropped}. Restart the brokers too: they set aside the logs of topics that are no longer in the metadata.`,
+        `the metadata log now ends at entry ${lastIndex}; later entries discarded: ${dropped}. The damaged log is kept in ${keptAs}. Restart the brokers too: they set aside the logs of topics that are no longer in the metadata.`,
       );
     }
     return undefined;

@@ -5,7 +5,7 @@
  * Without master keys, plaintext stores are returned unchanged and encrypted stores are rejected.
  */
 import { StoreError } from '../errors.js';
-import type { DiskSpace, KeyValueStore, OpenOptions, StoreFactory } from '../types.js';
+import type { DiskSpace, KeyValueStore, OpenOptions, SalvageOptions, StoreFactory } from '../types.js';
 import { DATA_KEY, EncryptedStore, FIRST_KEY } from './encrypted-store.js';
 import type { MasterKeys } from './master-keys.js';
 
@@ -49,8 +49,8 @@ export class EncryptedStores implements StoreFactory {
     return this.#runExclusive([location], () => this.stores.destroy(location));
   }
 
-  async salvage(location: string): Promise<void> {
-    await this.#runExclusive([location], async () => this.stores.salvage?.(location));
+  async salvage(location: string, options?: SalvageOptions): Promise<void> {
+    await this.#runExclusive([location], async () => this.stores.salvage?.(location, options));
   }
 
   list(directory: string): Promise<string[]> {

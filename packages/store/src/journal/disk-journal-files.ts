@@ -10,6 +10,7 @@ import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { codeOf, toStoreError } from '../level-errors.js';
 import { makeDirectory } from '../make-directory.js';
+import { setAside } from '../set-aside.js';
 import type { JournalFile, JournalFiles } from '../types.js';
 import { syncFile } from '../write-ahead-files.js';
 
@@ -57,6 +58,15 @@ export class DiskJournalFiles implements JournalFiles {
     return this.#guard(async () => {
       await rm(join(this.directory, name), { force: true });
       await syncFile(this.directory, 'all');
+    });
+  }
+
+  /** In a directory of its own, because earlier releases read every file in the journal's. */
+  setAside(name: string, bytes: Buffer): Promise<string> {
+    return this.#guard(async () => {
+      const directory = `${this.directory}.damaged`;
+      await makeDirectory(directory);
+      return setAside(join(directory, name), bytes);
     });
   }
 

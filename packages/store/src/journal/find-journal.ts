@@ -1,28 +1,45 @@
 /**
  * Opens the journal of a directory, for the broker that owns the directory and for tools that only read it.
  *
- * The journal is valid only if no release without a journal has opened the directory since it was written. So it
- * records a stamp of the store that locks the directory, which changes each time that store is opened.
+ * The journal is valid only if no release without a journal has opened the directory since it was written. A ledger
+ * that lists its files proves that, because such a release cannot join a cluster that allows the ledger. Otherwise the
+ * journal relies on a stamp of the store that locks the directory, which changes each time that store is opened.
  */
 import { basename, dirname, resolve } from 'node:path';
 import { assert } from '@barnabas/common';
 import type { JournalFiles, KeyValueStore, StoreFactory, StoreOperation } from '../types.js';
 import { OPENING, readJournal } from './journal-content.js';
 import type { JournalContent } from './journal-content.js';
+import { filesIn, JournalLedger } from './journal-ledger.js';
+import type { LedgerEntries, LedgerStore } from './journal-ledger.js';
+import { findLosses } from './journal-losses.js';
+import type { JournalLosses } from './journal-losses.js';
 import type { JournalOptions } from './journal-policy.js';
 import { JournaledStores } from './journaled-stores.js';
 import type { JournalEnvironment } from './journaled-stores.js';
 
+/** What is wrong with the journal that the previous process left. */
+export interface JournalReport extends JournalLosses {
+  /** A release without a journal may have used the directory since, so the journal is not replayed. */
+  readonly isOutdated: boolean;
+  readonly correctedBits: number;
+  /** The copies of the files that could not be used in full. */
+  readonly setAside: readonly string[];
+}
+
 /** The journal of a directory, before the store that locks the directory is opened. */
 export interface FoundJournal {
-  /** Describes damage, if there is any. Puts of any store may then be missing. */
-  readonly damage: string | undefined;
-  /** A release without a journal has used the directory since, so the journal is not replayed. */
-  readonly isOutdated: boolean;
   /** Opens the store that locks the directory, the first time or again. */
   openLock(open: () => Promise<KeyValueStore>): Promise<KeyValueStore>;
-  /** Call it once the directory is locked. */
-  begin(environment: JournalEnvironment): Promise<JournaledStores>;
+  /**
+   * Call it once the directory is locked. `onReport` must record any losses durably: the evidence is removed after it
+   * has resolved.
+   */
+  begin(
+    environment: JournalEnvironment,
+    ledger: LedgerStore,
+    onReport: (report: JournalReport) => Promise<void>,
+  ): Promise<JournaledStores>;
 }
 
 /** Returns undefined if the journal is disabled and none exists. `lock` is the store that locks the directory. */
@@ -36,13 +53,10 @@ export async function findJournal(
   if (files === undefined) return undefined;
   // Released once the stores have copied it.
   let content: JournalContent | undefined = await readJournal(files, await factory.stampOf?.(lock));
-  const { damage, isOutdated } = content;
   if (options.maxBytes === 0 && content.files.length === 0) return undefined;
   const stamp = async (): Promise<string> => (await factory.stampOf?.(lock)) ?? '';
   let stores: JournaledStores | undefined;
   return {
-    damage,
-    isOutdated,
     openLock: async (open) => {
       await markOpening(files);
       const store = await open();
@@ -53,16 +67,42 @@ export async function findJournal(
       );
       return store;
     },
-    begin: async (environment) => {
+    begin: async (environment, ledgerStore, onReport) => {
       assert(content !== undefined, 'a journal must be started only once');
-      if (isOutdated) for (const { name } of content.files) await files.remove(name);
-      stores = new JournaledStores(factory, directory, { files, content }, options, environment);
+      const report = await inspect(files, content, ledgerStore.entries);
+      await onReport(report);
+      const ledger = new JournalLedger(ledgerStore);
+      for (const name of report.damage.keys()) {
+        const file = content.files.find((each) => each.name === name);
+        await (file === undefined ? ledger.forget(name) : ledger.lower(name, file.intactBytes));
+      }
+      if (report.isOutdated) {
+        for (const { name } of content.files) await files.remove(name);
+        content = { ...content, files: [], puts: new Map() };
+      }
+      const lastName = [...filesIn(ledgerStore.entries).keys(), ...content.files.map(({ name }) => name)].sort().at(-1);
+      const found = { files, content, ledger, nextFile: Number(lastName ?? 0) + 1 };
+      stores = new JournaledStores(factory, directory, found, options, environment);
       content = undefined;
       await stores.journal.begin(await stamp());
       await files.remove(OPENING);
       return stores;
     },
   };
+}
+
+async function inspect(files: JournalFiles, content: JournalContent, ledger: LedgerEntries): Promise<JournalReport> {
+  const isOutdated = content.hasOtherStamp && filesIn(ledger).size === 0;
+  const losses = findLosses(content, ledger);
+  const setAside: string[] = [];
+  for (const { name, hasUnusableBytes, correctedBits, stores } of content.files) {
+    const isIgnored = isOutdated && [...stores].some((store) => content.puts.has(store));
+    if (!isIgnored && !hasUnusableBytes && correctedBits === 0 && !losses.damage.has(name)) continue;
+    const copy = await files.setAside?.(name, await files.read(name));
+    if (copy !== undefined) setAside.push(copy);
+  }
+  const correctedBits = content.files.reduce((sum, file) => sum + file.correctedBits, 0);
+  return { ...losses, ...(isOutdated && { suspects: [...content.puts.keys()] }), isOutdated, correctedBits, setAside };
 }
 
 /** The marker keeps the journal valid if the process dies after the stamp has changed but before it is recorded. */
@@ -79,7 +119,7 @@ export function withJournal(factory: StoreFactory, lock: string): StoreFactory {
     const content = files && (await readJournal(files, await factory.stampOf?.(`${directory}/${lock}`)));
     const copy = await factory.openReadOnly(location);
     try {
-      for (const { puts } of content?.puts.get(name) ?? []) {
+      for (const { puts } of (content?.hasOtherStamp === false ? content.puts.get(name) : undefined) ?? []) {
         await copy.write(
           puts.map((put): StoreOperation => ({ type: 'put', ...put })),
           { sync: false },
@@ -95,7 +135,7 @@ export function withJournal(factory: StoreFactory, lock: string): StoreFactory {
     openReadOnly,
     open: (location, options) => factory.open(location, options),
     destroy: (location) => factory.destroy(location),
-    salvage: async (location) => factory.salvage?.(location),
+    salvage: async (location, options) => factory.salvage?.(location, options),
     list: (directory) => factory.list(directory),
     rename: (from, to) => factory.rename(from, to),
     copy: (from, to, signal) => factory.copy(from, to, signal),

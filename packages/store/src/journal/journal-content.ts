@@ -2,12 +2,15 @@
  * Reads the journal that a previous process left, and returns the puts that may not have reached their stores.
  *
  * Each write is synced before the next one begins, so only the last write of a file can be incomplete, after a power
- * loss or a failed write. Anything unreadable before it is damage.
+ * loss or a failed write. Anything unreadable before it is damage, except a single flipped bit, which is corrected.
+ * journal-losses.ts decides what the damage costs.
  */
+import { withoutFlips } from '../flipped-bit.js';
 import type { Entry, JournalFiles } from '../types.js';
-import { readLog } from '../write-ahead-log.js';
-import type { LogContent } from '../write-ahead-log.js';
-import { decodeJournalRecord } from './journal-records.js';
+import { isZero } from '../unwritten-bytes.js';
+import { readLog, soleDataOf } from '../write-ahead-log.js';
+import type { Fault } from '../write-ahead-log.js';
+import { decodeJournalRecord, decodePutsHead } from './journal-records.js';
 import type { JournalRecord } from './journal-records.js';
 
 /** An empty file that exists while a process that supports the journal opens the directory. */
@@ -21,6 +24,27 @@ export interface FoundFile {
   readonly stores: ReadonlySet<string>;
 }
 
+/** Unreadable bytes. They are 'torn' if they can be the file's last write, which was then never acknowledged. */
+export interface Hole {
+  readonly kind: 'torn' | 'damaged';
+  readonly from: number;
+  readonly reason: string;
+  /** Set if the hole is a single record whose head says that it held puts. */
+  readonly lostPuts?: { readonly sequence: number; readonly store: string } | undefined;
+}
+
+export type JournalEvent = JournalRecord | Hole;
+
+export interface ReadFile extends FoundFile {
+  /** The records and holes, in order. */
+  readonly events: readonly JournalEvent[];
+  /** The position of its first hole, or its size. */
+  readonly intactBytes: number;
+  readonly correctedBits: number;
+  /** Whether it has data that cannot be replayed. */
+  readonly hasUnusableBytes: boolean;
+}
+
 /** Puts for one store. */
 export interface FoundPuts {
   readonly sequence: number;
@@ -29,68 +53,83 @@ export interface FoundPuts {
 
 export interface JournalContent {
   /** The oldest first. */
-  readonly files: readonly FoundFile[];
+  readonly files: readonly ReadFile[];
   /** Each store's puts in order, excluding those that are settled. */
   readonly puts: ReadonlyMap<string, readonly FoundPuts[]>;
   /** Higher than every sequence used so far. */
   readonly nextSequence: number;
-  /** Describes damage, if there is any. Puts of any store may then be missing. */
-  readonly damage: string | undefined;
-  /** A release without a journal has used the stores since, so the journal must not be replayed. */
-  readonly isOutdated: boolean;
+  /** Another program, perhaps a release without a journal, has opened the directory since the journal was written. */
+  readonly hasOtherStamp: boolean;
 }
-
-const isData = (name: string): boolean => name !== OPENING;
 
 /** `stamp` is the stamp of the store whose lock guards the journal, taken before that store is opened. */
 export async function readJournal(files: JournalFiles, stamp: string | undefined): Promise<JournalContent> {
   const names = await files.list();
-  const found: FoundFile[] = [];
-  const all: { readonly store: string; readonly found: FoundPuts }[] = [];
+  const found: ReadFile[] = [];
+  for (const name of names) if (name !== OPENING) found.push(parseFile(name, await files.read(name)));
+  const events = found.flatMap((file) => file.events);
   const settled = new Map<string, number>();
   let nextSequence = 0;
-  let damage: string | undefined;
   let beginStamp: string | undefined;
-  for (const name of names.filter(isData)) {
-    const bytes = await files.read(name);
-    const content = readLog(bytes, { isBehind: true });
-    const records = content.records.map((record) => decodeJournalRecord(record.bytes));
-    const stores = new Set<string>();
-    let lastSequence = -1;
-    for (const record of records) {
-      if (record?.kind === 'begin') beginStamp = record.stamp;
-      if (record?.kind === 'settled') {
-        settled.set(record.store, Math.max(record.below, settled.get(record.store) ?? 0));
-        nextSequence = Math.max(nextSequence, record.below);
-      }
-      if (record?.kind !== 'puts') continue;
-      const { sequence, store, puts } = record;
-      all.push({ store, found: { sequence, puts } });
-      stores.add(store);
-      lastSequence = sequence;
-    }
-    damage ??= damageOf(name, content, records);
-    nextSequence = Math.max(nextSequence, lastSequence + 1);
-    found.push({ name, bytes: bytes.length, lastSequence, stores });
+  for (const event of events) {
+    if (event.kind === 'begin') beginStamp = event.stamp;
+    if (event.kind === 'puts') nextSequence = Math.max(nextSequence, event.sequence + 1);
+    if (event.kind !== 'settled') continue;
+    settled.set(event.store, Math.max(event.below, settled.get(event.store) ?? 0));
+    nextSequence = Math.max(nextSequence, event.below);
   }
-  const isOutdated = beginStamp !== undefined && beginStamp !== stamp && !names.includes(OPENING);
   const puts = new Map<string, FoundPuts[]>();
-  for (const { store, found: one } of isOutdated ? [] : all) {
-    if (one.sequence < (settled.get(store) ?? 0)) continue;
-    const known = puts.get(store);
-    if (known === undefined) puts.set(store, [one]);
-    else known.push(one);
+  for (const event of events) {
+    if (event.kind !== 'puts' || event.sequence < (settled.get(event.store) ?? 0)) continue;
+    const known = puts.get(event.store);
+    if (known === undefined) puts.set(event.store, [event]);
+    else known.push(event);
   }
-  return { files: found, puts, nextSequence, damage: isOutdated ? undefined : damage, isOutdated };
+  // Any release would have created a missing store.
+  const hasOtherStamp =
+    beginStamp !== undefined && stamp !== undefined && beginStamp !== stamp && !names.includes(OPENING);
+  return { files: found, puts, nextSequence, hasOtherStamp };
 }
 
-function damageOf(
-  name: string,
-  { faults }: LogContent,
-  records: readonly (JournalRecord | undefined)[],
-): string | undefined {
-  const lastAppend = records.reduce((last, record) => Math.max(last, record?.append ?? 0), 0);
-  const fault = faults.find(({ from, kind }) => from < lastAppend || kind === 'damaged');
-  if (fault !== undefined) return `bytes ${fault.from} to ${fault.to} of ${name} are corrupt`;
-  return records.includes(undefined) ? `${name} contains a record type that this release does not support` : undefined;
+function parseFile(name: string, stored: Buffer): ReadFile {
+  let [bytes, content] = [stored, readLog(stored)];
+  const lastAppend = decodeJournalRecord(content.records.at(-1)?.bytes ?? Buffer.alloc(0))?.append ?? 0;
+  const flips = content.faults.flatMap((fault) =>
+    fault.flips.filter(({ isDoubtful }) => !isDoubtful || fault.from < lastAppend),
+  );
+  if (flips.length > 0) {
+    bytes = withoutFlips(stored, flips);
+    content = readLog(bytes);
+  }
+  const holeOf = (fault: Fault): Hole => {
+    const { from, to, kind } = fault;
+    const data = soleDataOf(bytes, fault);
+    return {
+      kind: from < lastAppend || kind === 'damaged' ? 'damaged' : 'torn',
+      from,
+      reason: `bytes ${from} to ${to} of ${name} are corrupt`,
+      lostPuts: data && decodePutsHead(data),
+    };
+  };
+  const unknown = `${name} contains a record type that this release does not support`;
+  const events = [
+    ...content.faults.map((fault) => ({ at: fault.from, event: holeOf(fault) })),
+    ...content.records.map(({ at, bytes: record }) => ({
+      at,
+      event: decodeJournalRecord(record) ?? ({ kind: 'damaged', from: at, reason: unknown } satisfies Hole),
+    })),
+  ]
+    .sort((a, b) => a.at - b.at)
+    .map(({ event }): JournalEvent => event);
+  const puts = events.filter((event) => event.kind === 'puts');
+  return {
+    name,
+    bytes: bytes.length,
+    lastSequence: puts.at(-1)?.sequence ?? -1,
+    stores: new Set(puts.map(({ store }) => store)),
+    events,
+    intactBytes: content.faults[0]?.from ?? bytes.length,
+    correctedBits: flips.length,
+    hasUnusableBytes: content.faults.some(({ from, to }) => !isZero(bytes.subarray(from, to))),
+  };
 }

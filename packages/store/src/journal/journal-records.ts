@@ -96,6 +96,14 @@ export function decodeJournalRecord(record: Buffer): JournalRecord | undefined {
   }
 }
 
+/** The sequence and store at the start of a puts record whose remainder may be damaged. */
+export function decodePutsHead(record: Buffer): { readonly sequence: number; readonly store: string } | undefined {
+  const reader = new Reader(record);
+  const [kind, , sequence] = [reader.byte(), reader.number(), reader.number()];
+  const store = reader.bytes().toString();
+  return kind === PUTS && reader.hasMore ? { sequence, store } : undefined;
+}
+
 /** A read past the end returns an empty value and marks the record as invalid. */
 class Reader {
   #at = 0;

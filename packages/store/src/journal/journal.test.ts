@@ -15,12 +15,14 @@ import {
 import type {
   DatabasePool,
   JournaledStores,
+  JournalReport,
   KeyValueStore,
   StoreFactory,
   StoreOperation,
   ValueFiles,
 } from '../index.js';
 import { readJournal } from './journal-content.js';
+import { findLosses } from './journal-losses.js';
 import { encodeJournalRecord } from './journal-records.js';
 import { writeLog } from '../write-ahead-log.js';
 
@@ -31,6 +33,7 @@ const put = (key: number, value: string): StoreOperation => ({
   value: Buffer.from(value),
 });
 const keyOf = (key: number): Buffer => Buffer.from(String(key).padStart(6, '0'));
+const UNDAMAGED = { damage: new Map(), suspects: [], interrupted: [], isOutdated: false };
 const SYNCED = { sync: true, appends: true } as const;
 
 /** Keeps every database open until it is told to close it. */
@@ -54,22 +57,41 @@ const withValueFiles = (factory: StoreFactory) =>
   new ValueFileStores(factory, { isAllowed: () => true, minWriteBytes: 60 });
 
 /** A directory as a process opens it. */
-async function begin(factory: StoreFactory, directory: string, limits = LIMITS) {
+async function begin(factory: StoreFactory, directory: string, limits = LIMITS, { hasLedger = true } = {}) {
   const lockAt = join(directory, 'lock');
   const found = await findJournal(factory, directory, lockAt, limits);
   if (found === undefined) throw new Error('there is no journal');
   const lock = await found.openLock(() => factory.open(lockAt));
   const databases = new Map<string, Promise<KeyValueStore>>();
   const failures: string[] = [];
-  const stores = await found.begin({
-    createPool: (opener) => poolOf(opener, databases),
-    isAllowed: () => true,
-    onFlushFailed: (location) => failures.push(location),
-    onJournalFailed: () => failures.push('journal'),
-  });
+  const { entries } = await lock.readChunk({ chunkBytes: 1e9 });
+  let report: JournalReport | undefined;
+  const stores = await found.begin(
+    {
+      createPool: (opener) => poolOf(opener, databases),
+      isAllowed: () => true,
+      onFlushFailed: (location) => failures.push(location),
+      onJournalFailed: () => failures.push('journal'),
+    },
+    {
+      entries: new Map(entries.map(({ key, value }) => [key.toString(), value.toString()])),
+      isAllowed: () => hasLedger,
+      write: (changes) =>
+        lock.write(
+          [...changes].map(
+            ([key, value]): StoreOperation =>
+              value === undefined
+                ? { type: 'del', key: Buffer.from(key) }
+                : { type: 'put', key: Buffer.from(key), value: Buffer.from(value) },
+          ),
+          { sync: true },
+        ),
+    },
+    async (given) => void (report = given),
+  );
   /** Closes a store's database, as a full pool does. */
   const evict = (location: string) => poolOf(factory, databases).close(location);
-  return { found, lock, stores, databases, failures, evict };
+  return { report, lock, stores, databases, failures, evict };
 }
 
 /** By chunks, which flush nothing. */
@@ -188,8 +210,7 @@ describe('in memory, with machines that die', () => {
               } else memory.crash(new SeededRandom(one.seed), { holes: one.holes });
               open.clear();
               world = await begin(factory(), '/d', limits);
-              expect(world.found.damage).toBeUndefined();
-              expect(world.found.isOutdated).toBe(false);
+              expect(world.report).toMatchObject(UNDAMAGED);
               for (const [name, each] of model.entries()) {
                 const found = await contentOf(await opened(name));
                 expect(each.entries).toEqual(expect.arrayContaining(found));
@@ -395,9 +416,9 @@ describe('in memory, with machines that die', () => {
     expect(await contentOf(await (await begin(memory, '/d')).stores.open(at(1)))).toEqual(['1=a', '2=b']);
   });
 
-  test('a release without journals has used the directory: the journal does not count any more', async () => {
+  test('a journal without a ledger is not replayed after another program has opened the directory', async () => {
     const memory = new MemoryStoreFactory();
-    const { stores } = await begin(memory, '/d');
+    const { stores } = await begin(memory, '/d', LIMITS, { hasLedger: false });
     const one = await stores.open(at(1));
     await one.sync();
     await one.write([put(1, 'a'), put(2, 'b')], SYNCED);
@@ -406,14 +427,80 @@ describe('in memory, with machines that die', () => {
     const old = await memory.open(at(1));
     await old.write([put(1, 'a'), { type: 'del', key: keyOf(2) }], { sync: true });
     await old.close();
-    const { found, stores: after } = await begin(memory, '/d');
-    expect(found.isOutdated).toBe(true);
+    const { report, stores: after } = await begin(memory, '/d');
+    expect(report).toMatchObject({ isOutdated: true, suspects: ['s1'] });
     expect(await contentOf(await after.open(at(1)))).toEqual(['1=a']);
     memory.crash(new SeededRandom(1));
     expect(await contentOf(await (await begin(memory, '/d')).stores.open(at(1)))).toEqual(['1=a']);
   });
 
-  test('any bytes are read, and damage before the last append is told', async () => {
+  describe('after the journal is damaged', () => {
+    /** Store 1 is idle and flushed, store 2 has three unflushed puts, and store 3 has put and flushed between them. */
+    async function crashed(options = {}) {
+      const memory = new MemoryStoreFactory();
+      const { stores } = await begin(memory, '/d', LIMITS, options);
+      const [idle, busy, flushed] = await Promise.all([stores.open(at(1)), stores.open(at(2)), stores.open(at(3))]);
+      for (const one of [idle, busy, flushed]) await one.sync();
+      await idle.write([put(1, 'idle')], SYNCED);
+      for (let time = 0; time < 2; time++) await stores.maintain();
+      await busy.write([put(1, 'busy-first')], SYNCED);
+      await flushed.write([put(1, 'flushed-only')], SYNCED);
+      await flushed.close();
+      for (const [key, value] of ['busy-second', 'busy-last'].entries())
+        await busy.write([put(2 + key, value)], SYNCED);
+      memory.crash();
+      const files = memory.journalFiles('/d');
+      const [name = ''] = await files.list();
+      const bytes = await files.read(name);
+      const reopen = async (changed: Buffer | undefined) => {
+        await files.remove(name);
+        if (changed !== undefined) await (await files.create(name)).append(changed);
+        return begin(memory, '/d');
+      };
+      const overwritten = (text: string) => Buffer.from(bytes).fill('?', bytes.indexOf(text), bytes.indexOf(text) + 4);
+      return { memory, bytes, reopen, overwritten };
+    }
+
+    test.each<[string, (bytes: Buffer) => Buffer | undefined]>([
+      ['missing', () => undefined],
+      ['empty', () => Buffer.alloc(0)],
+      ['filled with zeros', (bytes) => Buffer.alloc(bytes.length)],
+      ['truncated', (bytes) => bytes.subarray(0, bytes.indexOf('busy-first'))],
+    ])('a file that is %s makes the active stores suspect, once (JL1)', async (_, change) => {
+      const { memory, bytes, reopen } = await crashed();
+      const { report } = await reopen(change(bytes));
+      expect(report).toMatchObject({ suspects: ['s2', 's3'], isUnattributed: false });
+      memory.crash();
+      expect((await begin(memory, '/d')).report).toMatchObject(UNDAMAGED);
+    });
+
+    test.each([
+      ['idle', [], ['s2']],
+      ['flushed-only', [], []],
+      ['busy-second', [], ['s2']],
+      ['busy-last', ['s2'], []],
+    ])('an overwritten record "%s" affects only a store that still needed it', async (text, suspects, interrupted) => {
+      const { reopen, overwritten } = await crashed();
+      const { report } = await reopen(overwritten(text));
+      expect(report).toMatchObject({ suspects, interrupted, isUnattributed: false });
+      expect(report?.damage.size).toBe(1);
+    });
+
+    test('any store may be affected if there is no ledger', async () => {
+      const { reopen, overwritten } = await crashed({ hasLedger: false });
+      expect((await reopen(overwritten('busy-second'))).report).toMatchObject({ isUnattributed: true });
+    });
+
+    test('a journal with a ledger is replayed although another program has opened the directory', async () => {
+      const { memory } = await crashed();
+      await (await memory.open('/d/lock')).close();
+      const { report, stores } = await begin(memory, '/d');
+      expect(report).toMatchObject(UNDAMAGED);
+      expect(await contentOf(await stores.open(at(2)))).toHaveLength(3);
+    });
+  });
+
+  test('reading corrects any flipped bit, treats a truncated file as torn, and accepts arbitrary bytes', async () => {
     const memory = new MemoryStoreFactory();
     const { stores } = await begin(memory, '/d');
     const one = await stores.open(at(1));
@@ -422,8 +509,8 @@ describe('in memory, with machines that die', () => {
     const files = memory.journalFiles('/d');
     const [name = ''] = await files.list();
     const whole = await files.read(name);
-    const { damage, puts } = await readJournal(files, '1');
-    expect([damage, puts.get('s1')?.length]).toEqual([undefined, 20]);
+    const { puts } = await readJournal(files, '1');
+    expect(puts.get('s1')).toHaveLength(20);
     const changed = async (bytes: Buffer) => {
       await files.remove(name);
       await (await files.create(name)).append(bytes);
@@ -435,10 +522,11 @@ describe('in memory, with machines that die', () => {
       fc.asyncProperty(fc.nat(whole.length - 1), fc.nat(7), async (byte, bit) => {
         const bytes = Buffer.from(whole);
         bytes.writeUInt8(bytes.readUInt8(byte) ^ (1 << bit), byte);
-        expect((await changed(bytes)).damage).toContain('are corrupt');
+        const corrected = await changed(bytes);
+        expect([corrected.files[0]?.correctedBits, corrected.puts]).toEqual([1, puts]);
         // A part of the last append is what a machine leaves that dies.
         const torn = await changed(whole.subarray(0, byte));
-        expect([torn.damage, torn.puts.get('s1')?.length ?? 0]).toEqual([undefined, expect.any(Number)]);
+        expect(findLosses(torn, new Map())).toMatchObject({ damage: new Map() });
         if (byte >= lastAppend) expect(torn.puts.get('s1')).toHaveLength(19);
       }),
       { seed: 5, numRuns: 300 },
@@ -506,8 +594,8 @@ describe('over LevelDB', () => {
   ])('a database that has lost %s of its latest writes gets them from the journal', async (_what, lose) => {
     const { expected } = await written();
     await loseWrites('one', lose);
-    const { found, lock, stores } = await begin(levelStoreFactory, root);
-    expect(found.isOutdated).toBe(false);
+    const { report, lock, stores } = await begin(levelStoreFactory, root);
+    expect(report).toMatchObject(UNDAMAGED);
     const one = await stores.open(join(root, 'one'));
     expect(await contentOf(one)).toEqual(expected);
     await one.close();
@@ -528,8 +616,8 @@ describe('over LevelDB', () => {
     const { expected } = await written();
     const [name = ''] = await readdir(join(root, 'journal'));
     await appendFile(join(root, 'journal', name), Buffer.alloc(50, 7));
-    const { found, lock, stores } = await begin(levelStoreFactory, root);
-    expect(found.damage).toBeUndefined();
+    const { report, lock, stores } = await begin(levelStoreFactory, root);
+    expect(report).toMatchObject({ ...UNDAMAGED, setAside: [expect.stringContaining('journal.damaged')] });
     const one = await stores.open(join(root, 'one'));
     expect(await contentOf(one)).toEqual(expected);
     await one.close();

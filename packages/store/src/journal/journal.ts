@@ -14,6 +14,7 @@ import { StoreError } from '../errors.js';
 import type { JournalFile, JournalFiles } from '../types.js';
 import { frameRecord, maxFramedBytes } from '../write-ahead-log.js';
 import type { FoundFile, JournalContent } from './journal-content.js';
+import type { JournalLedger } from './journal-ledger.js';
 import { encodedBytes, encodeJournalRecord } from './journal-records.js';
 import type { NewRecord, Put } from './journal-records.js';
 
@@ -34,6 +35,15 @@ export interface JournalEvents {
   readonly onWriteFailed: (error: unknown) => void;
 }
 
+/** What the previous process left. */
+export interface JournalParts {
+  readonly files: JournalFiles;
+  readonly content: JournalContent;
+  readonly ledger: JournalLedger;
+  /** Higher than the number of every file that exists or is lost. */
+  readonly nextFile: number;
+}
+
 interface CurrentFile {
   readonly name: string;
   readonly file: JournalFile;
@@ -48,12 +58,16 @@ interface Group {
   readonly records: NewRecord[];
   readonly stores: string[];
   readonly done: Deferred<void>;
+  /** Resolves when the ledger covers the puts too. Set by the first put. */
+  covered: Deferred<void> | undefined;
   weight: number;
   lastSequence: number;
   endsFile: boolean;
 }
 
 export class Journal {
+  readonly #files: JournalFiles;
+  readonly #ledger: JournalLedger;
   readonly #ended: FoundFile[];
   #current: CurrentFile | undefined;
   #stamp = Buffer.alloc(0);
@@ -68,16 +82,18 @@ export class Journal {
   #writeBuffer = Buffer.alloc(0);
 
   constructor(
-    private readonly files: JournalFiles,
-    content: JournalContent,
+    { files, content, ledger, nextFile }: JournalParts,
     /** The size at which a file ends. */
     private readonly fileBytes: number,
     private readonly events: JournalEvents,
   ) {
-    this.#ended = content.isOutdated ? [] : [...content.files];
+    this.#files = files;
+    this.#ledger = ledger;
+    // Without their records, which would keep the files in memory.
+    this.#ended = content.files.map(({ name, bytes, lastSequence, stores }) => ({ name, bytes, lastSequence, stores }));
     this.#bytes = this.#ended.reduce((sum, file) => sum + file.bytes, 0);
     this.#nextSequence = content.nextSequence;
-    this.#nextFile = Number(content.files.at(-1)?.name ?? 0) + 1;
+    this.#nextFile = nextFile;
   }
 
   get nextSequence(): number {
@@ -111,7 +127,9 @@ export class Journal {
     const group = this.#enqueue({ kind: 'puts', sequence, store: store.bytes, puts }, puts.length * MIN_PUT_WEIGHT);
     group.stores.push(store.text);
     group.lastSequence = sequence;
-    return group.done.promise;
+    if (this.#isClosed) return group.done.promise;
+    group.covered ??= deferred<void>();
+    return group.covered.promise;
   }
 
   /** Cancels the store's puts below a sequence: they are not replayed. */
@@ -130,7 +148,8 @@ export class Journal {
   async removeOldest(): Promise<void> {
     const [oldest] = this.#ended;
     assert(oldest !== undefined, 'the current journal file must not be removed');
-    await this.files.remove(oldest.name);
+    await this.#ledger.forget(oldest.name);
+    await this.#files.remove(oldest.name);
     this.#ended.shift();
     this.#bytes -= oldest.bytes;
   }
@@ -163,7 +182,7 @@ export class Journal {
 
   async #run(): Promise<void> {
     while (this.#groups.length > 0) {
-      await this.files.nextTurn?.();
+      await this.#files.nextTurn?.();
       const group = this.#groups.shift();
       if (group !== undefined) await this.#commit(group);
     }
@@ -180,20 +199,33 @@ export class Journal {
       // Every file starts with the stamp, because the files before it will be removed.
       if (current.position === 0) await this.#write(current, [{ kind: 'begin', stamp: this.#stamp }]);
       await this.#write(current, group.records);
+      // The next write must not wait for the ledger: reopening its store writes a new stamp to the journal.
+      const listed = this.#ledger.synced(current.name, current.position, group.stores)?.then(
+        () => group.covered?.resolve(),
+        (error: unknown) => {
+          this.events.onWriteFailed(error);
+          group.covered?.reject(asError(error));
+        },
+      );
       if (group.endsFile || current.weight >= this.fileBytes) await this.#end(true);
       group.done.resolve();
+      if (listed === undefined) group.covered?.resolve();
     } catch (error) {
       if (this.#current === undefined) this.#bytes -= group.weight;
       this.events.onWriteFailed(error);
       // Records after a partial write would be unreadable, and a failed sync is final.
       await this.#end(false);
-      group.done.reject(error instanceof Error ? error : new Error(String(error)));
+      // Nobody waits for `done` if the group has only puts.
+      group.done.promise.catch(() => undefined);
+      group.done.reject(asError(error));
+      group.covered?.reject(asError(error));
     }
   }
 
   async #createFile(): Promise<CurrentFile> {
     const name = String(this.#nextFile++).padStart(10, '0');
-    const file = await this.files.create(name);
+    const file = await this.#files.create(name);
+    this.#ledger.created(name);
     this.#current = { name, file, stores: new Set<string>(), position: 0, weight: 0, lastSequence: -1 };
     return this.#current;
   }
@@ -226,5 +258,10 @@ export class Journal {
 }
 
 function newGroup(): Group {
-  return { records: [], stores: [], done: deferred<void>(), weight: 0, lastSequence: -1, endsFile: false };
+  const done = deferred<void>();
+  return { records: [], stores: [], done, covered: undefined, weight: 0, lastSequence: -1, endsFile: false };
+}
+
+function asError(error: unknown): Error {
+  return error instanceof Error ? error : new Error(String(error));
 }

@@ -6,11 +6,13 @@
  * file holds puts of the database, and otherwise by maintain(), the longest waiting first.
  */
 import { StoreError } from '../errors.js';
-import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, StoreFactory } from '../types.js';
-import type { FoundFile, JournalContent } from './journal-content.js';
+import type { DiskSpace, KeyValueStore, OpenOptions, SalvageOptions, StoreFactory } from '../types.js';
+import type { FoundFile } from './journal-content.js';
+import type { JournalLedger } from './journal-ledger.js';
 import { JournalPolicy } from './journal-policy.js';
 import type { JournalOptions } from './journal-policy.js';
 import { Journal } from './journal.js';
+import type { JournalParts } from './journal.js';
 import { JournaledStore } from './journaled-store.js';
 import { ChunkPool } from './pending-puts.js';
 import { WriteBackDatabase } from './write-back-database.js';
@@ -47,6 +49,7 @@ export class JournaledStores implements StoreFactory {
   readonly #failing = new Set<WriteBackDatabase>();
   readonly #parts: WriteBackParts;
   readonly #policy: JournalPolicy;
+  readonly #ledger: JournalLedger;
   #maintenance: Promise<void> | undefined;
   #releasing: Promise<void> | undefined;
   #maintenanceRunsOfFile = 0;
@@ -54,11 +57,12 @@ export class JournaledStores implements StoreFactory {
   constructor(
     private readonly factory: StoreFactory,
     private readonly directory: string,
-    found: { readonly files: JournalFiles; readonly content: JournalContent },
+    found: JournalParts,
     private readonly options: JournalOptions,
     private readonly environment: JournalEnvironment,
   ) {
-    this.journal = new Journal(found.files, found.content, Math.ceil(options.maxBytes / FILES), {
+    this.#ledger = found.ledger;
+    this.journal = new Journal(found, Math.ceil(options.maxBytes / FILES), {
       onFileEnded: () => {
         this.#maintenanceRunsOfFile = 0;
         void this.#release();
@@ -100,6 +104,11 @@ export class JournaledStores implements StoreFactory {
     });
   }
 
+  /** The names of the stores that have puts in the journal only. */
+  pendingStores(): readonly string[] {
+    return [...this.#parts.dirty].map(({ name }) => name.text);
+  }
+
   openReadOnly(location: string): Promise<KeyValueStore> {
     return this.factory.openReadOnly(location);
   }
@@ -116,8 +125,8 @@ export class JournaledStores implements StoreFactory {
     });
   }
 
-  salvage(location: string): Promise<void> {
-    return this.#whileClosed(location, async () => this.factory.salvage?.(location));
+  salvage(location: string, options?: SalvageOptions): Promise<void> {
+    return this.#whileClosed(location, async () => this.factory.salvage?.(location, options));
   }
 
   list(directory: string): Promise<string[]> {
@@ -185,10 +194,16 @@ export class JournaledStores implements StoreFactory {
     if (isOld || (dirty.size === 0 && currentBytes >= IDLE_FILE_BYTES))
       await this.journal.endFile().catch(() => undefined);
     await this.#release();
+    await this.#updateLedger();
     for (const [name, database] of this.#databases) {
       const isNeeded = database.lowestKey !== undefined || database.needsReplay || this.#open.has(database);
       if (!isNeeded && database.isIdle) this.#databases.delete(name);
     }
+  }
+
+  #updateLedger(): Promise<void> {
+    const hasPendingPuts = (name: string): boolean => (this.#databases.get(name)?.pending.length ?? 0) > 0;
+    return this.#ledger.update(hasPendingPuts).catch(this.environment.onJournalFailed);
   }
 
   #release(): Promise<void> {

@@ -5,6 +5,7 @@ import type { FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { codeOf, toStoreError } from '../level-errors.js';
+import { setAside } from '../set-aside.js';
 import type { ValueFile, ValueFiles } from '../types.js';
 import { syncFile } from '../write-ahead-files.js';
 import { isValueFile } from './names.js';
@@ -61,6 +62,14 @@ export class DiskValueFiles implements ValueFiles {
       }
     } catch (error) {
       throw toStoreError(error, path);
+    }
+  }
+
+  async setAside(name: string, bytes: Buffer): Promise<string> {
+    try {
+      return await setAside(join(this.location, name), bytes);
+    } catch (error) {
+      throw toStoreError(error, this.location);
     }
   }
 

@@ -14,6 +14,8 @@
  * Numbers are big-endian.
  */
 import { crc32c } from '@node-rs/crc32';
+import { findFlipBetween, findFlippedBit, withoutFlips } from '../flipped-bit.js';
+import type { Flip } from '../flipped-bit.js';
 import type { StoreOperation } from '../types.js';
 
 export const MAGIC_BYTES = Buffer.from('BVF');
@@ -122,7 +124,8 @@ export function frameAt(content: Buffer, position: number, offset = 0): WriteFra
     return undefined;
   const synced = content.readUIntBE(position + SYNCED_AT, 6);
   const check = content.readUInt32BE(position + CHECK_AT);
-  if (content[position + 3] === END) return { kind: 'end', position, end: headEnd, synced, count: check };
+  // The checksum does not cover the kind, but every write has a value.
+  if (headEnd === position + END_BYTES) return { kind: 'end', position, end: headEnd, synced, count: check };
   const values: FramedValue[] = [];
   let end = headEnd;
   let beginnings = 0;
@@ -144,4 +147,50 @@ export function frameAt(content: Buffer, position: number, offset = 0): WriteFra
 /** The size that the head at the start of `content` claims to have; undefined if no frame starts there. */
 export function headBytesAt(content: Buffer): number | undefined {
   return content.length < VALUES_AT || content.readUIntBE(0, 3) !== MAGIC ? undefined : content.readUInt32BE(LENGTH_AT);
+}
+
+/** `content` with a flipped bit in the head at its start corrected, or undefined if one bit does not explain the head. */
+export function withCorrectedHead(content: Buffer, offset: number): Buffer | undefined {
+  if (content.length < VALUES_AT) return undefined;
+  const isIntact = (head: Buffer): boolean =>
+    head.length >= VALUES_AT && crcOf(head, offset) === head.readUInt32BE(CRC_AT);
+  const corrected = (flip: Flip | undefined): Buffer | undefined => flip && withoutFlips(content, [flip]);
+  const inNumber = (lastByte: number, one: number, other: number): Flip | undefined => {
+    const found = findFlipBetween(one, other);
+    return found && { position: lastByte - found.index, bit: found.bit };
+  };
+  const magic = content.readUIntBE(0, 3);
+  if (magic !== MAGIC) return corrected(inNumber(2, magic, MAGIC));
+  const length = content.readUInt32BE(LENGTH_AT);
+  for (let place = 0; place < 32; place++) {
+    const other = (length ^ (1 << place)) >>> 0;
+    if (other < VALUES_AT || other > content.length) continue;
+    const head = Buffer.from(content.subarray(0, other));
+    head.writeUInt32BE(other, LENGTH_AT);
+    if (isIntact(head)) return corrected(inNumber(LENGTH_AT + 3, length, other));
+  }
+  if (length < VALUES_AT || length > content.length) return undefined;
+  const covered = content.subarray(LENGTH_AT, length);
+  const [computed, stored] = [crcOf(content.subarray(0, length), offset), content.readUInt32BE(CRC_AT)];
+  // The difference between two CRCs does not depend on their seed.
+  const found = findFlippedBit(covered, crc32c(covered) ^ computed ^ stored);
+  return corrected(
+    inNumber(CRC_AT + 3, computed, stored) ?? (found && { position: LENGTH_AT + found.index, bit: found.bit }),
+  );
+}
+
+/** The parts of the complete write at the start of `content` that do not match their checksums. */
+export function mismatchesIn(content: Buffer): { readonly bytes: Buffer; readonly expected: number }[] {
+  const headEnd = content.readUInt32BE(LENGTH_AT);
+  const prefixes: Buffer[] = [];
+  const parts: { bytes: Buffer; expected: number }[] = [];
+  for (let at = VALUES_AT, from = headEnd; at < headEnd; ) {
+    const keyEnd = at + 1 + (content[at] ?? 0);
+    const [rest, end] = [from + content.readUInt32BE(keyEnd + 4), from + content.readUInt32BE(keyEnd)];
+    prefixes.push(content.subarray(from, rest));
+    if (rest < end) parts.push({ bytes: content.subarray(rest, end), expected: content.readUInt32BE(keyEnd + 8) });
+    [at, from] = [keyEnd + PART_BYTES - 1, end];
+  }
+  parts.push({ bytes: Buffer.concat(prefixes), expected: content.readUInt32BE(CHECK_AT) });
+  return parts.filter(({ bytes, expected }) => crc32c(bytes) !== expected);
 }

@@ -3,7 +3,7 @@ import type { Random } from '@barnabas/common';
 import { StoreError } from '../errors.js';
 import type { ValueFile, ValueFiles } from '../types.js';
 
-const PAGE_BYTES = 512;
+const SECTOR_BYTES = 512;
 
 /** A file's contents in the page cache and on disk. It outlives its open handles. */
 export class MemoryFile {
@@ -40,10 +40,15 @@ export class MemoryFile {
     return copy;
   }
 
-  /** A prefix of the unsynced data survives; with `holes`, any of its pages. */
+  /**
+   * A prefix of the unsynced data survives; with `holes`, any of its sectors. As on ext4 and XFS, the file may have a
+   * greater length than the data that reached the disk, and then ends in zeros.
+   */
   crash(random?: Random, { holes = false }: { readonly holes?: boolean } = {}): void {
     const size = this.#durable.length + (random?.below(this.content.length - this.#durable.length + 1) ?? 0);
     this.#writeBack(size, () => random !== undefined && (!holes || random.below(2) === 1));
+    if (random?.below(2) === 0)
+      this.#durable = resized(this.#durable, size + random.below(this.content.length - size + 1));
     this.content = this.#durable;
   }
 
@@ -51,8 +56,10 @@ export class MemoryFile {
     this.#durable = resized(this.#durable, size);
     for (const [from, to] of this.#dirty) {
       const end = Math.min(to, size);
-      for (let at = from; at < end; at += PAGE_BYTES) {
-        if (isWritten()) this.content.copy(this.#durable, at, at, Math.min(end, at + PAGE_BYTES));
+      for (let at = from; at < end; ) {
+        const next = Math.min(end, at + SECTOR_BYTES - (at % SECTOR_BYTES));
+        if (isWritten()) this.content.copy(this.#durable, at, at, next);
+        at = next;
       }
     }
     this.#dirty = [];

@@ -3,11 +3,12 @@
  * write in the file and to nothing else in it, and the file is on disk with an end frame.
  *
  * After a failed sync, the page cache still returns data that never reached the disk, and no later sync writes it. So
- * whatever is not known to have been synced is written again before it is trusted.
+ * whatever is not known to have been synced is written again before it is trusted. Bytes that are cut off are set aside.
  */
 import { StoreError } from '../errors.js';
 import type { Neighbours } from '../errors.js';
 import type { Entry, KeyValueStore, StoreOperation, ValueFile, ValueFiles } from '../types.js';
+import { isZero } from '../unwritten-bytes.js';
 import { findWrites } from './file-scan.js';
 import type { FoundWrites, ScannedValue } from './file-scan.js';
 import { END_BYTES, encodeEnd, frameAt } from './frames.js';
@@ -46,6 +47,8 @@ export interface RecoverOptions {
   readonly acceptsLoss?: boolean;
   /** The store is a read-only copy, and the file must not be changed. */
   readonly isReadOnlyCopy?: boolean;
+  /** See OpenOptions. */
+  readonly onSetAside?: ((path: string) => void) | undefined;
 }
 
 /** Throws a StoreError of kind 'corrupt' if synced data is damaged. */
@@ -53,15 +56,28 @@ export async function recoverLast(
   store: KeyValueStore,
   files: ValueFiles,
   name: ValueFileName,
-  { location, minValueBytes, acceptsLoss = false, isReadOnlyCopy = false }: RecoverOptions,
+  { location, minValueBytes, acceptsLoss = false, isReadOnlyCopy = false, onSetAside }: RecoverOptions,
 ): Promise<void> {
   const file = await files.open(name.name);
   try {
     const found = await findWrites(file, minValueBytes);
-    if (found.damagedAt !== undefined && !acceptsLoss) throw await damaged(location, name, file, found);
-    if (!isReadOnlyCopy) await rewrite(file, Math.min(found.synced, found.end), found.end);
+    const { endFrame } = found;
+    if (found.damagedAt !== undefined && endFrame === undefined && !acceptsLoss)
+      throw await damaged(location, name, file, found);
+    if (!isReadOnlyCopy) {
+      const end = endFrame?.end ?? found.end;
+      const tail = await file.read(end, (await file.size()) - end);
+      const copy = isZero(tail) ? undefined : await files.setAside?.(name.name, tail);
+      if (copy !== undefined) onSetAside?.(copy);
+      await rewrite(file, endFrame?.position ?? Math.min(found.synced, end), end);
+    }
+    // The database has had all pointers, and may have changed keys since.
+    if (endFrame !== undefined) {
+      const { position, count } = endFrame;
+      return isReadOnlyCopy ? undefined : await file.write([encodeEnd(position, count)], position, { sync: true });
+    }
     const values = found.writes.flatMap((write) => write.values);
-    await deleteTorn(store, name, new Set(values.map(({ position }) => position)));
+    await deleteTorn(store, name, new Set(values.map(({ position }) => position)), Math.min(found.synced, found.end));
     const puts = values.map((value) => putOf(value, name));
     if (puts.length > 0) await store.write(puts, { sync: false });
     if (isReadOnlyCopy) return;
@@ -88,13 +104,19 @@ function putOf({ key, position, length, bytes }: ScannedValue, { number }: Value
   return { type: 'put', key, value };
 }
 
-/** Deletes the entries whose values did not reach the file. */
-async function deleteTorn(store: KeyValueStore, name: ValueFileName, present: ReadonlySet<number>): Promise<void> {
+/** Deletes the entries whose values did not reach the file. Values below `synced` did, even if their head is damaged. */
+async function deleteTorn(
+  store: KeyValueStore,
+  name: ValueFileName,
+  present: ReadonlySet<number>,
+  synced: number,
+): Promise<void> {
   const torn: StoreOperation[] = [];
   for await (const entries of store.read({ gte: name.firstKey, chunkBytes: CHUNK_BYTES })) {
     for (const { key, value } of entries) {
       const pointer = pointerOf(value);
-      if (pointer?.file === name.number && !present.has(pointer.position)) torn.push({ type: 'del', key });
+      if (pointer?.file !== name.number || present.has(pointer.position)) continue;
+      if (pointer.position >= synced) torn.push({ type: 'del', key });
     }
   }
   if (torn.length > 0) await store.write(torn, { sync: false });

@@ -27,6 +27,7 @@ import type {
   ValueFiles,
   WriteOptions,
 } from '../types.js';
+import { hasDeletedSmallValues } from './small-values.js';
 import { END_BYTES, encodeEnd, encodeWrite, fitsInFile, frameAt } from './frames.js';
 import type { Put } from './frames.js';
 import { nameOf } from './names.js';
@@ -393,7 +394,12 @@ export class ValueFileStore implements KeyValueStore {
         removed.push(name);
         continue;
       }
-      if (left.count === (await this.#writtenTo(name))) continue;
+      if (left.count === (await this.#writtenTo(name))) {
+        // This check reads the whole file. Deleting the oldest keys does not justify that for the files after them.
+        const mayHaveChanged = range.gte !== undefined || this.#postponed.has(name.number) || overlap(own, range);
+        const { files, minValueBytes } = this.parts;
+        if (!mayHaveChanged || !(await hasDeletedSmallValues(this.#store, files, name, minValueBytes))) continue;
+      }
       await remove();
       if (MOVE_SPACE_FACTOR * left.bytes > (this.parts.usableBytes() ?? Infinity)) {
         this.#postponed.add(name.number);

@@ -5,6 +5,7 @@ import type {
   JournalFiles,
   KeyValueStore,
   OpenOptions,
+  SalvageOptions,
   StoreFactory,
   StoreOperation,
   ValueFiles,
@@ -84,9 +85,9 @@ export class ValueFileStores implements StoreFactory {
     return this.factory.destroy(location);
   }
 
-  async salvage(location: string): Promise<void> {
+  async salvage(location: string, options?: SalvageOptions): Promise<void> {
     await this.#endClosedAppends(location);
-    await this.factory.salvage?.(location);
+    await this.factory.salvage?.(location, options);
     const files = this.factory.valueFiles?.(location);
     if (files === undefined) return;
     await (await this.#open(location, files, {}, true)).close();
@@ -140,7 +141,12 @@ export class ValueFileStores implements StoreFactory {
     const store = await this.factory.open(location, isBehind ? { ...options, isBehind } : options);
     try {
       if (isBehind)
-        await recoverLast(store, files, last, { location, minValueBytes: this.#minValueBytes, acceptsLoss });
+        await recoverLast(store, files, last, {
+          location,
+          minValueBytes: this.#minValueBytes,
+          acceptsLoss,
+          onSetAside: options.onSetAside,
+        });
       else if (last !== undefined) await rewriteEnd(files, last);
       if (!acceptsLoss && !this.#checked.has(location)) await new LostValues(store, files, names, location).check();
       this.#checked.add(location);

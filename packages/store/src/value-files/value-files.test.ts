@@ -1,5 +1,5 @@
 /** Large values in files beside a database: what is there after any history, and after machines that die in it. */
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -74,19 +74,45 @@ describe('frames', () => {
     }
   });
 
-  test('what was on disk and cannot be read is damage; what was not is missing', async () => {
-    const flip = (at: number): Buffer => {
-      const copy = Buffer.from(all);
-      copy[at] = (copy[at] ?? 0) ^ 1;
-      return copy;
-    };
-    expect(await scan(flip(5))).toMatchObject({ damagedAt: 0 });
-    // In a value: its owner sees it.
-    expect(await scan(flip(first.length - 1))).toMatchObject({ damagedAt: undefined, end: all.length });
-    expect((await scan(flip(first.length - 1))).writes).toHaveLength(3);
-    expect(await scan(flip(first.length + 5))).toMatchObject({ damagedAt: undefined, end: all.length });
-    expect((await scan(flip(first.length + 5))).writes).toHaveLength(2);
-    expect((await scan(flip(first.length + second.length - 1))).writes).toHaveLength(2);
+  const flip = (content: Buffer, at: number, bit: number): Buffer => {
+    const copy = Buffer.from(content);
+    copy.writeUInt8(copy.readUInt8(at) ^ (1 << bit), at);
+    return copy;
+  };
+
+  test('keep all values in place after any flipped bit', async () => {
+    const placesOf = async (content: Buffer) =>
+      (await scan(content)).writes.flatMap(({ values }) => values.map(({ key, position }) => [key, position]));
+    const expected = await placesOf(all);
+    for (let at = 0; at < all.length; at++) expect(await placesOf(flip(all, at, at % 8))).toEqual(expected);
+  });
+
+  test('have an end frame that is found despite a flipped bit or trailing zeros', async () => {
+    const ended = Buffer.concat([all, encodeEnd(all.length, 7)]);
+    const expected = { endFrame: { position: all.length, count: 7 } };
+    for (let at = all.length; at < ended.length; at++)
+      expect(await scan(flip(ended, at, at % 8))).toMatchObject(expected);
+    expect(await scan(Buffer.concat([ended], ended.length + 100))).toMatchObject(expected);
+  });
+
+  test('count as damaged if an unreadable head was synced, and as missing otherwise', async () => {
+    const overwritten = (at: number) => Buffer.from(all).fill(0xff, at, at + 3);
+    expect(await scan(overwritten(5))).toMatchObject({ damagedAt: 0 });
+    expect(await scan(overwritten(first.length + 5))).toMatchObject({ damagedAt: undefined, end: all.length });
+    expect((await scan(overwritten(first.length + 5))).writes).toHaveLength(2);
+  });
+
+  test('drop a last write that ends in zeros from any position, and keep one with overwritten values', async () => {
+    const content = Buffer.concat([first, write(['x'.repeat(700), 'last\0'], first.length, first.length)]);
+    for (let from = first.length; from < content.length - 1; from++)
+      expect(await scan(Buffer.from(content).fill(0, from), 1000)).toMatchObject({
+        end: first.length,
+        damagedAt: undefined,
+      });
+    for (const text of ['xxx', 'last']) {
+      const at = content.indexOf(text);
+      expect(await scan(Buffer.from(content).fill('?', at, at + 2))).toMatchObject({ end: content.length });
+    }
   });
 });
 
@@ -227,6 +253,25 @@ describe('on disk', () => {
     expect(seen).toEqual(['1', '2', '3', '4', '5', '6', '7', '8', '9']);
     await store.compactRange({ lt: keyOf(5) });
     expect(await filesOf()).toEqual([expect.stringContaining(keyOf(5).toString('hex'))]);
+  });
+
+  test.each([
+    ['a small value in a file', (puts: StoreOperation[]) => [...puts, put(9, large('v9'))]],
+    ['a value that never left the database', (puts: StoreOperation[]) => puts],
+  ])('compaction removes every copy of %s that was deleted', async (_, withOthers) => {
+    await store.write(withOthers([put(1, 'kept'), put(2, 'SECRET'), put(3, 'kept')]), { sync: true, appends: true });
+    await store.write([{ type: 'del', key: keyOf(2) }], { sync: true });
+    await store.compactRange({ gte: keyOf(0), lt: keyOf(10) });
+    const directory = join(root, 's');
+    expect(readdirSync(directory).filter((name) => readFileSync(join(directory, name)).includes('SECRET'))).toEqual([]);
+    expect(await contentOf(store)).toEqual(expect.arrayContaining(['1=kept', '3=kept']));
+  });
+
+  test('compaction keeps a file whose small values are all live', async () => {
+    await store.write([put(1, 'small'), put(2, large('v2'))], { sync: true, appends: true });
+    await append(3, 4, true);
+    await store.compactRange({ gte: keyOf(0) });
+    expect(await filesOf()).toHaveLength(2);
   });
 
   test('what is left of a file with gaps moves to the database', async () => {

@@ -52,10 +52,10 @@ export function leadershipUnconfirmed(at: PartitionName, offset: number): Barnab
 }
 
 /** The offline reason for a replica that has lost records which no other replica has. */
-export function lostReason({ fromOffset, toOffset }: LostOffsets): string {
+export function lostReason({ topic, partition }: PartitionName, { fromOffset, toOffset }: LostOffsets): string {
   const end = toOffset === undefined ? 'onward' : `to ${toOffset}`;
   const what = fromOffset === undefined ? 'records' : `records from offset ${fromOffset} ${end}`;
-  return `${what} are lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean")`;
+  return `${what} are lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean --topic ${topic} --partition ${partition}")`;
 }
 
 /** The error with which a stale leader steps down after a restart. */

@@ -293,7 +293,13 @@ export class ReplicaManager<Token> {
     const { lost } = partition;
     if (lost !== undefined) {
       // The log on disk may be an empty replacement for the original.
-      this.#failed({ type: 'logFailed', partition, reason: replicaErrors.lostReason(lost), corrupt: true, lost });
+      this.#failed({
+        type: 'logFailed',
+        partition,
+        reason: replicaErrors.lostReason(partition, lost),
+        corrupt: true,
+        lost,
+      });
       return;
     }
     partition.opening();

@@ -50,6 +50,7 @@ export interface LifecycleOptions {
   readonly tenants?: TenantReports;
   /** Replicas that are rejecting writes because of a full disk, for heartbeats. */
   readonly fullReplicas?: () => internal.FullTopic[];
+  readonly haveAllDisksFailed?: () => boolean;
   readonly heartbeatIntervalMs: number;
   readonly registrationTimeoutMs: number;
   readonly clock: Clock;
@@ -263,6 +264,7 @@ export class BrokerLifecycle {
       wantShutDown: this.#leaving,
       ...(usages.length > 0 && { tenants: { usages } }),
       ...(full.length > 0 && { fullReplicas: { topics: full } }),
+      ...(this.options.haveAllDisksFailed?.() === true && { haveAllDisksFailed: true }),
       ...(this.#restores && { diskGeneration: this.#restores.generation }),
     };
     this.#restores?.advanceIfDue();

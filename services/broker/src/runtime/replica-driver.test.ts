@@ -103,6 +103,7 @@ describe('a log whose batches are of a leader epoch that there never was', () =>
     const { driver, partition, logs, faults } = await aDriver();
     const damaged = await logs.openLog(partition, DEFAULT_LOG_CONFIG);
     await damaged.appendAsLeader(aBatch(), { leaderEpoch: 9, now: 1 }).stable;
+    await logs.closeLog(partition.topicId, partition.partition);
     await expect(driver.openLog(partition)).rejects.toMatchObject({
       errorName: 'KAFKA_STORAGE_ERROR',
       message: expect.stringContaining('leader epoch 9'),

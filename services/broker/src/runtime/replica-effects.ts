@@ -137,7 +137,7 @@ export class ReplicaEffects {
     listeners.unavailable(partition, error);
   }
 
-  /** Reopens a failed log, deleting it first if it is corrupt. No replica depends on its records by now. */
+  /** Reopens a failed log, moving it aside first if it is corrupt. No replica depends on its records by now. */
   #reopenFailed(partition: ReplicaPartition, corrupt: boolean, attempt: number): void {
     const { logs, timers, logger } = this.options;
     const { topic, partition: number, leader } = partition;
@@ -153,7 +153,7 @@ export class ReplicaEffects {
       pauseMs,
     });
     timers.afterPause(pauseMs, () => {
-      if (corrupt) logs.delete(partition, false);
+      if (corrupt) logs.replace(partition);
       logs.open(partition);
     });
   }

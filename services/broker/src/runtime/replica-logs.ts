@@ -7,7 +7,8 @@
 import { InvariantError, deferred, present } from '@barnabas/common';
 import type { Deferred, Logger } from '@barnabas/common';
 import type { CopySource, LogManager, PartitionLog } from '@barnabas/log';
-import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
+import { toBarnabasError } from '@barnabas/protocol';
+import type { BarnabasError } from '@barnabas/protocol';
 import type { LogCut } from '../core/index.js';
 import type { AggregatingLogger } from './aggregating-logger.js';
 import type { ReplicaPartition } from './replica-partition.js';
@@ -79,10 +80,8 @@ export class ReplicaLogs {
     this.#afterFileWork(partition, async () => {
       if (partition.log.kind !== 'opening') return;
       await this.#orFail(partition, async () => {
-        const { isLossAccepted: acceptLoss } = partition;
-        const log = await logs.openLog(partition, configs.logConfig(partition.topic), { acceptLoss });
-        checkLeaderEpoch(log, partition);
-        checkNoCommittedLoss(log);
+        const { isLossAccepted: acceptLoss, leaderEpoch } = partition;
+        const log = await logs.openLog(partition, configs.logConfig(partition.topic), { acceptLoss, leaderEpoch });
         this.#logs.set(partition, log);
         onOpened(partition, log);
       });
@@ -166,8 +165,7 @@ export class ReplicaLogs {
           : 'check its disk, and restart the broker once the disk is healthy; other partitions are unaffected',
       ...(log.kind === 'offline' && log.lost !== undefined
         ? {
-            unlessReplaced:
-              'restore the directory from a backup, or accept the loss with "barnabas leader-election --type unclean"',
+            unlessReplaced: `restore the directory from a backup, or accept the loss with "barnabas leader-election --type unclean --topic ${partition.topic} --partition ${partition.partition}"`,
           }
         : {}),
       topic: partition.topic,
@@ -193,6 +191,13 @@ export class ReplicaLogs {
     const options = isKept ? { keepMs } : {};
     this.#afterFileWork(partition, () =>
       this.#forget(partition, (logs) => (topicId, number) => logs.deleteLog(topicId, number, options)),
+    );
+  }
+
+  /** Moves a corrupt log aside, so that the replica can be copied from its leader. */
+  replace(partition: ReplicaPartition): void {
+    this.#afterFileWork(partition, () =>
+      this.#forget(partition, (logs) => (topicId, number) => logs.deleteLog(topicId, number, { isDamaged: true })),
     );
   }
 
@@ -247,31 +252,4 @@ export class ReplicaLogs {
     });
     this.#fileWork.set(key, work);
   }
-}
-
-/**
- * A log that syncs every write cannot end below its committed offset, unless its directory was lost or replaced. Other
- * replicas may be relying on it for records that it no longer has.
- */
-function checkNoCommittedLoss(log: PartitionLog): void {
-  const { checkpointedHighWatermark, logEndOffset } = log;
-  if (log.config.flushMessages !== 1 || checkpointedHighWatermark <= logEndOffset) return;
-  throw new BarnabasError(
-    'KAFKA_STORAGE_ERROR',
-    `its log ends at offset ${logEndOffset}, but all offsets below ${checkpointedHighWatermark} were committed, so files are missing`,
-    { corrupt: true, lostFrom: logEndOffset, lostTo: checkpointedHighWatermark },
-  );
-}
-
-/**
- * Detects a corrupt leader epoch. A batch's CRC does not cover its epoch, and the controller has issued none above the
- * partition's current one. Left to the next append, the mismatch would be a fatal broker fault. Detected here, it is a
- * disk failure that takes only this partition offline.
- */
-function checkLeaderEpoch(log: PartitionLog, { leaderEpoch }: ReplicaPartition): void {
-  if (log.latestEpoch <= leaderEpoch) return;
-  throw new BarnabasError(
-    'KAFKA_STORAGE_ERROR',
-    `its batches have leader epoch ${log.latestEpoch}, but the latest epoch is ${leaderEpoch}, so the disk is corrupt or the directory belongs to another cluster`,
-  );
 }

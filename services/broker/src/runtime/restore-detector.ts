@@ -15,7 +15,7 @@ import type { internal } from '@barnabas/protocol';
 const GENERATION_INTERVAL_MS = 5_000;
 
 export interface RestoreDetectorOptions {
-  readonly disk: Pick<DiskIdentity, 'mark' | 'advance' | 'replaceId'>;
+  readonly disk: Pick<DiskIdentity, 'mark' | 'advance' | 'replaceId' | 'mayHaveLostMark' | 'continueAfter'>;
   readonly nodeId: number;
   readonly image: () => MetadataImage;
   readonly clock: Pick<Clock, 'monotonic'>;
@@ -62,7 +62,8 @@ export class RestoreDetector {
           'restart all other brokers and gateways, repeat the lost changes, and run "barnabas topics verify-replicas"',
       });
     }
-    if (diskGeneration > this.generation) {
+    if (disk.mayHaveLostMark) disk.continueAfter(diskGeneration);
+    else if (diskGeneration > this.generation) {
       logger.error('Log directory is an outdated copy; its replicas are no longer considered in sync', {
         generation: this.generation,
         expectedGeneration: diskGeneration,

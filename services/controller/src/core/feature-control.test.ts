@@ -44,7 +44,7 @@ test('a level is raised when every node supports it', () => {
   core.join(1);
   expect(describeFeatures(core.image)).toEqual([
     { name: NAME, level: 1, minSupported: 1, maxSupported: SUPPORTED_METADATA_VERSION },
-    { name: 'storage.version', level: 0, minSupported: 1, maxSupported: 1 },
+    { name: 'storage.version', level: 0, minSupported: 1, maxSupported: 2 },
     { name: 'streams.version', level: 0, minSupported: 1, maxSupported: 1 },
     { name: 'transaction.version', level: 0, minSupported: 2, maxSupported: 5 },
   ]);

@@ -1,15 +1,18 @@
 /**
- * Tracks replicas that reject writes because their disks are full, as reported in broker heartbeats. This state is not
- * replicated: a new active controller rebuilds it from the next heartbeats. Brokers of earlier releases do not report
- * it.
+ * Tracks replicas that reject writes because their disks are full, and brokers whose disks have all failed, as reported
+ * in broker heartbeats. This state is not replicated: a new active controller rebuilds it from the next heartbeats.
+ * Brokers of earlier releases do not report it.
  */
 import type { internal } from '@barnabas/protocol';
 
 export class FullReplicas {
   readonly #byBroker = new Map<number, ReadonlyMap<string, ReadonlySet<number>>>();
+  readonly #failed = new Set<number>();
 
   /** Replaces the broker's previous report. */
-  heard(brokerId: number, topics: readonly internal.FullTopic[]): void {
+  heard(brokerId: number, topics: readonly internal.FullTopic[], haveAllDisksFailed = false): void {
+    if (haveAllDisksFailed) this.#failed.add(brokerId);
+    else this.#failed.delete(brokerId);
     if (topics.length === 0) this.#byBroker.delete(brokerId);
     else this.#byBroker.set(brokerId, new Map(topics.map((topic) => [topic.topicId, new Set(topic.partitions)])));
   }
@@ -17,6 +20,12 @@ export class FullReplicas {
   /** Discards all reports, which are stale after a controller failover. */
   forget(): void {
     this.#byBroker.clear();
+    this.#failed.clear();
+  }
+
+  /** The brokers without a working disk. */
+  get failed(): ReadonlySet<number> {
+    return this.#failed;
   }
 
   /** Whether any replica of the broker is full. */

@@ -24,6 +24,8 @@ export interface AssignmentRequest {
   /** Replica lists of the topic's existing partitions. */
   readonly existing: readonly (readonly number[])[];
   readonly random: Random;
+  /** The brokers without a working disk. They get replicas only if too few others exist, and never all of them. */
+  readonly withFailedDisks: ReadonlySet<number>;
 }
 
 /** One replica list for each new partition, the preferred leader first. */
@@ -76,7 +78,8 @@ export function maxReplicas(image: MetadataImage): number {
   return isReplicationServed(image) ? serving : Math.min(1, serving);
 }
 
-function chooseReplicas({ image, partitions, replicationFactor, existing, random }: AssignmentRequest): number[][] {
+function chooseReplicas(request: AssignmentRequest): number[][] {
+  const { image, partitions, replicationFactor, existing, random, withFailedDisks } = request;
   checkReplicationFactor(image, replicationFactor);
   const brokers = placeableBrokers(image);
   if (brokers.length === 0 && image.brokers.size > 0) {
@@ -97,7 +100,18 @@ function chooseReplicas({ image, partitions, replicationFactor, existing, random
       `Replication factor ${replicationFactor} exceeds the number of brokers that accept replicas (${brokers.length}). Lower it, or start more brokers.`,
     );
   }
-  return placeReplicas({ brokers, partitions, replicationFactor, existing, random });
+  const working = brokers.filter(({ id }) => !withFailedDisks.has(id));
+  if (!working.some(({ serving }) => serving)) {
+    throw new BarnabasError(
+      'INVALID_REPLICATION_FACTOR',
+      `The disks of all available brokers have failed (${[...withFailedDisks].join(', ')}). Repair them, or start another broker.`,
+    );
+  }
+  const candidates =
+    working.length >= replicationFactor
+      ? working
+      : brokers.map((broker) => ({ ...broker, serving: broker.serving && !withFailedDisks.has(broker.id) }));
+  return placeReplicas({ brokers: candidates, partitions, replicationFactor, existing, random });
 }
 
 function checkManualAssignment({ image, manual, existing }: AssignmentRequest): readonly (readonly number[])[] {

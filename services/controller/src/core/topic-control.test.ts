@@ -93,6 +93,15 @@ test('a broker that is being decommissioned gets no replicas', () => {
   expect(core.createTopic('b', { assignments: [{ replicas: [2] }] }).error?.message).toMatch(/being decommissioned/);
 });
 
+test('a broker whose disks have all failed gets no new replicas while another can take them', () => {
+  core.full.heard(1, [], true);
+  expect(core.createTopic('rejected').error?.message).toContain('The disks of all available brokers have failed (1)');
+  core.join(2);
+  core.createTopic('placed', { partitions: 4 });
+  const partitions = [...core.image.topics.values()].flatMap((topic) => topic.partitions);
+  expect(partitions.map(({ replicas }) => replicas)).toEqual([[2], [2], [2], [2]]);
+});
+
 test('a broker whose directories are all cordoned gets no new replicas', () => {
   for (const id of [2, 3]) core.join(id);
   const resource = { resourceType: internal.ConfigRecordResourceType.BROKER, resourceName: '2' };

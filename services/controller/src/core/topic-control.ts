@@ -29,6 +29,7 @@ export class TopicControl {
   constructor(
     private readonly settings: ControllerSettings,
     private readonly random: Random,
+    private readonly withFailedDisks: ReadonlySet<number> = new Set(),
   ) {}
 
   createTopics(image: MetadataImage, request: v1.CreateTopicsRequest): Decision<v1.CreateTopicsResult[]> {
@@ -146,6 +147,7 @@ export class TopicControl {
       manual: topic.assignments,
       existing: [],
       random: this.random,
+      withFailedDisks: this.withFailedDisks,
     });
     const replicationFactor = assignments[0]?.length ?? 0;
     if (isRequested) {
@@ -204,6 +206,7 @@ export class TopicControl {
       manual: assignments,
       existing,
       random: this.random,
+      withFailedDisks: this.withFailedDisks,
     });
     plan.add(partitionRecords(image, topic.id, lists, currentCount));
     budget.take(added);

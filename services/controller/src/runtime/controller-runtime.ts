@@ -83,7 +83,7 @@ export class ControllerRuntime implements StateMachine {
     this.#logger = environment.logger;
     this.sessions = new BrokerSessions(settings.sessionTimeoutMs);
     this.cluster = new ClusterControl(settings, this.sessions, this.full);
-    this.topics = new TopicControl(settings, environment.random);
+    this.topics = new TopicControl(settings, environment.random, this.full.failed);
     this.feeds = new MetadataFeeds({ image: () => this.timeline.committed, quorum: () => this.quorum });
     this.#queue = new WriteQueue({
       timeline: this.timeline,

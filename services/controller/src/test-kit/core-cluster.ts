@@ -32,7 +32,7 @@ export class CoreCluster {
     const config = controllerConfig.parse({ 'node.id': 1, 'metadata.log.dir': 'metadata' });
     this.settings = { ...settingsOf(config), sessionTimeoutMs: SESSION_TIMEOUT_MS, ...settings };
     this.cluster = new ClusterControl(this.settings, this.sessions, this.full);
-    this.topics = new TopicControl(this.settings, new SeededRandom(1));
+    this.topics = new TopicControl(this.settings, new SeededRandom(1), this.full.failed);
     this.run(bootstrapCluster(this.image, 'cluster'));
   }
 

@@ -122,6 +122,10 @@ export interface BrokerHeartbeatRequest {
   fullReplicas?:
     | FullReplicas
     | undefined;
+  /** Whether writes to all of the broker's log directories fail with I/O errors. Absent means false. */
+  haveAllDisksFailed?:
+    | boolean
+    | undefined;
   /** A counter that the broker increments and persists every few seconds before reporting it. Absent if it keeps none. */
   diskGeneration?:
     | number
@@ -977,6 +981,7 @@ function createBaseBrokerHeartbeatRequest(): BrokerHeartbeatRequest {
     wantShutDown: false,
     tenants: undefined,
     fullReplicas: undefined,
+    haveAllDisksFailed: undefined,
     diskGeneration: undefined,
     recoveryEpoch: undefined,
   };
@@ -1004,6 +1009,9 @@ export const BrokerHeartbeatRequest = {
     }
     if (message.fullReplicas !== undefined) {
       FullReplicas.encode(message.fullReplicas, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.haveAllDisksFailed !== undefined) {
+      writer.uint32(200).bool(message.haveAllDisksFailed);
     }
     if (message.diskGeneration !== undefined) {
       writer.uint32(64).int64(message.diskGeneration);
@@ -1070,6 +1078,13 @@ export const BrokerHeartbeatRequest = {
 
           message.fullReplicas = FullReplicas.decode(reader, reader.uint32());
           continue;
+        case 25:
+          if (tag !== 200) {
+            break;
+          }
+
+          message.haveAllDisksFailed = reader.bool();
+          continue;
         case 8:
           if (tag !== 64) {
             break;
@@ -1109,6 +1124,7 @@ export const BrokerHeartbeatRequest = {
     message.fullReplicas = (object.fullReplicas !== undefined && object.fullReplicas !== null)
       ? FullReplicas.fromPartial(object.fullReplicas)
       : undefined;
+    message.haveAllDisksFailed = object.haveAllDisksFailed ?? undefined;
     message.diskGeneration = object.diskGeneration ?? undefined;
     message.recoveryEpoch = object.recoveryEpoch ?? undefined;
     return message;

@@ -1,0 +1,28 @@
+/**
+ * Keeps bytes that recovery cannot use, before it removes them from their file. LevelDB ignores the
+ * names of these copies, and nothing deletes them, except together with their directory.
+ */
+import { open } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { crc32c } from '@barnabas/protocol';
+import { syncFile } from './write-ahead-files.js';
+
+const SUFFIX = '.damaged';
+
+/** Returns the path of the copy. Its name contains a checksum, so a repeated recovery replaces only its own copy. */
+export async function setAside(path: string, bytes: Buffer): Promise<string> {
+  const copy = `${path}.${crc32c(bytes).toString(16).padStart(8, '0')}${SUFFIX}`;
+  await writeSynced(copy, bytes);
+  await syncFile(dirname(copy), 'all');
+  return copy;
+}
+
+export async function writeSynced(path: string, bytes: Buffer): Promise<void> {
+  const file = await open(path, 'w', 0o600);
+  try {
+    await file.writeFile(bytes);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
