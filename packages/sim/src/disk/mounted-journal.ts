@@ -1,6 +1,7 @@
 /**
  * Journal files on a simulated disk. An append takes two events: part of the data reaches the disk, then the rest.
- * Power can be lost between them, and a failed call may leave a partial write.
+ * Power can be lost between them, and a failed call may leave a partial write. After a power loss, the rest of the
+ * write may read as zeros, wholly or in any of its sectors.
  */
 import type { JournalFile, JournalFiles } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';
@@ -29,7 +30,12 @@ export class MountedJournal implements JournalFiles {
     this.disk.openFile('the journal');
     if (this.disk.isFull) throw diskError('full', 'the journal');
     const file = await this.files.create(name);
-    return { append: (bytes) => this.#append(file, Buffer.from(bytes)), close: () => file.close() };
+    let position = 0;
+    const append = async (bytes: Buffer): Promise<void> => {
+      await this.#append(file, Buffer.from(bytes), position);
+      position += bytes.length;
+    };
+    return { append, close: () => file.close() };
   }
 
   async remove(name: string): Promise<void> {
@@ -37,14 +43,16 @@ export class MountedJournal implements JournalFiles {
     await this.files.remove(name);
   }
 
-  async #append(file: JournalFile, bytes: Buffer): Promise<void> {
+  async #append(file: JournalFile, bytes: Buffer, position: number): Promise<void> {
     const refusal = this.disk.nextFailure();
     await this.scope.delay(this.disk.writeMs(), 'journal write');
     if (this.disk.isFull) throw diskError('full', 'the journal');
     if (refusal === 'refused') throw diskError('write', 'the journal');
     const written = this.disk.partOf(bytes.length);
     await file.append(bytes.subarray(0, written));
+    const finish = this.disk.beginWrite(bytes.subarray(written), position + written, (left) => file.append(left));
     await this.scope.delay(this.disk.syncMs(), 'journal sync');
+    finish();
     if (refusal !== undefined) throw diskError('write', 'the journal');
     if (this.disk.isSyncFailing()) throw diskError('sync', 'the journal');
     await file.append(bytes.subarray(written));

@@ -22,6 +22,14 @@ export interface DiskLatency {
   readonly maxSyncMs: number;
 }
 
+interface UnfinishedWrite {
+  readonly bytes: Buffer;
+  readonly position: number;
+  readonly leave: (left: Buffer) => Promise<void>;
+}
+
+const SECTOR_BYTES = 512;
+
 export class SimulatedDisk {
   readonly files = new MemoryStoreFactory();
   #stalledUntilMs = 0;
@@ -30,6 +38,7 @@ export class SimulatedDisk {
   #slowness = 1;
   #outOfFilesUntilMs = 0;
   #failures: WriteFailure[] = [];
+  readonly #unfinished = new Set<UnfinishedWrite>();
   #failingSyncs = 0;
   #failingReads = 0;
   /** Whether pages whose sync has failed may leave the page cache before their database is reopened. */
@@ -136,14 +145,37 @@ export class SimulatedDisk {
     return this.dice.between(0, bytes);
   }
 
+  /**
+   * Registers the unwritten part of an append until the returned function is called. If power is lost first, `leave`
+   * gets what the file holds in its place.
+   */
+  beginWrite(bytes: Buffer, position: number, leave: (left: Buffer) => Promise<void>): () => void {
+    const write = { bytes, position, leave };
+    this.#unfinished.add(write);
+    return () => void this.#unfinished.delete(write);
+  }
+
   /** Simulates a power loss. A prefix of each store's unsynced writes survives or, with `holes`, any subset. */
   losePower(holes: boolean): void {
+    for (const write of this.#unfinished) void write.leave(this.#remainsOf(write, holes));
+    this.#unfinished.clear();
     this.files.crash(this.dice, { holes });
   }
 
   /** Simulates a process crash. The operating system keeps all written data, synced or not. */
   async loseProcess(): Promise<void> {
+    this.#unfinished.clear();
     for (const location of this.files.locations()) await this.files.store(location)?.close();
+  }
+
+  /** The file's new length with zeros, or with `holes` any of the sectors. Only a whole sector can be skipped. */
+  #remainsOf({ bytes, position }: UnfinishedWrite, holes: boolean): Buffer {
+    if (!holes) return Buffer.alloc(this.dice.between(0, bytes.length + SECTOR_BYTES));
+    const left = Buffer.from(bytes);
+    for (let at = (SECTOR_BYTES - (position % SECTOR_BYTES)) % SECTOR_BYTES; at < left.length; at += SECTOR_BYTES) {
+      if (this.dice.chance(0.5)) left.fill(0, at, Math.min(left.length, at + SECTOR_BYTES));
+    }
+    return left;
   }
 
   #took(maxMs: number): number {

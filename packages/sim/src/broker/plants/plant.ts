@@ -32,8 +32,8 @@ export function wrapEachLog(
 ): LogManager {
   const wrapped = new WeakMap<PartitionLog, PartitionLog>();
   return withOverrides(logs, {
-    openLog: async (partition, config) => {
-      const log = await logs.openLog(partition, config);
+    openLog: async (partition, config, options) => {
+      const log = await logs.openLog(partition, config, options);
       const known = wrapped.get(log) ?? wrap(log, partition);
       wrapped.set(log, known);
       return known;

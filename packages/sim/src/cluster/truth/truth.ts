@@ -114,8 +114,8 @@ export class Truth {
     const wrapped = new WeakMap<PartitionLog, PartitionLog>();
     const known = (log: PartitionLog): PartitionLog => wrapped.get(log) ?? log;
     return withOverrides(logs, {
-      openLog: async (at, config) => {
-        const log = await logs.openLog(at, config);
+      openLog: async (at, config, options) => {
+        const log = await logs.openLog(at, config, options);
         if (!wrapped.has(log)) wrapped.set(log, this.#watch(brokerId, log, at));
         return known(log);
       },
