@@ -24,6 +24,7 @@ export const suites = {
     'injected-bugs': ['the simulator detects each injected bug', jest('scenario.test')],
     crash: ['acknowledged records survive SIGKILL', program('faults/crash/main')],
     recovery: ['the runbooks for lost controllers', program('faults/recovery/disasters')],
+    power: ['power cuts on real ext4 and XFS, as root', program('faults/power/main')],
     quorum: ['controllers while their leader is killed', program('faults/quorum/main')],
     chaos: ['a cluster under process, network and disk faults', program('faults/chaos/main')],
     restarts: ['a rolling restart of all nodes under load', program('faults/chaos/restarts')],
