@@ -19,12 +19,4 @@ testScenario(clusterScenario, {
     'ignore-broker-epochs': 14,
     'ignore-pending-admissions': 7,
   },
-  rare: [
-    'admit-by-the-watermark-alone',
-    'append-of-any-epoch',
-    'count-earlier-epochs',
-    'forget-unknown-outcomes',
-    'ignore-leader-epochs',
-    'ignore-partition-epochs',
-  ],
 });

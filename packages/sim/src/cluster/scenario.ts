@@ -12,16 +12,20 @@ import { ClusterAdmin } from './clients/admin.js';
 import { ClusterConsumer } from './clients/consumer.js';
 import { ClusterProducer } from './clients/producer.js';
 import { Cluster } from './cluster.js';
+import { DirectedRun } from './directed/director.js';
+import { DIRECTED_CLUSTER_SCENARIOS } from './directed/scenarios.js';
 import { ClusterNemesis } from './nemesis.js';
 import { Operator } from './operator.js';
 import { planCluster } from './plan.js';
 import { CLUSTER_PLANTS } from './plants/index.js';
 import { NO_CLUSTER_PLANT } from './plants/plant.js';
+import type { ClusterPlant } from './plants/plant.js';
 
 export const clusterScenario: Scenario = {
   name: 'cluster',
   events: 6000,
   plants: CLUSTER_PLANTS,
+  directed: [...DIRECTED_CLUSTER_SCENARIOS.keys()],
   expects: {
     'records acknowledged': 3000,
     'records read': 4000,
@@ -59,8 +63,14 @@ export const clusterScenario: Scenario = {
     'logs that rotted': 1,
     'deletion of records': 1,
   },
-  run: (options: RunOptions) => run('cluster', options, () => new ClusterRun(options)),
+  run: (options: RunOptions) => run('cluster', options, () => playOf(options)),
 };
+
+function playOf(options: RunOptions): Play {
+  const plant = CLUSTER_PLANTS.find(({ name }) => name === options.plant) ?? NO_CLUSTER_PLANT;
+  const directed = DIRECTED_CLUSTER_SCENARIOS.get(options.directed ?? plant.name);
+  return directed === undefined ? new ClusterRun(options, plant) : new DirectedRun(options.seed, plant, directed);
+}
 
 class ClusterRun implements Play {
   readonly stage: Cluster;
@@ -69,8 +79,10 @@ class ClusterRun implements Play {
   readonly #producers: readonly ClusterProducer[];
   readonly #consumers: readonly ClusterConsumer[];
 
-  constructor(private readonly options: RunOptions) {
-    const plant = CLUSTER_PLANTS.find(({ name }) => name === options.plant) ?? NO_CLUSTER_PLANT;
+  constructor(
+    private readonly options: RunOptions,
+    plant: ClusterPlant,
+  ) {
     const cluster = new Cluster(options.seed, plant, planCluster);
     const { plan } = cluster;
     this.stage = cluster;

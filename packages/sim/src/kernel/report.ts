@@ -26,6 +26,8 @@ export interface RunOptions {
   /** The number of events before all faults are healed. */
   readonly events: number;
   readonly plant?: string;
+  /** Runs the directed scenario of this injected bug. By default, that of `plant` if it has one. */
+  readonly directed?: string;
 }
 
 export interface Scenario {
@@ -33,6 +35,8 @@ export interface Scenario {
   /** The default number of events before all faults are healed. */
   readonly events: number;
   readonly plants: readonly { readonly name: string; readonly says: string; readonly caughtBy: readonly string[] }[];
+  /** The injected bugs that are run in a directed scenario, a fixed sequence of steps, instead of under random faults. */
+  readonly directed?: readonly string[];
   /** The minimum counts of events across forty runs. Runs in which nothing happens prove nothing. */
   readonly expects: Readonly<Record<string, number>>;
   run(options: RunOptions): Promise<RunReport>;

@@ -7,6 +7,4 @@ jest.setTimeout(300_000);
 testScenario(queuesScenario, {
   caughtAt: {},
   seeds: 3,
-  // Their runs go on to the end.
-  rare: ['accept-neighbours', 'drop-rejected', 'short-locks', 'uncounted-time-outs'],
 });

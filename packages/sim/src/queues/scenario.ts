@@ -10,7 +10,9 @@ import { Operator } from '../cluster/operator.js';
 import { run } from '../kernel/play.js';
 import type { Events, Play } from '../kernel/play.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
+import { DIRECTED_QUEUE_SCENARIOS, DirectedQueuesRun } from './directed.js';
 import { NO_QUEUE_PLANT, QUEUE_PLANTS } from './plants.js';
+import type { QueuePlant } from './plants.js';
 import { QueueSender } from './sender.js';
 import { WorkerSlot } from './worker.js';
 import { QueuesWorld } from './world.js';
@@ -19,6 +21,7 @@ export const queuesScenario: Scenario = {
   name: 'queues',
   events: 4000,
   plants: QUEUE_PLANTS,
+  directed: [...DIRECTED_QUEUE_SCENARIOS.keys()],
   expects: {
     'records delivered': 1000,
     'records delivered again': 200,
@@ -30,8 +33,14 @@ export const queuesScenario: Scenario = {
     'workers that died': 40,
     'workers that closed': 40,
   },
-  run: (options: RunOptions) => run('queues', options, () => new QueuesRun(options)),
+  run: (options: RunOptions) => run('queues', options, () => playOf(options)),
 };
+
+function playOf(options: RunOptions): Play {
+  const plant = QUEUE_PLANTS.find(({ name }) => name === options.plant) ?? NO_QUEUE_PLANT;
+  const directed = DIRECTED_QUEUE_SCENARIOS.get(options.directed ?? plant.name);
+  return directed === undefined ? new QueuesRun(options, plant) : new DirectedQueuesRun(options.seed, plant, directed);
+}
 
 class QueuesRun implements Play {
   readonly stage: QueuesWorld;
@@ -39,8 +48,10 @@ class QueuesRun implements Play {
   readonly #admin: ClusterAdmin;
   readonly #sender: QueueSender;
 
-  constructor(private readonly options: RunOptions) {
-    const plant = QUEUE_PLANTS.find(({ name }) => name === options.plant) ?? NO_QUEUE_PLANT;
+  constructor(
+    private readonly options: RunOptions,
+    plant: QueuePlant,
+  ) {
     const world = new QueuesWorld(options.seed, plant);
     this.stage = world;
     this.#admin = new ClusterAdmin(world);

@@ -20,16 +20,18 @@ export class QueuesWorld extends Cluster {
   constructor(
     seed: number,
     override readonly plant: QueuePlant,
+    /** The plan of a directed scenario. By default, the seed determines it. */
+    directed?: QueuesPlan,
   ) {
     const onlooker: { -readonly [K in keyof Onlooker]: Onlooker[K] } = {};
     super(seed, plant, planClusterOfQueues, onlooker);
-    this.queues = planQueues(this.dice);
+    this.queues = directed ?? planQueues(this.dice);
     const now = (): number => this.scheduler.events;
     const committed = new Committed(now);
     this.committed = committed;
     this.ledger = new QueueLedger(committed, now);
     onlooker.committed = (partition, batch) => this.judge(() => committed.take(partition, batch));
-    this.#coordinatorGoesLater();
+    if (directed === undefined) this.#coordinatorGoesLater();
   }
 
   /** Whether the topics exist. */

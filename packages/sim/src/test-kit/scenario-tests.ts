@@ -7,8 +7,8 @@
  *
  * To avoid running dozens of seeds, a test first tries those known to catch the injected bug. If the code under test
  * has changed so much that they no longer do, the search starts at 1. `npm run sim -- --plant NAME` reports the seed
- * that catches it now. Bugs that need a rare sequence of events take hundreds of seeds, and are tested only by that
- * command.
+ * that catches it now. A bug that needs an unlikely sequence of events has a directed scenario instead, which must catch
+ * it with the first seed, and must pass without it.
  */
 import { fork } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -19,8 +19,6 @@ import type { RunOptions, RunReport, Scenario } from '../kernel/report.js';
 export interface ScenarioTestOptions {
   /** For each injected bug, a seed that catches it. Default 1. */
   readonly caughtAt: Readonly<Record<string, number>>;
-  /** Injected bugs that need hundreds of seeds. */
-  readonly rare?: readonly string[];
   /** The number of seeds without an injected bug. Default 4, because `.ci/run` runs dozens. */
   readonly seeds?: number;
 }
@@ -30,8 +28,8 @@ const PLANT_SEEDS = 400;
 
 const RUNNER = path.join(__dirname, '../../dist/runner.js');
 
-export function testScenario(scenario: Scenario, { caughtAt, rare = [], seeds = 4 }: ScenarioTestOptions): void {
-  const { events, name: scenarioName } = scenario;
+export function testScenario(scenario: Scenario, { caughtAt, seeds = 4 }: ScenarioTestOptions): void {
+  const { events, name: scenarioName, directed = [] } = scenario;
   let runner: ChildProcess;
 
   beforeAll(() => {
@@ -73,12 +71,18 @@ export function testScenario(scenario: Scenario, { caughtAt, rare = [], seeds = 
 
   it('names only plants that there are', () => {
     const names = scenario.plants.map(({ name }) => name);
-    expect([...Object.keys(caughtAt), ...rare].filter((name) => !names.includes(name))).toEqual([]);
+    expect([...Object.keys(caughtAt), ...directed].filter((name) => !names.includes(name))).toEqual([]);
   });
 
-  const common = scenario.plants.filter(({ name }) => !rare.includes(name));
-  it.each(common.map((plant) => [plant.name, plant] as const))('catches: %s', async (name, { caughtBy }) => {
-    for (const seed of seedsFrom(caughtAt[name])) {
+  for (const name of directed) {
+    it(`passes the directed scenario of ${name} without the bug`, async () => {
+      const { failure } = await run({ seed: 1, events, directed: name });
+      expect(failure?.stack).toBeUndefined();
+    });
+  }
+
+  it.each(scenario.plants.map((plant) => [plant.name, plant] as const))('catches: %s', async (name, { caughtBy }) => {
+    for (const seed of directed.includes(name) ? [1] : seedsFrom(caughtAt[name])) {
       const { failure } = await run({ seed, events, plant: name });
       if (failure !== undefined && caughtBy.includes(failure.check)) return;
     }

@@ -19,6 +19,8 @@ export class Links {
   /** By `from>to kind`: the extra delay for the next message of that kind, and a callback for when it applies. */
   readonly #heldUp = new Map<string, { readonly extraMs: number; readonly onHeldUp: () => void }>();
   #isCalm = false;
+  /** Whether a call that is cancelled still delivers everything that it has sent. Otherwise a random part is lost. */
+  deliversAfterCancel = false;
 
   constructor(
     private readonly dice: Dice,

@@ -79,7 +79,7 @@ export class Pipe {
   /** Drops the in-flight packets from a random point on, and then notifies the reader of the cause. */
   breakOff(kind: 'gone' | 'reset'): void {
     if (this.#hasLost || this.#isClosed) return;
-    this.lose();
+    if (kind === 'reset' || !this.parts.links.deliversAfterCancel) this.lose();
     this.#hasLost = false;
     this.#isPaused = false;
     this.push({ kind });
