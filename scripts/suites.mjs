@@ -27,6 +27,10 @@ export const suites = {
     power: ['power cuts on real ext4 and XFS, as root', program('faults/power/main')],
     quorum: ['controllers while their leader is killed', program('faults/quorum/main')],
     chaos: ['a cluster under process, network and disk faults', program('faults/chaos/main')],
+    'chaos:transactions': [
+      'transactions of kafkajs and librdkafka under delays',
+      program('faults/chaos/kafka-transactions'),
+    ],
     restarts: ['a rolling restart of all nodes under load', program('faults/chaos/restarts')],
     'exactly-once': ['a transactional pipeline under faults', program('faults/exactly-once/main')],
     groups: ['consumer groups under faults', program('faults/groups/main')],

@@ -28,6 +28,8 @@ export interface ClusterOptions {
   readonly logLevel: string;
   /** Gateways serve clients of Apache Kafka too. */
   readonly withKafka?: boolean;
+  /** Brokers serve Kafka clients too. */
+  readonly withKafkaBrokers?: boolean;
   /** Nothing lies between the nodes: for measurements. */
   readonly isDirect?: boolean;
   /** Called when a process exits that the test did not stop. If set, the node is then restarted. */
@@ -61,7 +63,7 @@ export class ClusterNode {
   port = 0;
   advertisedPort = 0;
   httpPort = 0;
-  /** For clients of Apache Kafka, at gateways that serve them. */
+  /** For clients of Apache Kafka, at nodes that serve them. */
   kafka: { readonly port: number; readonly advertisedPort: number } | undefined;
   process: NodeProcess | undefined;
   /** Its end is of our making. */
@@ -126,7 +128,8 @@ export class ProcessCluster {
       node.port = await reservePort();
       node.httpPort = await reservePort();
       node.advertisedPort = await advertise(node, node.port);
-      if (node.role !== 'gateway' || options.withKafka !== true) continue;
+      const hasKafka = { gateway: options.withKafka, broker: options.withKafkaBrokers, controller: false }[node.role];
+      if (hasKafka !== true) continue;
       const port = await reservePort();
       node.kafka = { port, advertisedPort: await advertise(node, port) };
     }
@@ -172,7 +175,11 @@ export class ProcessCluster {
 
   /** Where clients of Apache Kafka begin. */
   get kafkaBootstrap(): readonly string[] {
-    return this.of('gateway').flatMap(({ kafka }) => (kafka === undefined ? [] : `127.0.0.1:${kafka.advertisedPort}`));
+    return this.kafkaAddressesOf('gateway');
+  }
+
+  kafkaAddressesOf(role: Role): readonly string[] {
+    return this.of(role).flatMap(({ kafka }) => (kafka === undefined ? [] : `127.0.0.1:${kafka.advertisedPort}`));
   }
 
   /** Starts the node unless it runs; resolves when it serves, or has ended again. */

@@ -5,6 +5,7 @@
 import { BarnabasClient } from '@barnabas/client';
 import type { Random } from '@barnabas/common';
 import { check } from './checker.js';
+import type { Writer } from './producers.js';
 import { DirectReader, endOffsets, readEverything, ThinReader } from './readers.js';
 import type { Reader } from './readers.js';
 import { Recorder } from './recorder.js';
@@ -17,6 +18,8 @@ export interface LoadOptions {
   readonly partitions: number;
   readonly recordsPerSecond: number;
   readonly random: Random;
+  /** Replaces the default writers, which use the TypeScript client and Transact. */
+  readonly writers?: (recorder: Recorder) => readonly Writer[];
 }
 
 export const TRANSACTIONS_TOPIC = 'chaos-transactions';
@@ -25,7 +28,7 @@ const WRITERS = 3;
 export class TransactionsLoad {
   readonly recorder: Recorder;
   readonly #options: LoadOptions;
-  readonly #writers: readonly (TransactionalWriter | ThinTransactionalWriter)[];
+  readonly #writers: readonly Writer[];
   readonly #readers: readonly Reader[];
   #writing: Promise<unknown> = Promise.resolve();
   #reading: Promise<unknown> = Promise.resolve();
@@ -37,7 +40,7 @@ export class TransactionsLoad {
     this.recorder = recorder;
     const common = { recorder, bootstrap, topic: TRANSACTIONS_TOPIC, isCommittedOnly: true, random };
     const writer = { ...common, recordsPerSecond: recordsPerSecond / WRITERS };
-    this.#writers = [
+    this.#writers = options.writers?.(recorder) ?? [
       new TransactionalWriter({ ...writer, name: 'transactional-1' }),
       new TransactionalWriter({ ...writer, name: 'transactional-2' }),
       new ThinTransactionalWriter({ ...writer, name: 'thin-transactional' }),

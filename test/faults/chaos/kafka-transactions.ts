@@ -1,0 +1,257 @@
+/**
+ * `npm run suite -- chaos:transactions`: kafkajs and librdkafka commit and abort transactions through brokers and
+ * gateways, while links between nodes are delayed by seconds, leaders move and processes die. The history is checked for
+ * aborted reads (G1a), lost commits (lost-write), torn transactions and the other anomalies of checker.ts and
+ * transaction-checker.ts. Committed offsets must come from committed transactions, and never move backwards.
+ *
+ * Needs Linux, and Python 3 with venv for librdkafka. Exits with status 1 at any anomaly, and keeps the data and logs.
+ */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { BarnabasClient } from '@barnabas/client';
+import { SeededRandom } from '@barnabas/common';
+import { CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
+import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/long-run.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
+import { canTellOwners } from '../../support/socket-owner.js';
+import { bringFaults, clock } from './bring-faults.js';
+import { KAFKA_CLIENTS, producersOf } from './kafka-producers.js';
+import { KafkaTransactionalWriter } from './kafka-transactional-writer.js';
+import { describe, planFaults } from './plan.js';
+import type { Recorder } from './recorder.js';
+import { tally, told } from './tally.js';
+import { createTopics } from './topics.js';
+import { beginTransactionFault, TRANSACTION_FAULTS } from './transaction-faults.js';
+import type { TransactionFault } from './transaction-faults.js';
+import { TRANSACTIONS_TOPIC, TransactionsLoad } from './transactions-load.js';
+
+const KINDS = Object.keys(TRANSACTION_FAULTS) as TransactionFault[];
+const HELP = helpOf(
+  'chaos:transactions',
+  `  --clients a,b         ${KAFKA_CLIENTS.join(', ')} (default both)
+  --rate N              transactions per second of each producer, at most (default 5)
+  --release DIR         run the nodes of another built checkout`,
+  TRANSACTION_FAULTS,
+);
+const PARTITIONS = 3;
+/** The timeouts exceed the delays, so that a delayed broker stays a leader and in sync. */
+const SETTINGS = {
+  'broker.session.timeout.ms': 6_000,
+  'broker.heartbeat.interval.ms': 500,
+  'replica.lag.time.max.ms': 10_000,
+  'transaction.state.log.num.partitions': 3,
+  'offsets.topic.num.partitions': 3,
+};
+/** How long the cluster may take to recover, and producers and readers to finish. */
+const PATIENCE_MS = 180_000;
+const CALM_MS = 60_000;
+const OFFSET_POLL_MS = 500;
+const SHOWN_ANOMALIES = 20;
+
+const { values } = parseArgs({
+  options: {
+    ...runOptions(KINDS),
+    clients: { type: 'string', default: KAFKA_CLIENTS.join(',') },
+    rate: { type: 'string', default: '5' },
+    release: { type: 'string' },
+  },
+});
+
+async function main(): Promise<number> {
+  const random = new SeededRandom(Number(values.seed));
+  const totalMs = Number(values.minutes) * 60_000;
+  const kinds = chosen(values.faults, KINDS, 'fault');
+  const plan = kinds.length === 0 ? [] : planFaults({ random, totalMs, kinds });
+  if (values.help || values.explain) {
+    console.log(values.help ? HELP : plan.map(describe).join('\n'));
+    return 0;
+  }
+  if (!canTellOwners) {
+    console.log('This suite needs Linux, where /proc shows which process owns a connection. Nothing was run.');
+    return 0;
+  }
+  const clients = chosen(values.clients, KAFKA_CLIENTS, 'client').map((name) => ({ name, open: producersOf(name) }));
+  return withDataDirectory(values['data-dir'], 'transactions', async (dataDir) => {
+    console.log(`transaction chaos, seed ${values.seed}: ${plan.length} faults planned, data in ${dataDir}`);
+    const exits: string[] = [];
+    const { release } = values;
+    const cluster = await ProcessCluster.start({
+      shape: { controllers: 1, brokers: 3, gateways: 2 },
+      dataDir,
+      set: { ...SETTINGS, ...settingsOf(values.set) },
+      logLevel: values['log-level'],
+      withKafka: true,
+      withKafkaBrokers: true,
+      onUnexpectedExit: (node, how) => exits.push(`${node.name} ${how}`),
+      programOf: () => release && path.resolve(release, 'packages/cli/dist/bin.js'),
+    });
+    const client = new BarnabasClient({ bootstrap: cluster.bootstrap, clientId: 'chaos', requestTimeoutMs: 10_000 });
+    const writers: KafkaTransactionalWriter[] = [];
+    const makeWriters = (recorder: Recorder): readonly KafkaTransactionalWriter[] => {
+      for (const { name: library, open } of clients) {
+        for (const role of ['broker', 'gateway'] as const) {
+          const name = `${library}-${role}s`;
+          const options = { name, bootstrap: cluster.kafkaAddressesOf(role), topic: TRANSACTIONS_TOPIC };
+          const pace = { random: new SeededRandom(random.below(2 ** 31)), transactionsPerSecond: Number(values.rate) };
+          writers.push(new KafkaTransactionalWriter({ name, recorder, open: () => open(options), ...pace }));
+        }
+      }
+      return writers;
+    };
+    const { bootstrap } = cluster;
+    const load = new TransactionsLoad({
+      bootstrap,
+      partitions: PARTITIONS,
+      recordsPerSecond: 0,
+      random,
+      writers: makeWriters,
+    });
+    const { recorder } = load;
+    const watchCommits = (): (() => boolean) => {
+      const before = writers.map(({ counts }) => counts.committed);
+      return () => writers.every(({ counts }, index) => counts.committed > (before[index] ?? 0));
+    };
+    const offsets = new OffsetChecker(client, writers, recorder);
+    try {
+      const configs = { 'min.insync.replicas': '2' };
+      await createTopics(client, [{ name: TRANSACTIONS_TOPIC, partitions: PARTITIONS, replicationFactor: 3, configs }]);
+      load.begin();
+      await eventually(
+        () => writers.every(({ committedOffset }) => committedOffset >= 0),
+        'all producers commit an offset',
+      );
+      const failedAtStart = failures(writers);
+      offsets.start();
+      const startedMs = performance.now();
+      const context = {
+        cluster,
+        client,
+        topics: [TRANSACTIONS_TOPIC, TRANSACTION_STATE_TOPIC, CONSUMER_OFFSETS_TOPIC],
+      };
+      const faults = await bringFaults({
+        plan,
+        startedMs,
+        totalMs,
+        calmMs: CALM_MS,
+        begin: (fault) => beginTransactionFault(fault, context),
+        watch: watchCommits,
+        figures: () => `${writers.map(({ counts }) => counts.committed).join(', ')} committed`,
+        onProblem: (text) => recorder.problem(`${clock(startedMs)} ${text}`),
+      });
+      console.log(`faults: ${told(faults)}`);
+      for (const node of cluster.nodes) node.process?.signal('SIGCONT');
+      await cluster.startAll();
+      await eventually(watchCommits(), 'all producers commit again');
+      if (kinds.every((kind) => kind === 'move-leaders') && failures(writers) > failedAtStart) {
+        recorder.problem('a producer failed although all leader changes were planned');
+      }
+      await finished(load.stopWriting(), 'all producers end their transactions');
+      await finished(load.readToEnd(), 'the readers reach the end');
+      await finished(offsets.finish(), 'the groups have their last committed offsets');
+    } catch (error) {
+      recorder.problem(String(error));
+    } finally {
+      offsets.stop();
+      load.stop();
+      await client.close(0);
+      await cluster.close();
+    }
+    for (const exit of exits) recorder.problem(exit);
+    return report(load, writers, dataDir);
+  });
+}
+
+const failures = (writers: readonly KafkaTransactionalWriter[]): number =>
+  writers.reduce((sum, { counts }) => sum + counts.failed, 0);
+
+/** Polls each writer's committed offset. */
+class OffsetChecker {
+  readonly #latest = new Map<string, number>();
+  readonly #reported = new Set<string>();
+  #isRunning = true;
+  #polling: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    private readonly client: BarnabasClient,
+    private readonly writers: readonly KafkaTransactionalWriter[],
+    private readonly recorder: Recorder,
+  ) {}
+
+  start(): void {
+    this.#polling = Promise.all(this.writers.map((writer) => this.#poll(writer)));
+  }
+
+  /** Resolves once each group has the offset of its writer's last committed transaction. */
+  async finish(): Promise<void> {
+    await eventually(
+      () => this.writers.every(({ name, committedOffset }) => (this.#latest.get(name) ?? -1) >= committedOffset),
+      'the groups have their last committed offsets',
+    );
+    this.stop();
+    await this.#polling;
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+  }
+
+  async #poll({ name, requestedOffsets }: KafkaTransactionalWriter): Promise<void> {
+    for (; this.#isRunning; await sleep(OFFSET_POLL_MS)) {
+      const found = await this.client
+        .admin()
+        .listGroupOffsets(name)
+        .catch(() => undefined);
+      if (found === undefined) continue;
+      const [offset, latest] = [found[0]?.offset ?? -1, this.#latest.get(name) ?? -1];
+      if (offset < latest) this.#report(`group ${name} has offset ${offset} after ${latest}`);
+      if (offset >= 0 && !requestedOffsets.has(offset))
+        this.#report(`group ${name} has offset ${offset} of an aborted transaction`);
+      this.#latest.set(name, Math.max(offset, latest));
+    }
+  }
+
+  #report(problem: string): void {
+    if (!this.#reported.has(problem)) this.recorder.problem(problem);
+    this.#reported.add(problem);
+  }
+}
+
+async function eventually(holds: () => boolean, condition: string): Promise<void> {
+  for (const deadlineMs = performance.now() + PATIENCE_MS; !holds(); await sleep(50)) {
+    if (performance.now() > deadlineMs)
+      throw new Error(`Timed out after ${PATIENCE_MS / 1000} s waiting until ${condition}`);
+  }
+}
+
+async function finished(work: Promise<void>, condition: string): Promise<void> {
+  let isDone = false;
+  const watched = work.finally(() => (isDone = true));
+  await Promise.all([watched, eventually(() => isDone, condition)]);
+}
+
+function report(load: TransactionsLoad, writers: readonly KafkaTransactionalWriter[], dataDir: string): number {
+  const { history, problems, sent, totalAcknowledged } = load.recorder;
+  const { anomalies } = load.judge();
+  for (const { name, counts, errors } of writers) {
+    console.log(
+      `${name}: ${counts.committed} committed, ${counts.aborted} aborted, ${counts.producers} producers, errors: ${told(errors)}`,
+    );
+  }
+  console.log(
+    `${sent} records sent, ${totalAcknowledged} committed, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
+  );
+  for (const { kind, detail } of anomalies.slice(0, SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
+  for (const problem of problems) console.log(`  problem: ${problem}`);
+  if (anomalies.length + problems.length === 0) {
+    console.log('GOOD');
+    return 0;
+  }
+  const lines = history.map((operation) => `${JSON.stringify(operation)}\n`);
+  writeFileSync(path.join(dataDir, 'history-transactions.jsonl'), lines.join(''));
+  console.log(`BAD (data, logs and history in ${dataDir})`);
+  return 1;
+}
+
+endWith(main);

@@ -1,0 +1,99 @@
+/** The faults of the transaction chaos run (kafka-transactions.ts). */
+import type { BarnabasClient } from '@barnabas/client';
+import type { ClusterNode, ProcessCluster } from '../../support/process-cluster.js';
+import { choose, kill, pause, stop } from './faults.js';
+import type { RunningFault } from './faults.js';
+import type { PlannedFault } from './plan.js';
+
+export const TRANSACTION_FAULTS = {
+  'delay-to-broker': 'what other brokers and gateways send to a broker arrives seconds late',
+  'delay-broker': 'all traffic between a broker and other nodes is seconds late, in one or both directions',
+  'delay-gateway': 'the same for a gateway',
+  'move-leaders': 'planned leader changes of all partitions, including those of the coordinators',
+  'stop-broker': 'a broker is shut down gracefully and restarted',
+  'kill-broker': 'kill -9 of a broker',
+  'pause-broker': 'SIGSTOP and SIGCONT of a broker',
+  'kill-gateway': 'kill -9 of a gateway',
+  'kill-controller': 'kill -9 of the only controller',
+} as const;
+
+export type TransactionFault = keyof typeof TRANSACTION_FAULTS;
+
+export interface TransactionFaultContext {
+  readonly cluster: ProcessCluster;
+  readonly client: BarnabasClient;
+  readonly topics: readonly string[];
+}
+
+/** Longer than a coordinator waits for markers before it responds. */
+const DELAY_MS = { least: 1_500, most: 4_000 };
+
+export async function beginTransactionFault(
+  fault: PlannedFault<TransactionFault>,
+  context: TransactionFaultContext,
+): Promise<RunningFault | undefined> {
+  const { cluster } = context;
+  const broker = choose(fault, cluster.of('broker'));
+  switch (fault.kind) {
+    case 'delay-to-broker':
+      return delay({ ...fault, direction: 'to' }, cluster, broker, [...cluster.of('broker'), ...cluster.of('gateway')]);
+    case 'delay-broker':
+      return delay(fault, cluster, broker, cluster.nodes);
+    case 'delay-gateway':
+      return delay(fault, cluster, choose(fault, cluster.of('gateway')), cluster.nodes);
+    case 'move-leaders':
+      return moveLeaders(context);
+    case 'stop-broker':
+      return stop(cluster, broker);
+    case 'kill-broker':
+      return kill(cluster, broker);
+    case 'pause-broker':
+      return pause([broker]);
+    case 'kill-gateway':
+      return kill(cluster, choose(fault, cluster.of('gateway')));
+    case 'kill-controller':
+      return kill(cluster, choose(fault, cluster.of('controller')));
+  }
+}
+
+function delay(
+  { direction, durationMs }: PlannedFault<TransactionFault>,
+  { network }: ProcessCluster,
+  victim: ClusterNode | undefined,
+  peers: readonly ClusterNode[],
+): RunningFault | undefined {
+  if (victim === undefined) return undefined;
+  const delayMs = DELAY_MS.least + (durationMs % (DELAY_MS.most - DELAY_MS.least));
+  const others = peers.filter((peer) => peer !== victim);
+  const links = [
+    ...(direction === 'from' ? [] : others.map(({ name }) => network.link(name, victim.name))),
+    ...(direction === 'to' ? [] : others.map(({ name }) => network.link(victim.name, name))),
+  ];
+  for (const link of links) link.slow({ delayMs, bytesPerSecond: Infinity });
+  return {
+    victim: `${victim.name}, by ${delayMs} ms (${direction})`,
+    undo: async () => {
+      for (const link of links) link.quicken();
+    },
+  };
+}
+
+/** Rotates each partition's replicas and elects the new preferred leader. Returns undefined if another fault prevents it. */
+async function moveLeaders({ client, topics }: TransactionFaultContext): Promise<RunningFault | undefined> {
+  const admin = client.admin();
+  try {
+    const moves = (await admin.describeTopics(topics)).flatMap(({ name: topic, partitions }) =>
+      partitions.map(({ partition, replicas }) => ({
+        topic,
+        partition,
+        replicas: [...replicas.slice(1), ...replicas.slice(0, 1)],
+      })),
+    );
+    await admin.alterPartitionReassignments(moves);
+    await admin.electLeaders('preferred');
+    return { victim: `${moves.length} partitions`, undo: async () => undefined };
+  } catch (error) {
+    console.log(`  leaders were not moved: ${String(error)}`);
+    return undefined;
+  }
+}
