@@ -196,7 +196,7 @@ test('offsets are committed in a transaction at another gateway than the one tha
   await until(async () => (await client.admin().listGroupOffsets('copiers')).some(({ offset }) => offset === 7));
 }, 60_000);
 
-test('a transaction whose partitions move in its midst is refused, and the next one has all of its records', async () => {
+test('a transaction continues when its partitions move to another gateway', async () => {
   const [first, second] = [await startGateway(), await startGateway()];
   await untilNamed([first, second]);
   const producer = await connected(
@@ -208,11 +208,8 @@ test('a transaction whose partitions move in its midst is refused, and the next 
   const transaction = await producer.transaction();
   await transaction.send(toAll('moved', 'b'));
   await second.stop();
-  await expect(transaction.send(toAll('moved', 'c'))).rejects.toMatchObject({ type: 'OUT_OF_ORDER_SEQUENCE_NUMBER' });
-  await transaction.abort();
-  const again = await producer.transaction();
-  for (const value of ['b', 'c']) await again.send(toAll('moved', value));
-  await again.commit();
+  await transaction.send(toAll('moved', 'c'));
+  await transaction.commit();
   // Between two transactions a move goes unnoticed.
   await untilNamed([first, await startGateway()]);
   const last = await producer.transaction();

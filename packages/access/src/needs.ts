@@ -125,6 +125,11 @@ function transact({ transactionalId, records, offsets }: v1.TransactRequest, kno
 const TRANSACTION: Record<keyof typeof v1.TransactionServiceDefinition.methods, Needs> = {
   initTransactions: ({ transactionalId }: v1.InitTransactionsRequest) =>
     each('WRITE', 'TRANSACTIONAL_ID', [transactionalId]),
+  addParticipants: ({ transactionalId, partitions, groups }: v1.AddParticipantsRequest) => [
+    ...each('WRITE', 'TRANSACTIONAL_ID', [transactionalId]),
+    ...topics('WRITE', partitions),
+    ...each('READ', 'GROUP', groups),
+  ],
   endTransaction: ({ transactionalId }: v1.EndTransactionRequest) =>
     each('WRITE', 'TRANSACTIONAL_ID', [transactionalId]),
   prepareTransaction: ({ transactionalId }: v1.PrepareTransactionRequest) =>

@@ -8,6 +8,7 @@ import { CLIENT_REQUESTS } from './client-requests.js';
 import type { ClientPorts } from './client-requests.js';
 import { ConsumerMembers } from './consumer-members.js';
 import { GroupMembers } from './group-members.js';
+import { KeptProducers } from './kept-producers.js';
 import type { Given } from './messages/codec.js';
 import { KEYS } from './messages/table.js';
 import type { Requests } from './messages/types.js';
@@ -50,6 +51,7 @@ beforeEach(() => {
     streamsMembers: new StreamsMembers(),
     shareMembers,
     transactions: new KafkaTransactions(),
+    keptProducers: new KeptProducers(time),
     offsets: new GroupOffsets(
       () => channel.client(v1.GroupServiceDefinition),
       () => channel.client(v1.LogServiceDefinition),
@@ -76,6 +78,7 @@ test('a producer that goes on after an error is not taken for a new one', async 
   const [, [, again] = []] = heard;
   expect(again).toMatchObject({ transactionalId: 'till', producerId: 7, producerEpoch: 3 });
   // Another has begun since.
+  answers = { initTransactions: refusal('PRODUCER_FENCED') };
   const late = { transactionalId: 'till', producerId: 7, producerEpoch: 2 };
   expect((await ask(KEYS.initProducerId, late)).errorCode).toBe(ErrorCode.PRODUCER_FENCED);
   expect((await ask(KEYS.initProducerId, late, 3)).errorCode).toBe(ErrorCode.INVALID_PRODUCER_EPOCH);
@@ -86,7 +89,7 @@ test('the producer of a transaction that took too long is fenced', async () => {
     endTransaction: refusal('INVALID_TXN_STATE'),
     commitOffsets: refusal('INVALID_TXN_STATE'),
     // The coordinator does not take what the client has for a producer of now.
-    describeTransactions: { transactions: [] },
+    describeTransactions: { transactions: [v1.DescribedTransaction.create({ producerId: 7, producerEpoch: 4 })] },
   };
   const who = { transactionalId: 'till', producerId: 7, producerEpoch: 3 };
   const end = async (committed: boolean, version?: number) =>

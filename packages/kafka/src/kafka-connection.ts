@@ -13,6 +13,7 @@ import { Fetching } from './fetching.js';
 import type { OpenReaders } from './fetching.js';
 import type { GroupMembers } from './group-members.js';
 import { GroupOffsets } from './offsets.js';
+import type { KeptProducers } from './kept-producers.js';
 import { featuresOf, TRANSACTIONS } from './quorum-requests.js';
 import { isFlexible, readRequest, writeResponse } from './messages/codec.js';
 import { KEYS } from './messages/table.js';
@@ -34,6 +35,7 @@ export interface PrincipalState {
   readonly members: GroupMembers;
   readonly shareMembers: ShareMembers;
   readonly transactions: KafkaTransactions;
+  readonly keptProducers: KeptProducers;
 }
 
 export interface KafkaConnectionParts extends AuthenticationParts {
@@ -135,7 +137,8 @@ export class KafkaConnection {
   }
 
   async #dispatch(session: Session, header: Header, reader: KafkaReader, writer: KafkaWriter) {
-    const { channel, producing, fetching, offsets, shares, members, shareMembers, transactions } = session;
+    const { channel, producing, fetching, offsets, shares, members, shareMembers, transactions, keptProducers } =
+      session;
     const { peer } = this.parts;
     const administration = ADMINISTRATION.get(header.key);
     if (administration !== undefined) {
@@ -147,7 +150,7 @@ export class KafkaConnection {
     const { clientId, version } = header;
     const answering = CLIENT_REQUESTS.get(header.key);
     if (answering !== undefined) {
-      const kept = { members, shareMembers, transactions, offsets, shares, consumers: this.#consumers };
+      const kept = { members, shareMembers, transactions, keptProducers, offsets, shares, consumers: this.#consumers };
       const streamsMembers = this.#streamsMembers;
       const client = { clientId, version, address: peer.address, isOpen: () => !this.#isClosed };
       return answering({ channel, ...client, ...kept, streamsMembers }, reader, writer);
@@ -156,7 +159,7 @@ export class KafkaConnection {
       case KEYS.produce: {
         if (header.version < WITH_BATCHES) return refuseMessages(header.version, reader, writer);
         const request = readRequest(KEYS.produce, version, reader);
-        const answer = await session.moved.produce(version, request, () => producing.produce(version, request));
+        const answer = await session.moved.produce(version, request, producing.receive(version, request));
         return answer && writeResponse(KEYS.produce, header.version, writer, answer);
       }
       case KEYS.fetch: {

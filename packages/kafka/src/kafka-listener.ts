@@ -17,6 +17,7 @@ import { Frames, writeFrame } from './frames.js';
 import { GroupMembers } from './group-members.js';
 import { KafkaConnection } from './kafka-connection.js';
 import type { PrincipalState } from './kafka-connection.js';
+import { KeptProducers } from './kept-producers.js';
 import { SeenSequences } from './moved-producers.js';
 import { ShareMembers } from './share-members.js';
 import type { SharePace } from './share-members.js';
@@ -100,6 +101,7 @@ export class KafkaListener {
       members: new GroupMembers(environment.clock, environment.timers),
       shareMembers: new ShareMembers(environment.clock, sharePace),
       transactions: new KafkaTransactions(),
+      keptProducers: new KeptProducers(environment.clock),
     };
     this.#states.delete(principal);
     this.#states.set(principal, state);

@@ -8,6 +8,7 @@
  *   2. B treats batch 8 as the first, and also sends it as sequence 0.
  *   3. The leader acknowledges it as a duplicate, and the transaction commits without its records.
  *
+ * This applies only to producers initialized below transaction.version 6 (see kept-producers.ts).
  * No lookup is needed as long as a producer's batches arrive here without a sequence gap.
  */
 import { BarnabasError, errorFromProto, readBatchHeader, v1 } from '@barnabas/protocol';
@@ -99,7 +100,7 @@ export class MovedProducers {
   async #checkUnwritten(transactionalId: string, batches: readonly Batch[]): Promise<void> {
     const service = this.transactions();
     const [found] = (await service.describeTransactions({ transactionalIds: [transactionalId] })).transactions;
-    if (found === undefined || isFinal(found.error)) return;
+    if (found === undefined || isFinal(found.error) || found.keptProducer !== undefined) return;
     const { producerId, producerEpoch: epoch, beganEpoch } = found;
     const doubted = batches.filter(({ key, header }) => {
       const refused = this.seen.refused.get(key);

@@ -1,14 +1,18 @@
 /**
- * Handles the Produce requests of one connection. Batches are forwarded unchanged, except for the time until which
- * delayed records are retained. One stream goes to the local broker, and another to the services that forward to other
+ * Handles the Produce requests of one connection. Batches are forwarded unchanged, except for the producer fields of
+ * transactional clients that keep their epoch. One stream goes to the local broker, and another to the services that forward to other
  * brokers. Using streams preserves the order of an idempotent producer's batches.
  *
  * An error for the whole request is reported for each partition. Kafka clients understand no other form, and would
  * simply reconnect.
  */
-import { BarnabasError, errorFromProto, markCompressed, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto, readBatchHeader, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel, MessageStream } from '@barnabas/rpc';
 import { numbered } from './apis.js';
+import { KeptBatches } from './kept-batches.js';
+import type { ArrivedBatch } from './kept-batches.js';
+import { placeOf } from './kept-producers.js';
+import type { KeptProducers } from './kept-producers.js';
 import { LeaderHints } from './leader-hints.js';
 import type { Given } from './messages/codec.js';
 import type { KEYS } from './messages/table.js';
@@ -25,6 +29,7 @@ export interface ProducingPorts {
   readonly ownChannel?: Channel | undefined;
   readonly cluster: SeenCluster;
   readonly transactions: KafkaTransactions;
+  readonly keptProducers: KeptProducers;
   /** Increases with each new connection. */
   readonly number: number;
 }
@@ -40,6 +45,8 @@ interface Part {
   readonly partition: number;
   readonly records: Buffer;
   result: v1.ProduceResult | BarnabasError | undefined;
+  /** Set for a valid batch of a transactional client that keeps its epoch. */
+  arrived?: ArrivedBatch;
 }
 
 /** From this version on a client knows the epoch of its transaction. */
@@ -49,20 +56,40 @@ const ACKS: ReadonlyMap<number, v1.Acks> = new Map([
   [1, v1.Acks.LEADER],
   [-1, v1.Acks.ALL],
 ]);
+const [MAGIC_AT, ATTRIBUTES_LOW_AT, TRANSACTIONAL_BIT] = [16, 22, 0x10];
+const { ErrorCode } = v1;
+/** Errors that Kafka leaders never return for a batch, and the ones that they return instead. Clients know only those. */
+const AS_KAFKA_LEADER: ReadonlyMap<number, number> = new Map([
+  [ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH],
+  [ErrorCode.CONCURRENT_TRANSACTIONS, ErrorCode.NOT_ENOUGH_REPLICAS],
+  [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.NOT_ENOUGH_REPLICAS],
+  [ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.NOT_ENOUGH_REPLICAS],
+  [ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_ENOUGH_REPLICAS],
+]);
 const NO_RECORDS = Buffer.alloc(0);
 const NO_RESULT = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The leader returned no result');
 
 export class Producing {
   readonly #lines = new Map<Channel, ProduceLine>();
+  readonly #keptBatches: KeptBatches;
+  /** Keeps requests in order while their producer is looked up. */
+  #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(private readonly ports: ProducingPorts) {}
+  constructor(private readonly ports: ProducingPorts) {
+    const coordinator = () => ports.channel.client(v1.TransactionServiceDefinition);
+    this.#keptBatches = new KeptBatches({ kept: ports.keptProducers, coordinator, connection: ports.number });
+  }
 
   close(): void {
+    this.#keptBatches.close();
     for (const line of this.#lines.values()) line.close();
   }
 
-  /** Resolves with undefined if no response is expected. */
-  async produce(version: number, request: Request): Promise<Response | undefined> {
+  /**
+   * Call as soon as a request arrives. The returned function writes it, and resolves with undefined if no response is
+   * expected.
+   */
+  receive(version: number, request: Request): () => Promise<Response | undefined> {
     const { cluster } = this.ports;
     const { acks, timeoutMs, transactionalId, topicData } = request;
     const topics = topicData.map(({ name: given, topicId, partitionData }) => {
@@ -72,26 +99,74 @@ export class Producing {
       });
       return { given, name, topicId, parts };
     });
+    const mayBeStale = transactionalId !== null && version < WITH_TRUE_EPOCH;
     const routes = new Map<Channel, Part[]>();
     for (const { name, topicId, parts } of topics) {
       for (const part of parts) {
-        part.result = name === undefined ? unknownId(topicId) : faultOf(part, acks);
+        part.result = name === undefined ? unknownId(topicId) : faultOf(part, request);
+        if (part.result === undefined && mayBeStale) this.#noteArrival(part, transactionalId);
         if (part.result === undefined) this.#route(routes, part, transactionalId !== null);
       }
     }
     const terms = { acks: ACKS.get(acks) ?? v1.Acks.ALL, timeoutMs, transactionalId: transactionalId ?? undefined };
-    const mayBeStale = transactionalId !== null && version < WITH_TRUE_EPOCH;
-    await Promise.all(
-      [...routes].map(([channel, parts]) =>
-        mayBeStale ? this.#sendStamped(channel, terms, transactionalId, parts) : this.#send(channel, terms, parts),
-      ),
-    );
-    if (acks === 0) return undefined;
-    const hints = new LeaderHints(cluster);
-    const responses = topics.map(({ given, topicId, parts }) => {
-      return { name: given, topicId, partitionResponses: parts.map((part) => answerOf(part, hints)) };
+    return async () => {
+      await Promise.all(
+        [...routes].map(([channel, parts]) =>
+          mayBeStale
+            ? this.#sendTransactional(channel, terms, transactionalId, parts)
+            : this.#send(channel, terms, parts),
+        ),
+      );
+      if (acks === 0) return undefined;
+      const hints = new LeaderHints(cluster);
+      const responses = topics.map(({ given, topicId, parts }) => {
+        return { name: given, topicId, partitionResponses: parts.map((part) => answerOf(part, hints)) };
+      });
+      return { responses, nodeEndpoints: hints.nodeEndpoints };
+    };
+  }
+
+  #noteArrival(part: Part, transactionalId: string): void {
+    const { keptProducers } = this.ports;
+    const { records } = part;
+    try {
+      const { producerId, producerEpoch } = readBatchHeader(records);
+      const producer = { transactionalId, producerId, producerEpoch };
+      const place = placeOf(part.topic, part.partition);
+      const cached = keptProducers.cached(producer, place);
+      part.arrived = { producer, place, records, cached, arrivedAtMs: keptProducers.now() };
+    } catch (error) {
+      part.result = toBarnabasError(error);
+    }
+  }
+
+  /** Sends the batches of a client that keeps its epoch across transactions. */
+  async #sendTransactional(
+    channel: Channel,
+    terms: Terms,
+    transactionalId: string,
+    parts: readonly Part[],
+  ): Promise<void> {
+    const producer = parts[0]?.arrived?.producer;
+    if (producer === undefined) return;
+    const coordinator = this.ports.channel.client(v1.TransactionServiceDefinition);
+    const lookup = this.#turn.then(() => this.ports.keptProducers.isKept(coordinator, producer)).catch(toBarnabasError);
+    this.#turn = lookup;
+    const isKept = await lookup;
+    if (isKept === false) await this.#sendStamped(channel, terms, transactionalId, parts);
+    else if (isKept === true) await Promise.all(parts.map((part) => this.#sendKept(channel, terms, part)));
+    else for (const part of parts) part.result = isKept;
+  }
+
+  async #sendKept(channel: Channel, terms: Terms, part: Part): Promise<void> {
+    if (part.arrived === undefined) return;
+    part.result = await this.#keptBatches.write(part.arrived, async (records) => {
+      const sent: Part = { ...part, records };
+      await this.#send(channel, terms, [sent]);
+      if (sent.result instanceof BarnabasError) throw sent.result;
+      if (sent.result?.error !== undefined) throw errorFromProto(sent.result.error);
+      return sent.result;
     });
-    return { responses, nodeEndpoints: hints.nodeEndpoints };
   }
 
   #route(routes: Map<Channel, Part[]>, part: Part, isTransactional: boolean): void {
@@ -107,7 +182,7 @@ export class Producing {
   async #send(channel: Channel, { acks, timeoutMs, transactionalId }: Terms, parts: readonly Part[]): Promise<void> {
     try {
       const entries = parts.map(({ topic, partition, records }): v1.ProduceEntry => {
-        return { topic, partition, payload: { $case: 'batch', batch: markCompressed(records) } };
+        return { topic, partition, payload: { $case: 'batch', batch: records } };
       });
       const results = await this.#line(channel).send({ acks, timeoutMs, transactionalId, entries });
       for (const result of results) {
@@ -121,7 +196,7 @@ export class Producing {
   }
 
   /**
-   * Sends the batches of a client that keeps its epoch across transactions. If they are rejected because this node's
+   * For a producer initialized below transaction.version 6. If its batches are rejected because this node's
    * epoch was stale, they are resent in order with the epoch that the coordinator reports.
    */
   async #sendStamped(channel: Channel, terms: Terms, transactionalId: string, parts: readonly Part[]): Promise<void> {
@@ -174,11 +249,21 @@ export class Producing {
 }
 
 /** Detects input that a gRPC request cannot express, or that would cause the whole request to be rejected. */
-function faultOf({ records }: Part, acks: number): BarnabasError | undefined {
+function faultOf({ records }: Part, { acks, transactionalId }: Request): BarnabasError | undefined {
   if (!ACKS.has(acks)) return new BarnabasError('INVALID_REQUIRED_ACKS', `acks must be 0, 1 or -1 (all), not ${acks}`);
-  return records.length === 0
-    ? new BarnabasError('INVALID_RECORD', 'The request contains no record batch for this partition')
-    : undefined;
+  if (records.length === 0) {
+    return new BarnabasError('INVALID_RECORD', 'The request contains no record batch for this partition');
+  }
+  if (
+    transactionalId !== null ||
+    ((records[ATTRIBUTES_LOW_AT] ?? 0) & TRANSACTIONAL_BIT) === 0 ||
+    records[MAGIC_AT] !== 2
+  )
+    return undefined;
+  return new BarnabasError(
+    'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
+    'A transactional batch must be sent in a request that has its transactional id',
+  );
 }
 
 const codeOf = (result: Part['result']): number =>
@@ -188,8 +273,7 @@ function answerOf({ topic, partition: index, result = NO_RESULT }: Part, hints: 
   if (result instanceof BarnabasError || result.error !== undefined) {
     const { code, message: errorMessage } =
       result instanceof BarnabasError ? numbered(result) : (result.error ?? numbered(NO_RESULT));
-    // This is the only error that Kafka leaders return for a fenced producer, and the only one that older clients know.
-    const errorCode = code === v1.ErrorCode.PRODUCER_FENCED ? v1.ErrorCode.INVALID_PRODUCER_EPOCH : code;
+    const errorCode = AS_KAFKA_LEADER.get(code) ?? code;
     const nowhere = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
     return { index, errorCode, errorMessage, ...nowhere, ...hints.of(errorCode, topic, index) };
   }

@@ -6,6 +6,7 @@ import { GroupMembers } from './group-members.js';
 import { GroupOffsets } from './offsets.js';
 import { CLIENT_REQUESTS } from './client-requests.js';
 import type { ClientPorts } from './client-requests.js';
+import { KeptProducers } from './kept-producers.js';
 import { KEYS } from './messages/table.js';
 import { ask } from './test-kit/asking.js';
 import { KafkaTransactions } from './transactions.js';
@@ -44,6 +45,7 @@ async function commit({ open, began }: { readonly open: number; readonly began: 
   const ports = {
     channel,
     transactions: new KafkaTransactions(),
+    keptProducers: new KeptProducers(time),
     members: new GroupMembers(time, time),
     offsets: new GroupOffsets(
       () => channel.client(v1.GroupServiceDefinition),
@@ -80,10 +82,19 @@ describe('a producer that may not write hears it as its version knows it', () =>
     const transactions = [v1.DescribedTransaction.create({ transactionalId: 'pay', ...found })];
     const services = {
       describeTransactions: async () => v1.DescribeTransactionsResponse.create({ transactions }),
-      initTransactions: async () => v1.InitTransactionsResponse.create({ producerId: 9 }),
+      initTransactions: async ({ producerId }: v1.InitTransactionsRequest) =>
+        v1.InitTransactionsResponse.create(
+          producerId === undefined
+            ? { producerId: 9 }
+            : { error: errorToProto(new BarnabasError('PRODUCER_FENCED', 'replaced')) },
+        ),
     };
     const channel = { client: () => services } as unknown as Channel;
-    return { channel, transactions: new KafkaTransactions() } as unknown as ClientPorts;
+    return {
+      channel,
+      transactions: new KafkaTransactions(),
+      keptProducers: new KeptProducers(time),
+    } as unknown as ClientPorts;
   };
   const replaced = { producerId: 8, producerEpoch: 3, beganEpoch: 3 };
   const producer = { transactionalId: 'pay', producerId: 8, producerEpoch: 0 };

@@ -1,10 +1,12 @@
 /** The requests with which Kafka producers begin and end transactions, and commit consumer offsets in them. */
-import { v1 } from '@barnabas/protocol';
+import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { inOrder } from './answering.js';
 import type { Answer } from './answering.js';
-import { coded, numbered } from './apis.js';
+import { numbered } from './apis.js';
 import type { GroupMembers } from './group-members.js';
+import { notAdded, placeOf } from './kept-producers.js';
+import type { KeptProducers } from './kept-producers.js';
 import type { KEYS } from './messages/table.js';
 import { committedWith, committerOf } from './offset-requests.js';
 import type { GroupOffsets } from './offsets.js';
@@ -15,6 +17,7 @@ export interface TransactionPorts {
   readonly channel: Channel;
   readonly version: number;
   readonly transactions: KafkaTransactions;
+  readonly keptProducers: KeptProducers;
   readonly members: GroupMembers;
   readonly offsets: GroupOffsets;
 }
@@ -31,6 +34,22 @@ const WITH_TRUE_EPOCH = 5;
 /** TxnOffsetCommit: before this version, clients do not know COORDINATOR_LOAD_IN_PROGRESS. */
 const KNOWS_LOADING = 2;
 
+/** The transient errors that all clients retry in the responses of these requests. */
+const RETRIED: ReadonlySet<number> = new Set([
+  ErrorCode.CONCURRENT_TRANSACTIONS,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+]);
+
+/** Clients treat other transient errors, such as those of a call between nodes, as fatal. */
+function codeOf(error: unknown): number {
+  const { code } = numbered(error);
+  return toBarnabasError(error).retriable && !RETRIED.has(code) ? ErrorCode.COORDINATOR_NOT_AVAILABLE : code;
+}
+
+const coded = (work: () => Promise<void>): Promise<number> => work().then(() => 0, codeOf);
+
 const fencedIn = (version: number, knowsFenced: number, code: number): number =>
   code === ErrorCode.PRODUCER_FENCED && version < knowsFenced ? ErrorCode.INVALID_PRODUCER_EPOCH : code;
 
@@ -40,11 +59,11 @@ export const initProducerId: Answer<typeof KEYS.initProducerId, TransactionPorts
   try {
     if (transactionalId === null) return await channel.client(v1.LogServiceDefinition).initProducerId({});
     // A producer that recovers from an error sends its current id, and is fenced if another producer has started.
-    const before = producerId < 0 ? undefined : transactions.get(transactionalId, producerId, producerEpoch);
+    const before = producerId < 0 ? undefined : transactions.claimOf({ transactionalId, producerId, producerEpoch });
     const begun = await transactions.init(serviceOf(ports), transactionalId, transactionTimeoutMs, before);
     return { producerId: begun.clientId, producerEpoch: begun.clientEpoch };
   } catch (error) {
-    const { code } = numbered(error);
+    const code = codeOf(error);
     // A recovering producer was initialized before, so another producer now holds the id.
     const isReplaced = code === ErrorCode.INVALID_PRODUCER_ID_MAPPING;
     const errorCode = fencedIn(version, KNOWS_FENCED.initProducerId, isReplaced ? ErrorCode.PRODUCER_FENCED : code);
@@ -52,18 +71,35 @@ export const initProducerId: Answer<typeof KEYS.initProducerId, TransactionPorts
   }
 };
 
-/** Returns 0 if the producer may write, and otherwise the error code. */
-async function refusalOf(ports: TransactionPorts, producer: ClaimedProducer, knowsFenced: number): Promise<number> {
-  return fencedIn(ports.version, knowsFenced, await coded(() => ports.transactions.check(serviceOf(ports), producer)));
+type Participants = Pick<v1.AddParticipantsRequest, 'partitions' | 'groups'> & { readonly verifyOnly?: boolean };
+
+/** Returns 0 if the producer may write to the participants, and otherwise the error code. */
+async function add(
+  ports: TransactionPorts,
+  { transactionalId, producerId, producerEpoch }: ClaimedProducer,
+  { partitions, groups, verifyOnly = false }: Participants,
+  knowsFenced: number,
+): Promise<number> {
+  const { keptProducers, transactions } = ports;
+  const producer = { transactionalId, producerId, producerEpoch };
+  const arrivedAtMs = keptProducers.now();
+  const code = await coded(async () => {
+    const coordinator = serviceOf(ports);
+    if (!(await keptProducers.isKept(coordinator, producer))) return transactions.check(coordinator, producer);
+    if (!verifyOnly) return keptProducers.add(coordinator, producer, { partitions, groups });
+    const open = await keptProducers.open(coordinator, producer, arrivedAtMs);
+    if (partitions.every(({ topic, partition }) => open.partitions.has(placeOf(topic, partition)))) return;
+    throw notAdded(producer, 'these partitions');
+  });
+  return fencedIn(ports.version, knowsFenced, code);
 }
 
-/**
- * Only validates the producer, because a partition is added with its first batch. Kafka brokers send several
- * transactions per request, and clients send one.
- */
+/** Kafka brokers send several transactions per request, and clients send one. */
 export const addPartitions: Answer<typeof KEYS.addPartitionsToTxn, TransactionPorts> = async (ports, request) => {
-  const added = async (producer: ClaimedProducer, topics: typeof request.v3AndBelowTopics) => {
-    const partitionErrorCode = await refusalOf(ports, producer, KNOWS_FENCED.addPartitions);
+  const added = async (producer: ClaimedProducer, topics: typeof request.v3AndBelowTopics, verifyOnly = false) => {
+    const all = topics.flatMap(({ name: topic, partitions }) => partitions.map((partition) => ({ topic, partition })));
+    const participants = { partitions: all, groups: [], verifyOnly };
+    const partitionErrorCode = await add(ports, producer, participants, KNOWS_FENCED.addPartitions);
     return topics.map(({ name, partitions }) => {
       const results = partitions.map((partitionIndex) => ({ partitionIndex, partitionErrorCode }));
       return { name, resultsByPartition: results };
@@ -71,7 +107,7 @@ export const addPartitions: Answer<typeof KEYS.addPartitionsToTxn, TransactionPo
   };
   if (ports.version >= WITH_TRANSACTIONS) {
     const all = request.transactions.map(async (one) => {
-      return { transactionalId: one.transactionalId, topicResults: await added(one, one.topics) };
+      return { transactionalId: one.transactionalId, topicResults: await added(one, one.topics, one.verifyOnly) };
     });
     return { resultsByTransaction: await Promise.all(all) };
   }
@@ -80,9 +116,10 @@ export const addPartitions: Answer<typeof KEYS.addPartitionsToTxn, TransactionPo
   return { resultsByTopicV3AndBelow: await added({ transactionalId, producerId, producerEpoch }, topics) };
 };
 
-/** Only validates the producer, because a group is added with its first offsets. */
 export const addOffsets: Answer<typeof KEYS.addOffsetsToTxn, TransactionPorts> = async (ports, request) => {
-  return { errorCode: await refusalOf(ports, request, KNOWS_FENCED.addOffsets) };
+  return {
+    errorCode: await add(ports, request, { partitions: [], groups: [request.groupId] }, KNOWS_FENCED.addOffsets),
+  };
 };
 
 /** EndTxn: from this version on the client learns which epoch comes next. */
@@ -90,15 +127,23 @@ const WITH_EPOCH = 5;
 
 export const endTransaction: Answer<typeof KEYS.endTxn, TransactionPorts> = async (ports, request) => {
   const { transactionalId: id, producerId, producerEpoch, committed: commit } = request;
-  const { transactions, version } = ports;
+  const { transactions, keptProducers, version } = ports;
+  const claimed = { transactionalId: id, producerId, producerEpoch };
+  const arrivedAtMs = keptProducers.now();
+  let isKept = false;
   try {
+    isKept = version < WITH_EPOCH && (await keptProducers.isKept(serviceOf(ports), claimed));
+    if (isKept) {
+      await keptProducers.end(serviceOf(ports), claimed, commit, arrivedAtMs);
+      return {};
+    }
     const producer = transactions.get(id, producerId, producerEpoch);
     const next = await transactions.end(serviceOf(ports), id, producer, { commit, learns: version >= WITH_EPOCH });
     return { producerId: next.clientId, producerEpoch: next.clientEpoch };
   } catch (error) {
-    const { code } = numbered(error);
+    const code = codeOf(error);
     // Kafka fences the producer of a transaction that times out. Clients then continue as a new producer.
-    const isAborted = commit && code === ErrorCode.INVALID_TXN_STATE;
+    const isAborted = !isKept && commit && code === ErrorCode.INVALID_TXN_STATE;
     return { errorCode: fencedIn(version, KNOWS_FENCED.endTxn, isAborted ? ErrorCode.PRODUCER_FENCED : code) };
   }
 };
@@ -112,8 +157,8 @@ export const commitInTransaction: Answer<typeof KEYS.txnOffsetCommit, Transactio
   );
   let codes: readonly number[] = [];
   const failure = await coded(async () => {
-    const { transactions, members, offsets } = ports;
-    const { producerId, epoch } = transactions.get(transactionalId, request.producerId, request.producerEpoch);
+    const { transactions, keptProducers, members, offsets } = ports;
+    const arrivedAtMs = keptProducers.now();
     const asked = { groupId, memberId, generation, instanceId: request.groupInstanceId ?? '' };
     const member = committerOf(members, asked);
     // A transaction error is reported either for the whole commit or for each offset.
@@ -125,6 +170,13 @@ export const commitInTransaction: Answer<typeof KEYS.txnOffsetCommit, Transactio
       if (refusal !== 0) codes = all.map(() => refusal);
       return codes.every(isStale);
     };
+    if (ports.version < WITH_TRUE_EPOCH && (await keptProducers.isKept(serviceOf(ports), request))) {
+      const open = await keptProducers.open(serviceOf(ports), request, arrivedAtMs);
+      if (!open.groups.includes(groupId)) throw notAdded(request, `group ${groupId}`);
+      await commit(open.producerId, open.producerEpoch);
+      return;
+    }
+    const { producerId, epoch } = transactions.get(transactionalId, request.producerId, request.producerEpoch);
     const isRefused = await commit(producerId, epoch);
     if (!isRefused || ports.version >= WITH_TRUE_EPOCH) return;
     const refused = { clientId: request.producerId, clientEpoch: request.producerEpoch, epoch };
@@ -135,6 +187,8 @@ export const commitInTransaction: Answer<typeof KEYS.txnOffsetCommit, Transactio
   const told = (code: number): number => {
     // The error with which the offsets log rejects a stale producer.
     if (isStale(code)) return ErrorCode.INVALID_PRODUCER_EPOCH;
+    if (code === ErrorCode.CONCURRENT_TRANSACTIONS && ports.version < WITH_TRUE_EPOCH)
+      return ErrorCode.COORDINATOR_NOT_AVAILABLE;
     const isLoading = code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS && ports.version < KNOWS_LOADING;
     return isLoading ? ErrorCode.COORDINATOR_NOT_AVAILABLE : code;
   };

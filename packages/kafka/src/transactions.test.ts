@@ -54,6 +54,7 @@ describe('the coordinator tells whether a producer may write', () => {
     const producer = { transactionalId: 'pay', producerId: 8, producerEpoch };
     return await coded(() => new KafkaTransactions().check(coordinator, producer));
   };
+  const ending = { producerId: 8, producerEpoch: 3, beganEpoch: 0 };
   const failed = (name: ErrorName) => ({ error: errorToProto(new BarnabasError(name, 'so')) });
 
   test.each([
@@ -65,7 +66,24 @@ describe('the coordinator tells whether a producer may write', () => {
     ['one with another id', { producerId: 9, producerEpoch: 0, beganEpoch: 0 }, 0, 'INVALID_PRODUCER_ID_MAPPING'],
     ['one that has never begun', failed('TRANSACTIONAL_ID_NOT_FOUND'), 0, 'INVALID_PRODUCER_ID_MAPPING'],
     ['one without access', failed('TRANSACTIONAL_ID_AUTHORIZATION_FAILED'), 0, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'],
-    ['any, while the coordinator is loading', failed('COORDINATOR_LOAD_IN_PROGRESS'), 0, 'NONE'],
+    [
+      'any, while the coordinator is loading',
+      failed('COORDINATOR_LOAD_IN_PROGRESS'),
+      0,
+      'COORDINATOR_LOAD_IN_PROGRESS',
+    ],
+    [
+      'one whose commit markers are being written',
+      { ...ending, state: v1.TransactionState.PREPARE_COMMIT },
+      0,
+      'CONCURRENT_TRANSACTIONS',
+    ],
+    [
+      'one whose abort markers are being written',
+      { ...ending, state: v1.TransactionState.PREPARE_ABORT },
+      0,
+      'CONCURRENT_TRANSACTIONS',
+    ],
   ] as const)('%s', async (_, found, producerEpoch, expected) => {
     expect(v1.ErrorCode[await codeOf(found, producerEpoch)]).toBe(expected);
   });

@@ -2,7 +2,9 @@
  * Maps the transactions of Kafka producers to Barnabas transactions. A Kafka producer keeps its epoch across
  * transactions and continues its sequence numbers, whereas in Barnabas each transaction has its own epoch and starts at
  * sequence 0 (KIP-890). The producer fields of each batch are therefore rewritten. Partitions are added implicitly, so
- * AddPartitionsToTxn only validates the producer.
+ * AddPartitionsToTxn only validates the producer, and waits for the markers of its previous transaction.
+ *
+ * From transaction.version 6, newly initialized producers that keep their epoch are handled by kept-producers.ts instead.
  *
  * Java clients from 4.0 on behave as Barnabas does, and learn the next epoch when a transaction ends. Their producer
  * fields are accurate, so they can continue on any node, even mid-transaction. The coordinator knows which producers
@@ -77,12 +79,22 @@ export class KafkaTransactions {
     transactions: Transactions,
     transactionalId: string,
     transactionTimeoutMs: number,
-    before?: Producer,
+    before?: Pick<Producer, 'producerId' | 'epoch'>,
   ): Promise<Producer> {
     const who = before && { producerId: before.producerId, producerEpoch: before.epoch };
-    const found = await transactions.initTransactions({ transactionalId, transactionTimeoutMs, ...who });
+    const found = await transactions.initTransactions({
+      transactionalId,
+      transactionTimeoutMs,
+      keepsEpoch: true,
+      ...who,
+    });
     if (found.error !== undefined) throw errorFromProto(found.error);
     return this.#keep(transactionalId, producerOf(found.producerId, found.producerEpoch, transactionTimeoutMs));
+  }
+
+  /** The identity that a recovering producer presents to the coordinator, which decides whether it is fenced. */
+  claimOf({ transactionalId, producerId, producerEpoch }: ClaimedProducer): Pick<Producer, 'producerId' | 'epoch'> {
+    return this.#known(transactionalId, producerId, producerEpoch) ?? { producerId, epoch: producerEpoch };
   }
 
   /**
@@ -110,7 +122,8 @@ export class KafkaTransactions {
 
   /**
    * Asks the coordinator whether the producer still holds the transactional id, and throws INVALID_PRODUCER_ID_MAPPING
-   * or PRODUCER_FENCED if not. If the coordinator cannot say now, the first batch or offset commit detects it.
+   * or PRODUCER_FENCED if not. Throws CONCURRENT_TRANSACTIONS until the markers of its previous transaction are written:
+   * a node that still has that transaction's epoch would otherwise add the next batches to it.
    */
   async check(
     transactions: Pick<Transactions, 'describeTransactions'>,
@@ -121,13 +134,16 @@ export class KafkaTransactions {
     const [found] = (await transactions.describeTransactions({ transactionalIds: [transactionalId] })).transactions;
     if (found?.error !== undefined) {
       if (found.error.code === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) throw replaced(transactionalId, false);
-      if (found.error.code === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) throw errorFromProto(found.error);
-      return;
+      throw errorFromProto(found.error);
     }
-    if (found === undefined) return;
-    if (found.producerId !== producerId) throw replaced(transactionalId, false);
+    if (found?.producerId !== producerId) throw replaced(transactionalId, false);
     const { epoch = clientEpoch } = this.#known(transactionalId, producerId, clientEpoch) ?? {};
     if (found.beganEpoch !== clientEpoch && found.producerEpoch !== epoch) throw replaced(transactionalId, true);
+    if (found.state !== TransactionState.PREPARE_COMMIT && found.state !== TransactionState.PREPARE_ABORT) return;
+    throw new BarnabasError(
+      'CONCURRENT_TRANSACTIONS',
+      `The previous transaction of ${transactionalId} is still being completed. Retry the request.`,
+    );
   }
 
   /**
@@ -247,11 +263,11 @@ function keep(producers: Map<string, Producer>, key: string, producer: Producer)
   return producer;
 }
 
-function replaced(transactionalId: string, hasItsId: boolean): BarnabasError {
+export function replaced(transactionalId: string, hasItsId: boolean): BarnabasError {
   if (hasItsId)
     return new BarnabasError(
       'PRODUCER_FENCED',
-      `Another producer has started with transactional ID ${transactionalId}`,
+      `Another producer has started with transactional ID ${transactionalId}, or its transaction has timed out`,
     );
   return new BarnabasError(
     'INVALID_PRODUCER_ID_MAPPING',

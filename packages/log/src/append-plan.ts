@@ -3,18 +3,20 @@
  * store. Pure: takes the state and returns a plan, which log-state.ts applies.
  *
  * This is the only place that checks CRC and structure, max.message.bytes, the batch types that a producer may send,
- * timestamps, sequence numbers and producer epochs, append conditions, and the contiguity of a leader's batches.
+ * the records in them, timestamps, sequence numbers and producer epochs, append conditions, and the contiguity of a leader's batches.
  * Batches are copied at most once, into the buffer that is patched, stored and cached.
  */
 import { assert } from '@barnabas/common';
 import {
   BarnabasError,
+  checkRecords,
   isCoordinatorsMarker,
   iterateRecords,
   markWaiting,
   keptUntilMs,
   patchBatch,
   setLogAppendTime,
+  setMaxTimestamp,
   splitBatches,
   validateBatch,
   validateProducerBatch,
@@ -27,7 +29,7 @@ import type { ConditionView } from './key-index/append-condition.js';
 import type { LogConfig } from './log-config.js';
 import type { LogState } from './log-state.js';
 import { outcomeOf } from './log-transactions.js';
-import type { ProducedBatch } from './producer-states.js';
+import type { Continuation, ProducedBatch } from './producer-states.js';
 import type { LeaderAppendOptions, TransactionalProducer } from './types.js';
 
 const leaderMemory = new BatchMemory();
@@ -56,25 +58,18 @@ export function planLeaderAppend(
   });
   if (options.origin === 'mirror') return planMirrorAppend(state, batches, options);
   const isAppendTime = config.messageTimestampType === 'LogAppendTime';
-  const marked = options.origin === 'coordinator' ? batches : markWaiting(batches);
-  const stamped = isAppendTime ? stampDelayed(marked, config, options.now) : marked;
+  const given = readAll(batches, config.maxMessageBytes);
+  const checked = options.origin === 'coordinator' ? batches : checkProduced(batches, given, config, options);
+  const stamped = isAppendTime ? stampDelayed(checked, config, options.now) : checked;
   const conforming = config.compressionType === 'producer' ? stamped : conformBatches(stamped, config);
-  const headers = readAll(conforming, config.maxMessageBytes);
+  const headers = conforming === batches ? given : readAll(conforming, config.maxMessageBytes);
   const { logEndOffset } = state;
   if (headers.every((header) => hasEnded(state, header))) {
     return { kind: 'duplicate', baseOffset: logEndOffset - 1, lastOffset: logEndOffset - 1 };
   }
-  let at = 0;
-  for (const header of headers) {
-    checkLeaderBatch(header, conforming, at, config, options);
-    if (options.origin !== 'coordinator') checkTransaction(state, header, options);
-    if (mayHoldEarlierRecords(header, config, options.now)) checkRecordTimestamps(conforming, at, config, options.now);
-    at += header.sizeInBytes;
-  }
-  const isCompacted = config.cleanupPolicy.includes('compact');
-  if (isCompacted || config.keyIndexEnable === true) checkKeys(conforming, isCompacted);
-  if (isCompacted) checkDelays(headers, conforming, options.now);
-  const duplicates = findDuplicates(state, headers);
+  if (options.origin !== 'coordinator') for (const header of headers) checkTransaction(state, header, options);
+  if (config.cleanupPolicy.includes('compact')) checkDelays(headers, conforming, options.now);
+  const duplicates = findDuplicates(state, headers, continuationOf(options, config));
   const [first, last] = [duplicates[0], duplicates.at(-1)];
   if (first !== undefined && last !== undefined) {
     return { kind: 'duplicate', baseOffset: first.baseOffset, lastOffset: last.lastOffset };
@@ -146,29 +141,52 @@ function readAll(batches: Buffer, maxBatchBytes: number | undefined): BatchHeade
   return headers;
 }
 
-function checkLeaderBatch(
+/** Validates a producer's batches and their records. Returns a copy if a max timestamp had to be corrected. */
+function checkProduced(
+  batches: Buffer,
+  headers: readonly BatchHeader[],
+  config: LogConfig,
+  options: LeaderAppendOptions,
+): Buffer {
+  let corrected = batches;
+  let at = 0;
+  for (const header of headers) {
+    const maxTimestamp = checkProducedBatch(header, batches, at, config, options);
+    if (maxTimestamp !== header.maxTimestamp) {
+      if (corrected === batches) corrected = Buffer.from(batches);
+      setMaxTimestamp(corrected, at, maxTimestamp);
+    }
+    at += header.sizeInBytes;
+  }
+  return corrected;
+}
+
+/** Returns the max timestamp that belongs in the header. */
+function checkProducedBatch(
   header: BatchHeader,
   batches: Buffer,
   at: number,
   config: LogConfig,
-  options: LeaderAppendOptions,
-): void {
-  if (options.origin !== 'coordinator') {
-    const { inTransaction } = options;
-    const mayCommit = inTransaction?.mayCommit === true && belongsTo(inTransaction, header);
-    validateProducerBatch(header, { mayCommit });
-    const isMarker = header.isControl;
-    if (isMarker && (header.recordCount > 1 || outcomeOf(header, batches.subarray(at)) !== 'commit')) {
-      throw new BarnabasError(
-        'INVALID_RECORD',
-        'A producer may send no transaction marker other than a single commit marker',
-      );
-    }
+  { inTransaction, now }: LeaderAppendOptions,
+): number {
+  const mayCommit = inTransaction?.mayCommit === true && belongsTo(inTransaction, header);
+  validateProducerBatch(header, { mayCommit });
+  const { earliestMs, latestMs, maxTimestamp, hasNullKey } = checkRecords(batches, at);
+  if (header.isControl) {
+    if (header.recordCount === 1 && outcomeOf(header, batches.subarray(at)) === 'commit') return maxTimestamp;
+    throw new BarnabasError(
+      'INVALID_RECORD',
+      'A producer may send no transaction marker other than a single commit marker',
+    );
   }
-  if (config.messageTimestampType === 'CreateTime' && !header.isControl) {
-    checkTimestamp(header.baseTimestamp, config, options.now);
-    checkTimestamp(latestTimestamp(header, batches, at, config, options.now), config, options.now);
+  if (config.messageTimestampType === 'CreateTime') {
+    checkTimestamp(earliestMs, config, now);
+    checkTimestamp(latestMs, config, now);
   }
+  if (hasNullKey && config.cleanupPolicy.includes('compact')) {
+    throw new BarnabasError('INVALID_RECORD', 'A compacted topic cannot accept a record without a key. Set a key.');
+  }
+  return maxTimestamp;
 }
 
 /**
@@ -224,18 +242,6 @@ function checkMarkers({ transactions }: LogState, headers: readonly BatchHeader[
   );
 }
 
-/** Records must be decodable if their keys are used, and must have a key if the topic is compacted. */
-function checkKeys(batches: Buffer, isCompacted: boolean): void {
-  for (const { header, at } of splitBatches(batches)) {
-    if (header.isControl) continue;
-    for (const { key } of iterateRecords(batches, at)) {
-      if (key === null && isCompacted) {
-        throw new BarnabasError('INVALID_RECORD', 'A compacted topic cannot accept a record without a key. Set a key.');
-      }
-    }
-  }
-}
-
 /** One week, plus the day for which a delayed record is retained after it is due. */
 const MAX_COMPACTED_DELAY_MS = 8 * 24 * 3_600_000;
 
@@ -252,33 +258,6 @@ function checkDelays(headers: readonly BatchHeader[], batches: Buffer, now: numb
   );
 }
 
-/**
- * A batch header has only the first and the largest timestamp. If the topic limits the age of records, the other
- * timestamps must be decoded.
- */
-function mayHoldEarlierRecords(header: BatchHeader, config: LogConfig, now: number): boolean {
-  if (config.messageTimestampType !== 'CreateTime' || header.isControl || header.recordCount < 2) return false;
-  return now > config.messageTimestampBeforeMaxMs;
-}
-
-/**
- * The header's largest timestamp may be the retention deadline of a delayed record (waiting.ts in @barnabas/protocol)
- * rather than a record timestamp. A batch is decoded only if that value would get it rejected.
- */
-function latestTimestamp(header: BatchHeader, batches: Buffer, at: number, config: LogConfig, now: number): number {
-  if (header.maxTimestamp - now <= config.messageTimestampAfterMaxMs) return header.maxTimestamp;
-  let [latest, keptUntil] = [-1, -1];
-  for (const record of iterateRecords(batches, at)) {
-    latest = Math.max(latest, record.timestamp);
-    keptUntil = Math.max(keptUntil, keptUntilMs(record));
-  }
-  return header.maxTimestamp === keptUntil ? latest : header.maxTimestamp;
-}
-
-function checkRecordTimestamps(batches: Buffer, at: number, config: LogConfig, now: number): void {
-  for (const { timestamp } of iterateRecords(batches, at)) checkTimestamp(timestamp, config, now);
-}
-
 function checkTimestamp(timestamp: number, config: LogConfig, now: number): void {
   if (timestamp === -1) return;
   const tooEarly = now - timestamp > config.messageTimestampBeforeMaxMs;
@@ -292,9 +271,19 @@ function checkTimestamp(timestamp: number, config: LogConfig, now: number): void
   );
 }
 
+function continuationOf({ inTransaction }: LeaderAppendOptions, config: LogConfig): Continuation | undefined {
+  if (inTransaction?.sequencesSinceEpoch === undefined) return undefined;
+  const { producerId, sequencesSinceEpoch: sinceEpoch } = inTransaction;
+  return { producerId, sinceEpoch, hasCreateTime: config.messageTimestampType === 'CreateTime' };
+}
+
 /** Either all batches are duplicates or none: an append is retried as a unit, and a mix has no contiguous offsets. */
-function findDuplicates(state: LogState, headers: readonly BatchHeader[]): ProducedBatch[] {
-  const checker = state.producers.checker();
+function findDuplicates(
+  state: LogState,
+  headers: readonly BatchHeader[],
+  continuation: Continuation | undefined,
+): ProducedBatch[] {
+  const checker = state.producers.checker(continuation);
   const duplicates: ProducedBatch[] = [];
   headers.forEach((header, index) => {
     const verdict = checker.check(header);

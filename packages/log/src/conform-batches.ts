@@ -1,6 +1,6 @@
 /**
  * Re-encodes batches before an append to match the topic's configuration. Pure, and the only part of the log that
- * decodes records in order to write them. It is needed in only two cases:
+ * re-encodes a producer's records. It is needed in only two cases:
  *   - compression.type is not 'producer'.
  *   - message.timestamp.type is LogAppendTime and the batch has delayed records. A LogAppendTime batch stores its
  *     single timestamp in the field that holds their retention deadline (waiting.ts in @barnabas/protocol), so

@@ -1,6 +1,6 @@
 /**
- * Decodes stored batches for background work. Brokers do not decode what producers send to an uncompacted topic, so a batch
- * with a valid CRC may still have malformed records. Such a batch must not stop retention or compaction.
+ * Decodes stored batches for background work. Mirrors and earlier releases store batches without decoding them, so a
+ * batch with a valid CRC may still have malformed records. Such a batch must not stop retention or compaction.
  */
 import { BarnabasError, decodeRecords } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';

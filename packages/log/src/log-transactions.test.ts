@@ -185,3 +185,48 @@ describe('a marker of the producer itself', () => {
     expect(await committed(log)).toEqual([]);
   });
 });
+
+describe('a producer whose sequence numbers continue across transactions', () => {
+  const TIME = 1_700_000_000_000;
+  function send(log: PartitionLog, producerEpoch: number, baseSequence: number, { timestamp = TIME, since = 0 } = {}) {
+    const producer = { producerId: 5, producerEpoch };
+    const batch = batchOf([`${producerEpoch}/${baseSequence}`], {
+      ...producer,
+      baseSequence,
+      isTransactional: true,
+      timestamps: [timestamp],
+    });
+    const inTransaction = { ...producer, sequencesSinceEpoch: since };
+    return log.appendAsLeader(batch, { leaderEpoch: 0, now: world.time.now(), inTransaction });
+  }
+  const error = (errorName: string) => expect.objectContaining({ errorName });
+
+  test('may start anywhere in a new partition, and may then leave no gap', async () => {
+    const log = await world.open();
+    send(log, 3, 7);
+    expect(send(log, 3, 7).duplicate).toBe(true);
+    expect(() => send(log, 3, 9)).toThrow(error('OUT_OF_ORDER_SEQUENCE_NUMBER'));
+    end(log, 'commit', 4);
+    end(log, 'commit', 5);
+    expect(() => send(log, 5, 9)).toThrow(error('OUT_OF_ORDER_SEQUENCE_NUMBER'));
+    expect(send(log, 5, 8).duplicate).toBe(false);
+  });
+
+  test('cannot repeat an aborted batch, but may reuse its sequence number for a new one', async () => {
+    const log = await world.open();
+    send(log, 0, 0);
+    end(log, 'abort', 1);
+    expect(() => send(log, 1, 0)).toThrow(error('INVALID_TXN_STATE'));
+    send(log, 1, 0, { timestamp: TIME + 1 });
+    end(log, 'commit', 2);
+    await log.whenStable();
+    expect(await committed(log)).toEqual(['1/0']);
+  });
+
+  test('does not continue the sequence of its predecessor', async () => {
+    const log = await world.open();
+    for (const sequence of [0, 1]) send(log, 0, sequence);
+    end(log, 'commit', 1);
+    expect(send(log, 3, 0, { since: 2 }).duplicate).toBe(false);
+  });
+});

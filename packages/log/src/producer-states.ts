@@ -4,7 +4,8 @@
  * Owns each producer id's epoch and last five batches, and the four ways in which a sequence is rejected. Transactions
  * belong to log-transactions.ts. A coordinator's marker bumps the producer's epoch, which fences late batches of the
  * ended transaction and restarts sequences at 0. A producer's own marker carries the next sequence number and is
- * validated like any other batch.
+ * validated like any other batch. A Kafka producer that keeps its epoch continues its sequence numbers across markers
+ * instead (`Continuation`).
  *
  * The state is derived from batch headers in offset order, and every segment end stores a copy. Expiry counts from this
  * broker's last append for the producer rather than from record timestamps, so a producer that replays old data does
@@ -39,6 +40,15 @@ export interface ProducerEntry {
   readonly batches: readonly ProducedBatch[];
 }
 
+/** A producer whose first batch in this epoch continues the sequence numbers of its earlier transactions. */
+export interface Continuation {
+  readonly producerId: number;
+  /** Batches of earlier epochs were written by a previous producer. */
+  readonly sinceEpoch: number;
+  /** Whether the log stores the producer's timestamps, which then tell a retry from a new batch. */
+  readonly hasCreateTime: boolean;
+}
+
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
 
 /** Sequences wrap from 2^31-1 to 0. */
@@ -48,6 +58,8 @@ export function sequenceAfter(baseSequence: number, records: number): number {
 
 export class ProducerStates {
   readonly #entries = new Map<number, ProducerEntry>();
+  /** Each producer's entry as of its last transaction with batches in this log. Segment ends do not store it. */
+  readonly #ended = new Map<number, ProducerEntry>();
 
   constructor(entries: Iterable<ProducerEntry> = []) {
     for (const entry of entries) this.#entries.set(entry.producerId, copyOf(entry));
@@ -66,11 +78,19 @@ export class ProducerStates {
     return this.#entries.get(producerId);
   }
 
+  /** The entry with the producer's last batches before its current epoch, if it is known. */
+  endedEntry(producerId: number): ProducerEntry | undefined {
+    return this.#ended.get(producerId);
+  }
+
   /** Records an appended batch. `header` has its final offsets. */
   appended(header: BatchHeader, now: number): void {
     if (header.producerId === -1) return;
     const entry = this.#entries.get(header.producerId);
     if (entry === undefined || !advanceInPlace(entry, header, now)) {
+      if (isCoordinatorsMarker(header) && entry !== undefined && entry.batches.length > 0) {
+        this.#ended.set(header.producerId, entry);
+      }
       this.#entries.set(header.producerId, entryAfter(entry, header, now));
     }
   }
@@ -81,12 +101,13 @@ export class ProducerStates {
       const retentionMs = isRequestProducer(producerId) ? Math.min(expirationMs, REQUEST_MEMORY_MS) : expirationMs;
       if (now - entry.lastSeenMs < retentionMs || transactions?.isOpen(producerId) === true) continue;
       this.#entries.delete(producerId);
+      this.#ended.delete(producerId);
     }
   }
 
   /** Returns a checker that validates the batches of one append in order, without changing this state. */
-  checker(): ProducerChecker {
-    return new ProducerChecker(this);
+  checker(continuation?: Continuation): ProducerChecker {
+    return new ProducerChecker(this, continuation);
   }
 }
 
@@ -98,7 +119,10 @@ export class ProducerChecker {
   #pending: Map<number, ProducerEntry> | undefined;
   #last: BatchHeader | undefined;
 
-  constructor(private readonly states: ProducerStates) {}
+  constructor(
+    private readonly states: ProducerStates,
+    private readonly continuation?: Continuation,
+  ) {}
 
   /**
    * Throws INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER or UNKNOWN_PRODUCER_ID if the batch must be rejected.
@@ -111,7 +135,11 @@ export class ProducerChecker {
     if (duplicate !== undefined) return { kind: 'duplicate', of: duplicate };
     if (entry !== undefined) checkEpoch(entry, header);
     if (!isCoordinatorsMarker(header)) {
-      if (entry === undefined) checkFirst(header);
+      const { continuation } = this;
+      const isFirstOfEpoch = entry?.producerEpoch !== header.producerEpoch || entry.batches.length === 0;
+      if (continuation?.producerId === header.producerId && isFirstOfEpoch) {
+        checkContinuation(this.states.endedEntry(header.producerId), header, continuation);
+      } else if (entry === undefined) checkFirst(header);
       else checkSequence(entry, header);
     }
     this.#last = header;
@@ -209,8 +237,27 @@ function nextSequence({ batches }: ProducerEntry): number {
 
 function checkSequence(entry: ProducerEntry, header: BatchHeader): void {
   const expected = header.producerEpoch === entry.producerEpoch ? nextSequence(entry) : 0;
+  if (header.baseSequence !== expected) throw outOfOrder(header, expected);
+}
+
+/** Accepts any sequence if the producer's earlier batches are not known, as Kafka does. */
+function checkContinuation(ended: ProducerEntry | undefined, header: BatchHeader, continuation: Continuation): void {
+  if (ended === undefined || ended.producerEpoch < continuation.sinceEpoch) return;
+  const expected = nextSequence(ended);
   if (header.baseSequence === expected) return;
+  const earlier = ended.batches.find(({ baseSequence }) => baseSequence === header.baseSequence);
+  if (earlier === undefined) throw outOfOrder(header, expected);
+  // kafkajs reuses the sequence numbers of a batch whose response it did not get, even if the batch was written.
+  if (continuation.hasCreateTime && earlier.timestamp !== header.maxTimestamp) return;
   throw new BarnabasError(
+    'INVALID_TXN_STATE',
+    `The batch of producer ${header.producerId} with sequence ${header.baseSequence} belongs to a transaction that has ended. Restart the producer if the batch is new.`,
+    { producerId: header.producerId, baseSequence: header.baseSequence },
+  );
+}
+
+function outOfOrder(header: BatchHeader, expected: number): BarnabasError {
+  return new BarnabasError(
     'OUT_OF_ORDER_SEQUENCE_NUMBER',
     `Out-of-order sequence from producer ${header.producerId}: received ${header.baseSequence}, expected ${expected}. An earlier batch is missing.`,
     { producerId: header.producerId, baseSequence: header.baseSequence, expected },

@@ -37,6 +37,8 @@ export interface TransactionalProducer {
   readonly producerEpoch: number;
   /** Whether the producer may itself commit a transaction that writes only to this partition. */
   readonly mayCommit?: boolean;
+  /** The producer's sequence numbers continue from its transactions in this and later epochs, instead of from 0. */
+  readonly sequencesSinceEpoch?: number | undefined;
 }
 
 /** A transaction that has no marker yet. */

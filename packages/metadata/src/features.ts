@@ -22,16 +22,19 @@ export const METADATA_VERSION = 'metadata.version';
 /**
  * Kafka's transaction.version. 0: no transactions. 2: KIP-890 transactions (there is no level 1). 3: prepared
  * transactions (KIP-939). 4: single-batch transactions, committed by the partition's leader. 5: any single-partition
- * transaction, committed by its leader. At each level, brokers write records that earlier releases cannot read.
+ * transaction, committed by its leader. 6: Kafka producers that keep their epoch add partitions explicitly and continue
+ * their sequence numbers. At each level, brokers write records that earlier releases cannot read.
  */
 export const TRANSACTION_VERSION = 'transaction.version';
-export const SUPPORTED_TRANSACTION_VERSION = 5;
+export const SUPPORTED_TRANSACTION_VERSION = 6;
 /** The level at which a transaction may be prepared. */
 export const PREPARED_TRANSACTION_VERSION = 3;
 /** The level at which a leader commits a transaction of a single batch. */
 export const DIRECT_TRANSACTION_VERSION = 4;
 /** The level at which a leader commits any transaction that involves only its partition. */
 export const LEADER_COMMIT_TRANSACTION_VERSION = 5;
+/** The level at which the coordinator tracks producers that keep their epoch. */
+export const KEPT_EPOCH_TRANSACTION_VERSION = 6;
 
 /**
  * The storage format of partition logs. 0: everything is in LevelDB. 1: the batches of large writes are in separate

@@ -361,7 +361,7 @@ class Broker implements Role {
       ...(objects === undefined ? {} : { objects }),
       kafkaLink,
       assignors,
-      confirmLeadership: () => this.#lifecycle.confirmLeadership(),
+      confirmLeadership: (sinceMs) => this.#lifecycle.confirmLeadership(sinceMs),
       environment: this.#environment,
       configs: this.#configs,
       publisher: this.#publisher,

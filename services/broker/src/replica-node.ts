@@ -528,11 +528,11 @@ export class ReplicaNode {
   /** Opens the log of a partition of an internal topic for its coordinator. */
   #opener(topic: string): (partition: number) => Promise<CoordinatorLog> {
     const { configs, environment } = this.options;
-    const { driver } = this;
+    const { driver, leaderSide } = this;
     return async (number) => {
       const partition = this.#lookup.partition({ topic, partition: number });
       const log = await driver.openLog(partition);
-      return new ReplicaCoordinatorLog({ driver, partition, log, configs, clock: environment.clock });
+      return new ReplicaCoordinatorLog({ driver, partition, log, configs, clock: environment.clock, leaderSide });
     };
   }
 

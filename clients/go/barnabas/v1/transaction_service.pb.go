@@ -103,6 +103,10 @@ type InitTransactionsRequest struct {
 	ProducerId *int64 `protobuf:"varint,3,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
 	// The producer's current epoch. Set together with producer_id.
 	ProducerEpoch *int32 `protobuf:"varint,4,opt,name=producer_epoch,json=producerEpoch,proto3,oneof" json:"producer_epoch,omitempty"`
+	// The producer may keep the returned id and epoch for all its transactions, as Kafka clients from before KIP-890 do.
+	// It then opens each transaction with AddParticipants. Ignored below transaction.version 6; see kept_producer of
+	// DescribedTransaction.
+	KeepsEpoch    *bool `protobuf:"varint,5,opt,name=keeps_epoch,json=keepsEpoch,proto3,oneof" json:"keeps_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -163,6 +167,13 @@ func (x *InitTransactionsRequest) GetProducerEpoch() int32 {
 		return *x.ProducerEpoch
 	}
 	return 0
+}
+
+func (x *InitTransactionsRequest) GetKeepsEpoch() bool {
+	if x != nil && x.KeepsEpoch != nil {
+		return *x.KeepsEpoch
+	}
+	return false
 }
 
 // The producer's identity.
@@ -254,6 +265,209 @@ func (x *InitTransactionsResponse) GetLeaderCommits() bool {
 	return false
 }
 
+// A producer id and epoch.
+type ProducerIdAndEpoch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The producer id.
+	ProducerId int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	// The producer epoch.
+	ProducerEpoch int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProducerIdAndEpoch) Reset() {
+	*x = ProducerIdAndEpoch{}
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProducerIdAndEpoch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProducerIdAndEpoch) ProtoMessage() {}
+
+func (x *ProducerIdAndEpoch) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProducerIdAndEpoch.ProtoReflect.Descriptor instead.
+func (*ProducerIdAndEpoch) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ProducerIdAndEpoch) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *ProducerIdAndEpoch) GetProducerEpoch() int32 {
+	if x != nil {
+		return x.ProducerEpoch
+	}
+	return 0
+}
+
+// Adds partitions and groups to a transaction.
+type AddParticipantsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Kafka's transactional.id.
+	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
+	// The producer id that InitTransactions returned.
+	ProducerId int64 `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	// The epoch that InitTransactions returned.
+	ProducerEpoch int32 `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
+	// Partitions that the producer is about to write to. Its sequence numbers continue from its previous transaction.
+	Partitions []*TransactionPartition `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// Groups in which it is about to commit offsets.
+	Groups        []string `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddParticipantsRequest) Reset() {
+	*x = AddParticipantsRequest{}
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddParticipantsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddParticipantsRequest) ProtoMessage() {}
+
+func (x *AddParticipantsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddParticipantsRequest.ProtoReflect.Descriptor instead.
+func (*AddParticipantsRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *AddParticipantsRequest) GetTransactionalId() string {
+	if x != nil {
+		return x.TransactionalId
+	}
+	return ""
+}
+
+func (x *AddParticipantsRequest) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *AddParticipantsRequest) GetProducerEpoch() int32 {
+	if x != nil {
+		return x.ProducerEpoch
+	}
+	return 0
+}
+
+func (x *AddParticipantsRequest) GetPartitions() []*TransactionPartition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *AddParticipantsRequest) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+// The partitions and groups are part of the open transaction.
+type AddParticipantsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The producer id for the batches, offsets and end of this transaction. It changes when the epochs run out.
+	ProducerId int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	// The producer epoch for the batches, offsets and end of this transaction.
+	ProducerEpoch int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
+	// Absent on success. CONCURRENT_TRANSACTIONS until all markers of the previous transaction are written.
+	// PRODUCER_FENCED if another producer has been initialized, or a transaction of this one has timed out.
+	// UNKNOWN_TOPIC_OR_PARTITION. INVALID_TOPIC_EXCEPTION for an internal topic.
+	Error         *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddParticipantsResponse) Reset() {
+	*x = AddParticipantsResponse{}
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddParticipantsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddParticipantsResponse) ProtoMessage() {}
+
+func (x *AddParticipantsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddParticipantsResponse.ProtoReflect.Descriptor instead.
+func (*AddParticipantsResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AddParticipantsResponse) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *AddParticipantsResponse) GetProducerEpoch() int32 {
+	if x != nil {
+		return x.ProducerEpoch
+	}
+	return 0
+}
+
+func (x *AddParticipantsResponse) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
 // Ends a transaction.
 type EndTransactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -277,7 +491,7 @@ type EndTransactionRequest struct {
 
 func (x *EndTransactionRequest) Reset() {
 	*x = EndTransactionRequest{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[2]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -289,7 +503,7 @@ func (x *EndTransactionRequest) String() string {
 func (*EndTransactionRequest) ProtoMessage() {}
 
 func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[2]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -302,7 +516,7 @@ func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
 func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{2}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EndTransactionRequest) GetTransactionalId() string {
@@ -366,7 +580,7 @@ type EndTransactionResponse struct {
 
 func (x *EndTransactionResponse) Reset() {
 	*x = EndTransactionResponse{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -378,7 +592,7 @@ func (x *EndTransactionResponse) String() string {
 func (*EndTransactionResponse) ProtoMessage() {}
 
 func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -391,7 +605,7 @@ func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionResponse.ProtoReflect.Descriptor instead.
 func (*EndTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{3}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *EndTransactionResponse) GetProducerId() int64 {
@@ -439,7 +653,7 @@ type PrepareTransactionRequest struct {
 
 func (x *PrepareTransactionRequest) Reset() {
 	*x = PrepareTransactionRequest{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -451,7 +665,7 @@ func (x *PrepareTransactionRequest) String() string {
 func (*PrepareTransactionRequest) ProtoMessage() {}
 
 func (x *PrepareTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -464,7 +678,7 @@ func (x *PrepareTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareTransactionRequest.ProtoReflect.Descriptor instead.
 func (*PrepareTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{4}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PrepareTransactionRequest) GetTransactionalId() string {
@@ -510,7 +724,7 @@ type PrepareTransactionResponse struct {
 
 func (x *PrepareTransactionResponse) Reset() {
 	*x = PrepareTransactionResponse{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -522,7 +736,7 @@ func (x *PrepareTransactionResponse) String() string {
 func (*PrepareTransactionResponse) ProtoMessage() {}
 
 func (x *PrepareTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -535,7 +749,7 @@ func (x *PrepareTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareTransactionResponse.ProtoReflect.Descriptor instead.
 func (*PrepareTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{5}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PrepareTransactionResponse) GetState() string {
@@ -566,7 +780,7 @@ type CompleteTransactionRequest struct {
 
 func (x *CompleteTransactionRequest) Reset() {
 	*x = CompleteTransactionRequest{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -578,7 +792,7 @@ func (x *CompleteTransactionRequest) String() string {
 func (*CompleteTransactionRequest) ProtoMessage() {}
 
 func (x *CompleteTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -591,7 +805,7 @@ func (x *CompleteTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteTransactionRequest.ProtoReflect.Descriptor instead.
 func (*CompleteTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{6}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CompleteTransactionRequest) GetTransactionalId() string {
@@ -621,7 +835,7 @@ type CompleteTransactionResponse struct {
 
 func (x *CompleteTransactionResponse) Reset() {
 	*x = CompleteTransactionResponse{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +847,7 @@ func (x *CompleteTransactionResponse) String() string {
 func (*CompleteTransactionResponse) ProtoMessage() {}
 
 func (x *CompleteTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +860,7 @@ func (x *CompleteTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteTransactionResponse.ProtoReflect.Descriptor instead.
 func (*CompleteTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{7}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CompleteTransactionResponse) GetCommitted() bool {
@@ -698,7 +912,7 @@ type TransactRequest struct {
 
 func (x *TransactRequest) Reset() {
 	*x = TransactRequest{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +924,7 @@ func (x *TransactRequest) String() string {
 func (*TransactRequest) ProtoMessage() {}
 
 func (x *TransactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +937,7 @@ func (x *TransactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactRequest.ProtoReflect.Descriptor instead.
 func (*TransactRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{8}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TransactRequest) GetTransactionalId() string {
@@ -803,7 +1017,7 @@ type TransactRecords struct {
 
 func (x *TransactRecords) Reset() {
 	*x = TransactRecords{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +1029,7 @@ func (x *TransactRecords) String() string {
 func (*TransactRecords) ProtoMessage() {}
 
 func (x *TransactRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +1042,7 @@ func (x *TransactRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactRecords.ProtoReflect.Descriptor instead.
 func (*TransactRecords) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{9}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TransactRecords) GetTopic() string {
@@ -885,7 +1099,7 @@ type TransactOffsets struct {
 
 func (x *TransactOffsets) Reset() {
 	*x = TransactOffsets{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -897,7 +1111,7 @@ func (x *TransactOffsets) String() string {
 func (*TransactOffsets) ProtoMessage() {}
 
 func (x *TransactOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -910,7 +1124,7 @@ func (x *TransactOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactOffsets.ProtoReflect.Descriptor instead.
 func (*TransactOffsets) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{10}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TransactOffsets) GetGroupId() string {
@@ -966,7 +1180,7 @@ type TransactResponse struct {
 
 func (x *TransactResponse) Reset() {
 	*x = TransactResponse{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1192,7 @@ func (x *TransactResponse) String() string {
 func (*TransactResponse) ProtoMessage() {}
 
 func (x *TransactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1205,7 @@ func (x *TransactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactResponse.ProtoReflect.Descriptor instead.
 func (*TransactResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{11}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TransactResponse) GetCommitted() bool {
@@ -1037,7 +1251,7 @@ type ListTransactionsRequest struct {
 
 func (x *ListTransactionsRequest) Reset() {
 	*x = ListTransactionsRequest{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1263,7 @@ func (x *ListTransactionsRequest) String() string {
 func (*ListTransactionsRequest) ProtoMessage() {}
 
 func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1276,7 @@ func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{12}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListTransactionsRequest) GetStates() []TransactionState {
@@ -1099,7 +1313,7 @@ type ListTransactionsResponse struct {
 
 func (x *ListTransactionsResponse) Reset() {
 	*x = ListTransactionsResponse{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1111,7 +1325,7 @@ func (x *ListTransactionsResponse) String() string {
 func (*ListTransactionsResponse) ProtoMessage() {}
 
 func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1124,7 +1338,7 @@ func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{13}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListTransactionsResponse) GetTransactions() []*ListedTransaction {
@@ -1158,7 +1372,7 @@ type ListedTransaction struct {
 
 func (x *ListedTransaction) Reset() {
 	*x = ListedTransaction{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1170,7 +1384,7 @@ func (x *ListedTransaction) String() string {
 func (*ListedTransaction) ProtoMessage() {}
 
 func (x *ListedTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1183,7 +1397,7 @@ func (x *ListedTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedTransaction.ProtoReflect.Descriptor instead.
 func (*ListedTransaction) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{14}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListedTransaction) GetTransactionalId() string {
@@ -1225,7 +1439,7 @@ type DescribeTransactionsRequest struct {
 
 func (x *DescribeTransactionsRequest) Reset() {
 	*x = DescribeTransactionsRequest{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1451,7 @@ func (x *DescribeTransactionsRequest) String() string {
 func (*DescribeTransactionsRequest) ProtoMessage() {}
 
 func (x *DescribeTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1464,7 @@ func (x *DescribeTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{15}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DescribeTransactionsRequest) GetTransactionalIds() []string {
@@ -1271,7 +1485,7 @@ type DescribeTransactionsResponse struct {
 
 func (x *DescribeTransactionsResponse) Reset() {
 	*x = DescribeTransactionsResponse{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1283,7 +1497,7 @@ func (x *DescribeTransactionsResponse) String() string {
 func (*DescribeTransactionsResponse) ProtoMessage() {}
 
 func (x *DescribeTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1296,7 +1510,7 @@ func (x *DescribeTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{16}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DescribeTransactionsResponse) GetTransactions() []*DescribedTransaction {
@@ -1337,13 +1551,18 @@ type DescribedTransaction struct {
 	BeganEpoch *int32 `protobuf:"varint,12,opt,name=began_epoch,json=beganEpoch,proto3,oneof" json:"began_epoch,omitempty"`
 	// The request_digest of the last 64 commits that had one, concatenated, oldest first. Absent from earlier releases.
 	CommittedRequests []byte `protobuf:"bytes,13,opt,name=committed_requests,json=committedRequests,proto3,oneof" json:"committed_requests,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The id and epoch that InitTransactions returned to a producer with keeps_epoch. Absent for other producers.
+	KeptProducer *ProducerIdAndEpoch `protobuf:"bytes,14,opt,name=kept_producer,json=keptProducer,proto3,oneof" json:"kept_producer,omitempty"`
+	// The open transaction has been open for at least this many microseconds, by the coordinator's monotonic clock.
+	// Absent if none is open.
+	OpenMicros    *int64 `protobuf:"varint,15,opt,name=open_micros,json=openMicros,proto3,oneof" json:"open_micros,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribedTransaction) Reset() {
 	*x = DescribedTransaction{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1355,7 +1574,7 @@ func (x *DescribedTransaction) String() string {
 func (*DescribedTransaction) ProtoMessage() {}
 
 func (x *DescribedTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1368,7 +1587,7 @@ func (x *DescribedTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribedTransaction.ProtoReflect.Descriptor instead.
 func (*DescribedTransaction) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{17}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DescribedTransaction) GetTransactionalId() string {
@@ -1462,6 +1681,20 @@ func (x *DescribedTransaction) GetCommittedRequests() []byte {
 	return nil
 }
 
+func (x *DescribedTransaction) GetKeptProducer() *ProducerIdAndEpoch {
+	if x != nil {
+		return x.KeptProducer
+	}
+	return nil
+}
+
+func (x *DescribedTransaction) GetOpenMicros() int64 {
+	if x != nil && x.OpenMicros != nil {
+		return *x.OpenMicros
+	}
+	return 0
+}
+
 // A partition.
 type TransactionPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1475,7 +1708,7 @@ type TransactionPartition struct {
 
 func (x *TransactionPartition) Reset() {
 	*x = TransactionPartition{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +1720,7 @@ func (x *TransactionPartition) String() string {
 func (*TransactionPartition) ProtoMessage() {}
 
 func (x *TransactionPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,7 +1733,7 @@ func (x *TransactionPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionPartition.ProtoReflect.Descriptor instead.
 func (*TransactionPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{18}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TransactionPartition) GetTopic() string {
@@ -1528,7 +1761,7 @@ type DescribeProducersRequest struct {
 
 func (x *DescribeProducersRequest) Reset() {
 	*x = DescribeProducersRequest{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1540,7 +1773,7 @@ func (x *DescribeProducersRequest) String() string {
 func (*DescribeProducersRequest) ProtoMessage() {}
 
 func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1553,7 +1786,7 @@ func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeProducersRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{19}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DescribeProducersRequest) GetPartitions() []*TransactionPartition {
@@ -1574,7 +1807,7 @@ type DescribeProducersResponse struct {
 
 func (x *DescribeProducersResponse) Reset() {
 	*x = DescribeProducersResponse{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1819,7 @@ func (x *DescribeProducersResponse) String() string {
 func (*DescribeProducersResponse) ProtoMessage() {}
 
 func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1832,7 @@ func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeProducersResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{20}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DescribeProducersResponse) GetPartitions() []*PartitionProducers {
@@ -1626,7 +1859,7 @@ type PartitionProducers struct {
 
 func (x *PartitionProducers) Reset() {
 	*x = PartitionProducers{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1871,7 @@ func (x *PartitionProducers) String() string {
 func (*PartitionProducers) ProtoMessage() {}
 
 func (x *PartitionProducers) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1884,7 @@ func (x *PartitionProducers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionProducers.ProtoReflect.Descriptor instead.
 func (*PartitionProducers) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{21}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PartitionProducers) GetTopic() string {
@@ -1701,7 +1934,7 @@ type ProducerDetails struct {
 
 func (x *ProducerDetails) Reset() {
 	*x = ProducerDetails{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1946,7 @@ func (x *ProducerDetails) String() string {
 func (*ProducerDetails) ProtoMessage() {}
 
 func (x *ProducerDetails) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1959,7 @@ func (x *ProducerDetails) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerDetails.ProtoReflect.Descriptor instead.
 func (*ProducerDetails) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{22}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ProducerDetails) GetProducerId() int64 {
@@ -1779,7 +2012,7 @@ type AbortTransactionRequest struct {
 
 func (x *AbortTransactionRequest) Reset() {
 	*x = AbortTransactionRequest{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +2024,7 @@ func (x *AbortTransactionRequest) String() string {
 func (*AbortTransactionRequest) ProtoMessage() {}
 
 func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +2037,7 @@ func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AbortTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{23}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AbortTransactionRequest) GetTransactionalId() string {
@@ -1839,7 +2072,7 @@ type AbortTransactionResponse struct {
 
 func (x *AbortTransactionResponse) Reset() {
 	*x = AbortTransactionResponse{}
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +2084,7 @@ func (x *AbortTransactionResponse) String() string {
 func (*AbortTransactionResponse) ProtoMessage() {}
 
 func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_transaction_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +2097,7 @@ func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AbortTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{24}
+	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AbortTransactionResponse) GetError() *Error {
@@ -1878,15 +2111,18 @@ var File_barnabas_v1_transaction_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
-	"%barnabas/v1/transaction_service.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\x1a\x1fbarnabas/v1/group_service.proto\x1a\x1dbarnabas/v1/log_service.proto\x1a\x18barnabas/v1/record.proto\"\xef\x01\n" +
+	"%barnabas/v1/transaction_service.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\x1a\x1fbarnabas/v1/group_service.proto\x1a\x1dbarnabas/v1/log_service.proto\x1a\x18barnabas/v1/record.proto\"\xa5\x02\n" +
 	"\x17InitTransactionsRequest\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x124\n" +
 	"\x16transaction_timeout_ms\x18\x02 \x01(\x05R\x14transactionTimeoutMs\x12$\n" +
 	"\vproducer_id\x18\x03 \x01(\x03H\x00R\n" +
 	"producerId\x88\x01\x01\x12*\n" +
-	"\x0eproducer_epoch\x18\x04 \x01(\x05H\x01R\rproducerEpoch\x88\x01\x01B\x0e\n" +
+	"\x0eproducer_epoch\x18\x04 \x01(\x05H\x01R\rproducerEpoch\x88\x01\x01\x12$\n" +
+	"\vkeeps_epoch\x18\x05 \x01(\bH\x02R\n" +
+	"keepsEpoch\x88\x01\x01B\x0e\n" +
 	"\f_producer_idB\x11\n" +
-	"\x0f_producer_epoch\"\x8a\x02\n" +
+	"\x0f_producer_epochB\x0e\n" +
+	"\f_keeps_epoch\"\x8a\x02\n" +
 	"\x18InitTransactionsResponse\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12%\n" +
@@ -1895,7 +2131,25 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\x0edirect_commits\x18\x04 \x01(\bH\x00R\rdirectCommits\x88\x01\x01\x12*\n" +
 	"\x0eleader_commits\x18\x05 \x01(\bH\x01R\rleaderCommits\x88\x01\x01B\x11\n" +
 	"\x0f_direct_commitsB\x11\n" +
-	"\x0f_leader_commits\"\xa6\x02\n" +
+	"\x0f_leader_commits\"\\\n" +
+	"\x12ProducerIdAndEpoch\x12\x1f\n" +
+	"\vproducer_id\x18\x01 \x01(\x03R\n" +
+	"producerId\x12%\n" +
+	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\"\xe6\x01\n" +
+	"\x16AddParticipantsRequest\x12)\n" +
+	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
+	"\vproducer_id\x18\x02 \x01(\x03R\n" +
+	"producerId\x12%\n" +
+	"\x0eproducer_epoch\x18\x03 \x01(\x05R\rproducerEpoch\x12A\n" +
+	"\n" +
+	"partitions\x18\x04 \x03(\v2!.barnabas.v1.TransactionPartitionR\n" +
+	"partitions\x12\x16\n" +
+	"\x06groups\x18\x05 \x03(\tR\x06groups\"\x8b\x01\n" +
+	"\x17AddParticipantsResponse\x12\x1f\n" +
+	"\vproducer_id\x18\x01 \x01(\x03R\n" +
+	"producerId\x12%\n" +
+	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\x12(\n" +
+	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xa6\x02\n" +
 	"\x15EndTransactionRequest\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
@@ -1987,7 +2241,7 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\x1bDescribeTransactionsRequest\x12+\n" +
 	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\"e\n" +
 	"\x1cDescribeTransactionsResponse\x12E\n" +
-	"\ftransactions\x18\x01 \x03(\v2!.barnabas.v1.DescribedTransactionR\ftransactions\"\xc5\x04\n" +
+	"\ftransactions\x18\x01 \x03(\v2!.barnabas.v1.DescribedTransactionR\ftransactions\"\xd8\x05\n" +
 	"\x14DescribedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x123\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1d.barnabas.v1.TransactionStateR\x05state\x12\x1f\n" +
@@ -2008,9 +2262,14 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\bprepared\x18\v \x01(\bR\bprepared\x12$\n" +
 	"\vbegan_epoch\x18\f \x01(\x05H\x00R\n" +
 	"beganEpoch\x88\x01\x01\x122\n" +
-	"\x12committed_requests\x18\r \x01(\fH\x01R\x11committedRequests\x88\x01\x01B\x0e\n" +
+	"\x12committed_requests\x18\r \x01(\fH\x01R\x11committedRequests\x88\x01\x01\x12I\n" +
+	"\rkept_producer\x18\x0e \x01(\v2\x1f.barnabas.v1.ProducerIdAndEpochH\x02R\fkeptProducer\x88\x01\x01\x12$\n" +
+	"\vopen_micros\x18\x0f \x01(\x03H\x03R\n" +
+	"openMicros\x88\x01\x01B\x0e\n" +
 	"\f_began_epochB\x15\n" +
-	"\x13_committed_requests\"J\n" +
+	"\x13_committed_requestsB\x10\n" +
+	"\x0e_kept_producerB\x0e\n" +
+	"\f_open_micros\"J\n" +
 	"\x14TransactionPartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\"]\n" +
@@ -2048,9 +2307,10 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	" TRANSACTION_STATE_PREPARE_COMMIT\x10\x03\x12#\n" +
 	"\x1fTRANSACTION_STATE_PREPARE_ABORT\x10\x04\x12%\n" +
 	"!TRANSACTION_STATE_COMPLETE_COMMIT\x10\x05\x12$\n" +
-	" TRANSACTION_STATE_COMPLETE_ABORT\x10\x062\xd0\a\n" +
+	" TRANSACTION_STATE_COMPLETE_ABORT\x10\x062\xae\b\n" +
 	"\x12TransactionService\x12_\n" +
-	"\x10InitTransactions\x12$.barnabas.v1.InitTransactionsRequest\x1a%.barnabas.v1.InitTransactionsResponse\x12Y\n" +
+	"\x10InitTransactions\x12$.barnabas.v1.InitTransactionsRequest\x1a%.barnabas.v1.InitTransactionsResponse\x12\\\n" +
+	"\x0fAddParticipants\x12#.barnabas.v1.AddParticipantsRequest\x1a$.barnabas.v1.AddParticipantsResponse\x12Y\n" +
 	"\x0eEndTransaction\x12\".barnabas.v1.EndTransactionRequest\x1a#.barnabas.v1.EndTransactionResponse\x12e\n" +
 	"\x12PrepareTransaction\x12&.barnabas.v1.PrepareTransactionRequest\x1a'.barnabas.v1.PrepareTransactionResponse\x12h\n" +
 	"\x13CompleteTransaction\x12'.barnabas.v1.CompleteTransactionRequest\x1a(.barnabas.v1.CompleteTransactionResponse\x12G\n" +
@@ -2075,88 +2335,96 @@ func file_barnabas_v1_transaction_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_transaction_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_barnabas_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_barnabas_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_barnabas_v1_transaction_service_proto_goTypes = []any{
 	(TransactionState)(0),                // 0: barnabas.v1.TransactionState
 	(*InitTransactionsRequest)(nil),      // 1: barnabas.v1.InitTransactionsRequest
 	(*InitTransactionsResponse)(nil),     // 2: barnabas.v1.InitTransactionsResponse
-	(*EndTransactionRequest)(nil),        // 3: barnabas.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 4: barnabas.v1.EndTransactionResponse
-	(*PrepareTransactionRequest)(nil),    // 5: barnabas.v1.PrepareTransactionRequest
-	(*PrepareTransactionResponse)(nil),   // 6: barnabas.v1.PrepareTransactionResponse
-	(*CompleteTransactionRequest)(nil),   // 7: barnabas.v1.CompleteTransactionRequest
-	(*CompleteTransactionResponse)(nil),  // 8: barnabas.v1.CompleteTransactionResponse
-	(*TransactRequest)(nil),              // 9: barnabas.v1.TransactRequest
-	(*TransactRecords)(nil),              // 10: barnabas.v1.TransactRecords
-	(*TransactOffsets)(nil),              // 11: barnabas.v1.TransactOffsets
-	(*TransactResponse)(nil),             // 12: barnabas.v1.TransactResponse
-	(*ListTransactionsRequest)(nil),      // 13: barnabas.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 14: barnabas.v1.ListTransactionsResponse
-	(*ListedTransaction)(nil),            // 15: barnabas.v1.ListedTransaction
-	(*DescribeTransactionsRequest)(nil),  // 16: barnabas.v1.DescribeTransactionsRequest
-	(*DescribeTransactionsResponse)(nil), // 17: barnabas.v1.DescribeTransactionsResponse
-	(*DescribedTransaction)(nil),         // 18: barnabas.v1.DescribedTransaction
-	(*TransactionPartition)(nil),         // 19: barnabas.v1.TransactionPartition
-	(*DescribeProducersRequest)(nil),     // 20: barnabas.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil),    // 21: barnabas.v1.DescribeProducersResponse
-	(*PartitionProducers)(nil),           // 22: barnabas.v1.PartitionProducers
-	(*ProducerDetails)(nil),              // 23: barnabas.v1.ProducerDetails
-	(*AbortTransactionRequest)(nil),      // 24: barnabas.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 25: barnabas.v1.AbortTransactionResponse
-	(*Error)(nil),                        // 26: barnabas.v1.Error
-	(*Record)(nil),                       // 27: barnabas.v1.Record
-	(*ExpectedKey)(nil),                  // 28: barnabas.v1.ExpectedKey
-	(*SubscribePosition)(nil),            // 29: barnabas.v1.SubscribePosition
+	(*ProducerIdAndEpoch)(nil),           // 3: barnabas.v1.ProducerIdAndEpoch
+	(*AddParticipantsRequest)(nil),       // 4: barnabas.v1.AddParticipantsRequest
+	(*AddParticipantsResponse)(nil),      // 5: barnabas.v1.AddParticipantsResponse
+	(*EndTransactionRequest)(nil),        // 6: barnabas.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 7: barnabas.v1.EndTransactionResponse
+	(*PrepareTransactionRequest)(nil),    // 8: barnabas.v1.PrepareTransactionRequest
+	(*PrepareTransactionResponse)(nil),   // 9: barnabas.v1.PrepareTransactionResponse
+	(*CompleteTransactionRequest)(nil),   // 10: barnabas.v1.CompleteTransactionRequest
+	(*CompleteTransactionResponse)(nil),  // 11: barnabas.v1.CompleteTransactionResponse
+	(*TransactRequest)(nil),              // 12: barnabas.v1.TransactRequest
+	(*TransactRecords)(nil),              // 13: barnabas.v1.TransactRecords
+	(*TransactOffsets)(nil),              // 14: barnabas.v1.TransactOffsets
+	(*TransactResponse)(nil),             // 15: barnabas.v1.TransactResponse
+	(*ListTransactionsRequest)(nil),      // 16: barnabas.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 17: barnabas.v1.ListTransactionsResponse
+	(*ListedTransaction)(nil),            // 18: barnabas.v1.ListedTransaction
+	(*DescribeTransactionsRequest)(nil),  // 19: barnabas.v1.DescribeTransactionsRequest
+	(*DescribeTransactionsResponse)(nil), // 20: barnabas.v1.DescribeTransactionsResponse
+	(*DescribedTransaction)(nil),         // 21: barnabas.v1.DescribedTransaction
+	(*TransactionPartition)(nil),         // 22: barnabas.v1.TransactionPartition
+	(*DescribeProducersRequest)(nil),     // 23: barnabas.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),    // 24: barnabas.v1.DescribeProducersResponse
+	(*PartitionProducers)(nil),           // 25: barnabas.v1.PartitionProducers
+	(*ProducerDetails)(nil),              // 26: barnabas.v1.ProducerDetails
+	(*AbortTransactionRequest)(nil),      // 27: barnabas.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 28: barnabas.v1.AbortTransactionResponse
+	(*Error)(nil),                        // 29: barnabas.v1.Error
+	(*Record)(nil),                       // 30: barnabas.v1.Record
+	(*ExpectedKey)(nil),                  // 31: barnabas.v1.ExpectedKey
+	(*SubscribePosition)(nil),            // 32: barnabas.v1.SubscribePosition
 }
 var file_barnabas_v1_transaction_service_proto_depIdxs = []int32{
-	26, // 0: barnabas.v1.InitTransactionsResponse.error:type_name -> barnabas.v1.Error
-	26, // 1: barnabas.v1.EndTransactionResponse.error:type_name -> barnabas.v1.Error
-	26, // 2: barnabas.v1.PrepareTransactionResponse.error:type_name -> barnabas.v1.Error
-	26, // 3: barnabas.v1.CompleteTransactionResponse.error:type_name -> barnabas.v1.Error
-	10, // 4: barnabas.v1.TransactRequest.records:type_name -> barnabas.v1.TransactRecords
-	11, // 5: barnabas.v1.TransactRequest.offsets:type_name -> barnabas.v1.TransactOffsets
-	27, // 6: barnabas.v1.TransactRecords.records:type_name -> barnabas.v1.Record
-	28, // 7: barnabas.v1.TransactRecords.expected_keys:type_name -> barnabas.v1.ExpectedKey
-	29, // 8: barnabas.v1.TransactOffsets.positions:type_name -> barnabas.v1.SubscribePosition
-	0,  // 9: barnabas.v1.ListTransactionsRequest.states:type_name -> barnabas.v1.TransactionState
-	15, // 10: barnabas.v1.ListTransactionsResponse.transactions:type_name -> barnabas.v1.ListedTransaction
-	26, // 11: barnabas.v1.ListTransactionsResponse.errors:type_name -> barnabas.v1.Error
-	0,  // 12: barnabas.v1.ListedTransaction.state:type_name -> barnabas.v1.TransactionState
-	18, // 13: barnabas.v1.DescribeTransactionsResponse.transactions:type_name -> barnabas.v1.DescribedTransaction
-	0,  // 14: barnabas.v1.DescribedTransaction.state:type_name -> barnabas.v1.TransactionState
-	19, // 15: barnabas.v1.DescribedTransaction.partitions:type_name -> barnabas.v1.TransactionPartition
-	26, // 16: barnabas.v1.DescribedTransaction.error:type_name -> barnabas.v1.Error
-	19, // 17: barnabas.v1.DescribeProducersRequest.partitions:type_name -> barnabas.v1.TransactionPartition
-	22, // 18: barnabas.v1.DescribeProducersResponse.partitions:type_name -> barnabas.v1.PartitionProducers
-	23, // 19: barnabas.v1.PartitionProducers.producers:type_name -> barnabas.v1.ProducerDetails
-	26, // 20: barnabas.v1.PartitionProducers.error:type_name -> barnabas.v1.Error
-	19, // 21: barnabas.v1.AbortTransactionRequest.partition:type_name -> barnabas.v1.TransactionPartition
-	26, // 22: barnabas.v1.AbortTransactionResponse.error:type_name -> barnabas.v1.Error
-	1,  // 23: barnabas.v1.TransactionService.InitTransactions:input_type -> barnabas.v1.InitTransactionsRequest
-	3,  // 24: barnabas.v1.TransactionService.EndTransaction:input_type -> barnabas.v1.EndTransactionRequest
-	5,  // 25: barnabas.v1.TransactionService.PrepareTransaction:input_type -> barnabas.v1.PrepareTransactionRequest
-	7,  // 26: barnabas.v1.TransactionService.CompleteTransaction:input_type -> barnabas.v1.CompleteTransactionRequest
-	9,  // 27: barnabas.v1.TransactionService.Transact:input_type -> barnabas.v1.TransactRequest
-	9,  // 28: barnabas.v1.TransactionService.TransactStream:input_type -> barnabas.v1.TransactRequest
-	13, // 29: barnabas.v1.TransactionService.ListTransactions:input_type -> barnabas.v1.ListTransactionsRequest
-	16, // 30: barnabas.v1.TransactionService.DescribeTransactions:input_type -> barnabas.v1.DescribeTransactionsRequest
-	20, // 31: barnabas.v1.TransactionService.DescribeProducers:input_type -> barnabas.v1.DescribeProducersRequest
-	24, // 32: barnabas.v1.TransactionService.AbortTransaction:input_type -> barnabas.v1.AbortTransactionRequest
-	2,  // 33: barnabas.v1.TransactionService.InitTransactions:output_type -> barnabas.v1.InitTransactionsResponse
-	4,  // 34: barnabas.v1.TransactionService.EndTransaction:output_type -> barnabas.v1.EndTransactionResponse
-	6,  // 35: barnabas.v1.TransactionService.PrepareTransaction:output_type -> barnabas.v1.PrepareTransactionResponse
-	8,  // 36: barnabas.v1.TransactionService.CompleteTransaction:output_type -> barnabas.v1.CompleteTransactionResponse
-	12, // 37: barnabas.v1.TransactionService.Transact:output_type -> barnabas.v1.TransactResponse
-	12, // 38: barnabas.v1.TransactionService.TransactStream:output_type -> barnabas.v1.TransactResponse
-	14, // 39: barnabas.v1.TransactionService.ListTransactions:output_type -> barnabas.v1.ListTransactionsResponse
-	17, // 40: barnabas.v1.TransactionService.DescribeTransactions:output_type -> barnabas.v1.DescribeTransactionsResponse
-	21, // 41: barnabas.v1.TransactionService.DescribeProducers:output_type -> barnabas.v1.DescribeProducersResponse
-	25, // 42: barnabas.v1.TransactionService.AbortTransaction:output_type -> barnabas.v1.AbortTransactionResponse
-	33, // [33:43] is the sub-list for method output_type
-	23, // [23:33] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	29, // 0: barnabas.v1.InitTransactionsResponse.error:type_name -> barnabas.v1.Error
+	22, // 1: barnabas.v1.AddParticipantsRequest.partitions:type_name -> barnabas.v1.TransactionPartition
+	29, // 2: barnabas.v1.AddParticipantsResponse.error:type_name -> barnabas.v1.Error
+	29, // 3: barnabas.v1.EndTransactionResponse.error:type_name -> barnabas.v1.Error
+	29, // 4: barnabas.v1.PrepareTransactionResponse.error:type_name -> barnabas.v1.Error
+	29, // 5: barnabas.v1.CompleteTransactionResponse.error:type_name -> barnabas.v1.Error
+	13, // 6: barnabas.v1.TransactRequest.records:type_name -> barnabas.v1.TransactRecords
+	14, // 7: barnabas.v1.TransactRequest.offsets:type_name -> barnabas.v1.TransactOffsets
+	30, // 8: barnabas.v1.TransactRecords.records:type_name -> barnabas.v1.Record
+	31, // 9: barnabas.v1.TransactRecords.expected_keys:type_name -> barnabas.v1.ExpectedKey
+	32, // 10: barnabas.v1.TransactOffsets.positions:type_name -> barnabas.v1.SubscribePosition
+	0,  // 11: barnabas.v1.ListTransactionsRequest.states:type_name -> barnabas.v1.TransactionState
+	18, // 12: barnabas.v1.ListTransactionsResponse.transactions:type_name -> barnabas.v1.ListedTransaction
+	29, // 13: barnabas.v1.ListTransactionsResponse.errors:type_name -> barnabas.v1.Error
+	0,  // 14: barnabas.v1.ListedTransaction.state:type_name -> barnabas.v1.TransactionState
+	21, // 15: barnabas.v1.DescribeTransactionsResponse.transactions:type_name -> barnabas.v1.DescribedTransaction
+	0,  // 16: barnabas.v1.DescribedTransaction.state:type_name -> barnabas.v1.TransactionState
+	22, // 17: barnabas.v1.DescribedTransaction.partitions:type_name -> barnabas.v1.TransactionPartition
+	29, // 18: barnabas.v1.DescribedTransaction.error:type_name -> barnabas.v1.Error
+	3,  // 19: barnabas.v1.DescribedTransaction.kept_producer:type_name -> barnabas.v1.ProducerIdAndEpoch
+	22, // 20: barnabas.v1.DescribeProducersRequest.partitions:type_name -> barnabas.v1.TransactionPartition
+	25, // 21: barnabas.v1.DescribeProducersResponse.partitions:type_name -> barnabas.v1.PartitionProducers
+	26, // 22: barnabas.v1.PartitionProducers.producers:type_name -> barnabas.v1.ProducerDetails
+	29, // 23: barnabas.v1.PartitionProducers.error:type_name -> barnabas.v1.Error
+	22, // 24: barnabas.v1.AbortTransactionRequest.partition:type_name -> barnabas.v1.TransactionPartition
+	29, // 25: barnabas.v1.AbortTransactionResponse.error:type_name -> barnabas.v1.Error
+	1,  // 26: barnabas.v1.TransactionService.InitTransactions:input_type -> barnabas.v1.InitTransactionsRequest
+	4,  // 27: barnabas.v1.TransactionService.AddParticipants:input_type -> barnabas.v1.AddParticipantsRequest
+	6,  // 28: barnabas.v1.TransactionService.EndTransaction:input_type -> barnabas.v1.EndTransactionRequest
+	8,  // 29: barnabas.v1.TransactionService.PrepareTransaction:input_type -> barnabas.v1.PrepareTransactionRequest
+	10, // 30: barnabas.v1.TransactionService.CompleteTransaction:input_type -> barnabas.v1.CompleteTransactionRequest
+	12, // 31: barnabas.v1.TransactionService.Transact:input_type -> barnabas.v1.TransactRequest
+	12, // 32: barnabas.v1.TransactionService.TransactStream:input_type -> barnabas.v1.TransactRequest
+	16, // 33: barnabas.v1.TransactionService.ListTransactions:input_type -> barnabas.v1.ListTransactionsRequest
+	19, // 34: barnabas.v1.TransactionService.DescribeTransactions:input_type -> barnabas.v1.DescribeTransactionsRequest
+	23, // 35: barnabas.v1.TransactionService.DescribeProducers:input_type -> barnabas.v1.DescribeProducersRequest
+	27, // 36: barnabas.v1.TransactionService.AbortTransaction:input_type -> barnabas.v1.AbortTransactionRequest
+	2,  // 37: barnabas.v1.TransactionService.InitTransactions:output_type -> barnabas.v1.InitTransactionsResponse
+	5,  // 38: barnabas.v1.TransactionService.AddParticipants:output_type -> barnabas.v1.AddParticipantsResponse
+	7,  // 39: barnabas.v1.TransactionService.EndTransaction:output_type -> barnabas.v1.EndTransactionResponse
+	9,  // 40: barnabas.v1.TransactionService.PrepareTransaction:output_type -> barnabas.v1.PrepareTransactionResponse
+	11, // 41: barnabas.v1.TransactionService.CompleteTransaction:output_type -> barnabas.v1.CompleteTransactionResponse
+	15, // 42: barnabas.v1.TransactionService.Transact:output_type -> barnabas.v1.TransactResponse
+	15, // 43: barnabas.v1.TransactionService.TransactStream:output_type -> barnabas.v1.TransactResponse
+	17, // 44: barnabas.v1.TransactionService.ListTransactions:output_type -> barnabas.v1.ListTransactionsResponse
+	20, // 45: barnabas.v1.TransactionService.DescribeTransactions:output_type -> barnabas.v1.DescribeTransactionsResponse
+	24, // 46: barnabas.v1.TransactionService.DescribeProducers:output_type -> barnabas.v1.DescribeProducersResponse
+	28, // 47: barnabas.v1.TransactionService.AbortTransaction:output_type -> barnabas.v1.AbortTransactionResponse
+	37, // [37:48] is the sub-list for method output_type
+	26, // [26:37] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_transaction_service_proto_init() }
@@ -2170,22 +2438,22 @@ func file_barnabas_v1_transaction_service_proto_init() {
 	file_barnabas_v1_record_proto_init()
 	file_barnabas_v1_transaction_service_proto_msgTypes[0].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[1].OneofWrappers = []any{}
-	file_barnabas_v1_transaction_service_proto_msgTypes[2].OneofWrappers = []any{}
-	file_barnabas_v1_transaction_service_proto_msgTypes[3].OneofWrappers = []any{}
-	file_barnabas_v1_transaction_service_proto_msgTypes[4].OneofWrappers = []any{}
+	file_barnabas_v1_transaction_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_barnabas_v1_transaction_service_proto_msgTypes[6].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[7].OneofWrappers = []any{}
-	file_barnabas_v1_transaction_service_proto_msgTypes[8].OneofWrappers = []any{}
-	file_barnabas_v1_transaction_service_proto_msgTypes[9].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[10].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[11].OneofWrappers = []any{}
-	file_barnabas_v1_transaction_service_proto_msgTypes[17].OneofWrappers = []any{}
+	file_barnabas_v1_transaction_service_proto_msgTypes[12].OneofWrappers = []any{}
+	file_barnabas_v1_transaction_service_proto_msgTypes[13].OneofWrappers = []any{}
+	file_barnabas_v1_transaction_service_proto_msgTypes[14].OneofWrappers = []any{}
+	file_barnabas_v1_transaction_service_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_transaction_service_proto_rawDesc), len(file_barnabas_v1_transaction_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

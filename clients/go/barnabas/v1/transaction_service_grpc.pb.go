@@ -20,6 +20,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	TransactionService_InitTransactions_FullMethodName     = "/barnabas.v1.TransactionService/InitTransactions"
+	TransactionService_AddParticipants_FullMethodName      = "/barnabas.v1.TransactionService/AddParticipants"
 	TransactionService_EndTransaction_FullMethodName       = "/barnabas.v1.TransactionService/EndTransaction"
 	TransactionService_PrepareTransaction_FullMethodName   = "/barnabas.v1.TransactionService/PrepareTransaction"
 	TransactionService_CompleteTransaction_FullMethodName  = "/barnabas.v1.TransactionService/CompleteTransaction"
@@ -43,6 +44,9 @@ type TransactionServiceClient interface {
 	// Initializes a producer for a transactional id. Fences the previous producer and ends any transaction that it left
 	// open.
 	InitTransactions(ctx context.Context, in *InitTransactionsRequest, opts ...grpc.CallOption) (*InitTransactionsResponse, error)
+	// Adds partitions and groups to the transaction of a producer that was initialized with keeps_epoch, and opens the
+	// transaction if none is open. The Kafka listener calls it; other producers just write. Safe to retry.
+	AddParticipants(ctx context.Context, in *AddParticipantsRequest, opts ...grpc.CallOption) (*AddParticipantsResponse, error)
 	// Commits or aborts the producer's transaction. Safe to retry.
 	EndTransaction(ctx context.Context, in *EndTransactionRequest, opts ...grpc.CallOption) (*EndTransactionResponse, error)
 	// The first phase of a two-phase commit, for example with a database (KIP-939). The transaction then stays open until
@@ -91,6 +95,16 @@ func (c *transactionServiceClient) InitTransactions(ctx context.Context, in *Ini
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(InitTransactionsResponse)
 	err := c.cc.Invoke(ctx, TransactionService_InitTransactions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionServiceClient) AddParticipants(ctx context.Context, in *AddParticipantsRequest, opts ...grpc.CallOption) (*AddParticipantsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AddParticipantsResponse)
+	err := c.cc.Invoke(ctx, TransactionService_AddParticipants_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -202,6 +216,9 @@ type TransactionServiceServer interface {
 	// Initializes a producer for a transactional id. Fences the previous producer and ends any transaction that it left
 	// open.
 	InitTransactions(context.Context, *InitTransactionsRequest) (*InitTransactionsResponse, error)
+	// Adds partitions and groups to the transaction of a producer that was initialized with keeps_epoch, and opens the
+	// transaction if none is open. The Kafka listener calls it; other producers just write. Safe to retry.
+	AddParticipants(context.Context, *AddParticipantsRequest) (*AddParticipantsResponse, error)
 	// Commits or aborts the producer's transaction. Safe to retry.
 	EndTransaction(context.Context, *EndTransactionRequest) (*EndTransactionResponse, error)
 	// The first phase of a two-phase commit, for example with a database (KIP-939). The transaction then stays open until
@@ -248,6 +265,9 @@ type UnimplementedTransactionServiceServer struct{}
 
 func (UnimplementedTransactionServiceServer) InitTransactions(context.Context, *InitTransactionsRequest) (*InitTransactionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method InitTransactions not implemented")
+}
+func (UnimplementedTransactionServiceServer) AddParticipants(context.Context, *AddParticipantsRequest) (*AddParticipantsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AddParticipants not implemented")
 }
 func (UnimplementedTransactionServiceServer) EndTransaction(context.Context, *EndTransactionRequest) (*EndTransactionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EndTransaction not implemented")
@@ -311,6 +331,24 @@ func _TransactionService_InitTransactions_Handler(srv interface{}, ctx context.C
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(TransactionServiceServer).InitTransactions(ctx, req.(*InitTransactionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TransactionService_AddParticipants_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AddParticipantsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionServiceServer).AddParticipants(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TransactionService_AddParticipants_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionServiceServer).AddParticipants(ctx, req.(*AddParticipantsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -476,6 +514,10 @@ var TransactionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "InitTransactions",
 			Handler:    _TransactionService_InitTransactions_Handler,
+		},
+		{
+			MethodName: "AddParticipants",
+			Handler:    _TransactionService_AddParticipants_Handler,
 		},
 		{
 			MethodName: "EndTransaction",

@@ -38,6 +38,7 @@ export class FakeTransactions {
     return service(v1.TransactionServiceDefinition, {
       initTransactions: (request) => node.unary('InitTransactions', request, () => answer(() => this.#init(request))),
       endTransaction: (request) => node.unary('EndTransaction', request, () => answer(() => this.#end(request))),
+      addParticipants: refuse,
       prepareTransaction: refuse,
       completeTransaction: refuse,
       transact: refuse,

@@ -165,6 +165,10 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
   }),
   ...rows(v1.TransactionServiceDefinition, {
     initTransactions: [{ transactionalId: 'secret-writes', transactionTimeoutMs: 60_000 }, 'WRITE TRANSACTIONAL_ID'],
+    addParticipants: [
+      { transactionalId: GONE, producerId: NODE, partitions: [place] },
+      ['WRITE TRANSACTIONAL_ID', 'WRITE TOPIC'],
+    ],
     endTransaction: [{ transactionalId: GONE, producerId: NODE, commit: true }, 'WRITE TRANSACTIONAL_ID'],
     prepareTransaction: [{ transactionalId: GONE, producerId: NODE }, 'WRITE TRANSACTIONAL_ID'],
     completeTransaction: [{ transactionalId: GONE }, 'WRITE TRANSACTIONAL_ID'],

@@ -26,3 +26,4 @@ export { decodeRecords, iterateRecords, RecordReader } from './records.js';
 export type { DecodeOptions, RecordSpan } from './records.js';
 export * from './types.js';
 export { DELIVER_AT_HEADER, keptUntilMs, toStoredHeader, waitsUntilMs } from './waiting.js';
+export { checkRecords } from './check-records.js';

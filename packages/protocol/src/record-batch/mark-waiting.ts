@@ -3,7 +3,7 @@
  * timestamp is raised to the time until which such a record must be retained, as Barnabas clients do themselves.
  *
  * Records are decoded only if the header name occurs in their bytes, a search that costs about 1% of decoding.
- * Compressed batches must be decompressed first, which is left to the Kafka listener.
+ * Leaders use this for mirrored batches. Produced batches get their max timestamp from check-records.ts.
  */
 import { BarnabasError } from '../errors.js';
 import { setMaxTimestamp, splitBatches, validateBatch } from './header.js';
@@ -35,10 +35,7 @@ export function markWaiting(batches: Buffer, { decompresses = false } = {}): Buf
   return marked ?? batches;
 }
 
-/**
- * Marks a Kafka client's compressed batch before it is sent to the leader, which marks only uncompressed batches
- * itself.
- */
+/** Like `markWaiting`, for a compressed batch. Returns any other batch unchanged. */
 export function markCompressed(batch: Buffer): Buffer {
   const isCompressed = ((batch[ATTRIBUTES_AT + 1] ?? 0) & COMPRESSION_MASK) !== 0;
   return isCompressed ? markWaiting(batch, { decompresses: true }) : batch;

@@ -25,6 +25,11 @@ export interface CoordinatorLog {
   readonly maxBatchBytes: number;
   /** Appends one batch with acks=all. Returns undefined if it is in the log, or else the error. */
   append(batch: Buffer, timeoutMs: number): BarnabasError | undefined;
+  /**
+   * Whether every replica that could have succeeded this broker still follows it, as of a moment after this call. False
+   * means unknown. The promise never rejects, but stays pending while a replica does not respond.
+   */
+  confirmWithReplicas(): boolean | Promise<boolean>;
   read(request: ReadRequest): Promise<ReadResult>;
   /** Registers a listener. Returns a function that removes it. */
   listen(listener: CoordinatorLogListener): () => void;

@@ -10,7 +10,8 @@
  *        and otherwise with COORDINATOR_NOT_AVAILABLE
  *   RU3  `stop` fails all waiting requests; no decisions are made afterwards
  *   RU4  ticks are driven by a timer
- *   RU5  a response that wrote nothing waits until this broker can tell whether it is still the leader
+ *   RU5  a response that wrote nothing waits until this broker has confirmed that it is still the leader, and
+ *        fails with COORDINATOR_NOT_AVAILABLE if it cannot (leadership-check.ts)
  *
  * Owns: when the shard is called. Does not own: its decisions, loading (shard-loader.ts), or leadership
  * (coordinator.ts).
@@ -23,6 +24,7 @@ import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import { CommitWaits } from './commit-waits.js';
 import type { CoordinatorShard, CoordinatorDecision, Now, RecordCodec } from './core/coordinator-shard.js';
 import type { CoordinatorLog } from './coordinator-log.js';
+import { LeadershipCheck } from './leadership-check.js';
 import { notCommitted, notWritten, outcomeUnknown } from './outcome.js';
 import type { Outcome } from './outcome.js';
 import { encodeDecision } from './record-batches.js';
@@ -59,6 +61,7 @@ const RETRY_MS = 500;
 
 export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra = unknown> {
   readonly #waits: CommitWaits;
+  readonly #leadership: LeadershipCheck;
   /** Reused across decisions (COL3 in coordinator-log.ts) to avoid garbage collection pressure. */
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   #stopped: BarnabasError | undefined;
@@ -69,6 +72,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
   constructor(private readonly options: CoordinatorRuntimeOptions<C, R, Extra>) {
     const { commitTimeoutMs, clock, timers } = options;
     this.#waits = new CommitWaits({ timeoutMs: commitTimeoutMs, clock, timers });
+    this.#leadership = new LeadershipCheck(options);
   }
 
   get shard(): C {
@@ -120,6 +124,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     this.#stopped = error;
     this.#tick?.timer.cancel();
     this.#waits.fail(error);
+    this.#leadership.fail(error);
   }
 
   // --- decisions ---
@@ -177,7 +182,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
   }
 
   /**
-   * Resolves with the response once it may be sent. Rejects with the shard's error, or as described in RU1 to RU3. With
+   * Resolves with the response once it may be sent. Rejects with the shard's error, or as described in RU1 to RU5. With
    * `isPatient`, it waits without a timeout for as long as this broker leads.
    */
   async committed<T>(outcome: Outcome<T>, { isPatient: canWait = false } = {}): Promise<T> {
@@ -191,7 +196,9 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
       });
     }
     // A committed write is itself proof that this broker was the leader.
-    const confirmation = outcome.kind === 'answer' && outcome.wrote ? undefined : this.options.confirmLeadership();
+    const confirmation = wrote
+      ? undefined
+      : this.#leadership.confirm(canWait ? Infinity : this.options.commitTimeoutMs);
     if (confirmation !== undefined) {
       await confirmation;
       // Set if leadership moved during the wait.

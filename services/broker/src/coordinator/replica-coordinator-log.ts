@@ -9,6 +9,7 @@ import type { Clock } from '@barnabas/common';
 import type { PartitionLog, ReadRequest, ReadResult } from '@barnabas/log';
 import { BarnabasError } from '@barnabas/protocol';
 import type { ProduceOutcome } from '../core/index.js';
+import type { LeaderSide } from '../replication/leader-side.js';
 import type { ProduceToken, ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 import type { TopicConfigs } from '../runtime/topic-configs.js';
 import type { CoordinatorLog, CoordinatorLogListener } from './coordinator-log.js';
@@ -19,6 +20,7 @@ export interface ReplicaCoordinatorLogOptions {
   readonly log: PartitionLog;
   readonly configs: TopicConfigs;
   readonly clock: Clock;
+  readonly leaderSide: Pick<LeaderSide, 'confirmLeadership'>;
 }
 
 export class ReplicaCoordinatorLog implements CoordinatorLog {
@@ -50,6 +52,10 @@ export class ReplicaCoordinatorLog implements CoordinatorLog {
     driver.produce(partition, { batches: batch, ownsBuffer: false, acks: 'all', deadline, token });
     assert(token.isDecided, "a coordinator's append is decided synchronously", { partition: partition.partition });
     return token.refusal;
+  }
+
+  confirmWithReplicas(): boolean | Promise<boolean> {
+    return this.options.leaderSide.confirmLeadership(this.options.partition);
   }
 
   read(request: ReadRequest): Promise<ReadResult> {

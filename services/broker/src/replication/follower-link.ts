@@ -163,6 +163,11 @@ export class FollowerLink implements ConnectionUser {
           const requested = this.#requested.get(mark.handle);
           if (requested !== undefined) driver.marked(requested.partition, mark.handle, mark);
         }
+        if (part.marks.probe !== undefined) {
+          this.#connection.write(
+            request({ $case: 'acknowledge', acknowledge: { partitions: [], probe: part.marks.probe } }),
+          );
+        }
         return;
       case 'ended': {
         const { handle } = part.ended;

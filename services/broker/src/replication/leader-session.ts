@@ -5,6 +5,7 @@
  *   served-partition  one partition on the stream
  *   batch-sender      scheduling and flow control (BSE1 to BSE3)
  *   mark-sender       updates of the leader's offsets
+ *   probe-sender      confirmations of leadership
  * Protocol: docs/protocols/replication.md, section 3.
  */
 import { InvariantError } from '@barnabas/common';
@@ -17,6 +18,7 @@ import { BatchSender } from './batch-sender.js';
 import type { BatchSenderOptions } from './batch-sender.js';
 import { MarkSender } from './mark-sender.js';
 import { ended, positionToProto, response } from './messages.js';
+import { ProbeSender } from './probe-sender.js';
 import { SendGate } from './send-gate.js';
 import type { Send } from './send-gate.js';
 import { canSkipRemotePart, mayMissTombstones, restartPosition } from './restart-position.js';
@@ -42,6 +44,7 @@ export class LeaderSession implements ServedPartitionEvents {
   readonly #outlet: SendGate;
   readonly #batches: BatchSender;
   readonly #marks: MarkSender;
+  readonly #probes: ProbeSender;
 
   constructor(
     private readonly options: LeaderSessionOptions,
@@ -51,6 +54,7 @@ export class LeaderSession implements ServedPartitionEvents {
     this.#outlet = new SendGate(send);
     this.#batches = new BatchSender(options, follower.brokerId, this.#outlet);
     this.#marks = new MarkSender(this.#outlet);
+    this.#probes = new ProbeSender(this.#outlet);
   }
 
   // --- messages from the follower ---
@@ -91,7 +95,8 @@ export class LeaderSession implements ServedPartitionEvents {
     if (served !== undefined) this.#forget(served);
   }
 
-  acknowledge({ partitions }: internal.Acknowledge): void {
+  acknowledge({ partitions, probe }: internal.Acknowledge): void {
+    if (probe !== undefined) this.#probes.answered(probe);
     const { driver } = this.options;
     const { brokerId } = this.follower;
     for (const { handle, stableEndOffset, logStartOffset, full: isFull } of partitions) {
@@ -128,6 +133,11 @@ export class LeaderSession implements ServedPartitionEvents {
     this.#outlet.close();
     for (const served of [...this.#handles.values()]) this.#forget(served);
     this.#batches.close();
+    this.#probes.close();
+  }
+
+  async confirm(served: ServedPartition): Promise<boolean> {
+    return (await this.#probes.probe()) && served.state !== 'ended';
   }
 
   // --- callbacks from the core ---

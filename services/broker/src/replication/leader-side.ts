@@ -11,10 +11,12 @@
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
+import type { ReplicaPartition } from '../runtime/replica-driver.js';
 import { LeaderSession } from './leader-session.js';
 import type { LeaderSessionOptions } from './leader-session.js';
 import { response } from './messages.js';
 import type { FollowerStream } from './messages.js';
+import { ServedPartition } from './served-partition.js';
 
 export interface LeaderSideOptions extends LeaderSessionOptions {
   readonly nodeId: number;
@@ -50,6 +52,22 @@ export class LeaderSide {
       return;
     }
     new ServedStream(stream, this.options, this.#streams, (hello, accepted) => this.#accept(hello, accepted));
+  }
+
+  /**
+   * Whether every other member of the maximal ISR still follows this broker in its leader epoch. A clean election chooses
+   * one of them, so no other leader can have acknowledged a write before this call. False means unknown.
+   */
+  confirmLeadership(partition: ReplicaPartition): boolean | Promise<boolean> {
+    const { leading } = partition;
+    // Replicas outside the ISR may be eligible too (KIP-966).
+    if (leading === undefined || partition.isUnderMinIsr || partition.eligibleLeaderReplicas.length > 0) return false;
+    const sinks = leading.isr.maximal
+      .filter((id) => id !== this.options.nodeId)
+      .map((id) => leading.follower(id)?.sink);
+    if (sinks.length === 0) return true;
+    if (!sinks.every((sink) => sink instanceof ServedPartition)) return false;
+    return Promise.all(sinks.map((sink) => sink.confirm())).then((responses) => responses.every(Boolean));
   }
 
   stop(): void {

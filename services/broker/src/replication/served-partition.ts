@@ -21,6 +21,8 @@ export interface ServedPartitionEvents {
   moved(served: ServedPartition): void;
   /** The log could not be opened or read. */
   failed(served: ServedPartition, caught: unknown): void;
+  /** Resolves with whether the follower still follows the partition on this stream, as of a moment after this call. */
+  confirm(served: ServedPartition): Promise<boolean>;
 }
 
 export class ServedPartition implements FollowSink {
@@ -51,6 +53,10 @@ export class ServedPartition implements FollowSink {
 
   ended(error: BarnabasError): void {
     this.session.ended(this, error);
+  }
+
+  confirm(): Promise<boolean> {
+    return this.session.confirm(this);
   }
 
   moved(): void {

@@ -25,9 +25,9 @@ import { metadataRolledBack, RestoreDetector } from './restore-detector.js';
  * Confirms leadership. Returns undefined if the controller has responded recently, which guarantees that no other
  * broker leads this broker's partitions. Otherwise returns a promise that resolves once a new heartbeat has succeeded
  * and the metadata has been applied up to that response. It also resolves if the heartbeat fails, so callers must call
- * again: only undefined is a confirmation.
+ * again: only undefined is a confirmation. With `sinceMs`, only a heartbeat sent at or after that monotonic time counts.
  */
-export type ConfirmLeadership = () => Promise<void> | undefined;
+export type ConfirmLeadership = (sinceMs?: number) => Promise<void> | undefined;
 
 export interface TenantReports {
   usage(): internal.TenantUsage[];
@@ -111,10 +111,10 @@ export class BrokerLifecycle {
   }
 
   /** See ConfirmLeadership. */
-  confirmLeadership(): ReturnType<ConfirmLeadership> {
+  confirmLeadership(sinceMs?: number): ReturnType<ConfirmLeadership> {
     const { clock, heartbeatIntervalMs } = this.options;
-    if (clock.monotonic() - this.#lastAckedHeartbeatSentAtMs <= LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs)
-      return undefined;
+    const earliestMs = sinceMs ?? clock.monotonic() - LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs;
+    if (this.#lastAckedHeartbeatSentAtMs >= earliestMs) return undefined;
     if (this.#over) return undefined;
     const sure = deferred<void>();
     this.#confirmationWaiters.push(sure);
@@ -190,7 +190,9 @@ export class BrokerLifecycle {
         await this.#sawOwnRegistration();
         const isSteady = await this.#sendHeartbeat();
         const { heartbeatIntervalMs } = this.options;
-        await this.#wait(isSteady ? heartbeatIntervalMs : Math.min(heartbeatIntervalMs, FAST_HEARTBEAT_MS));
+        // A caller that began to wait during the heartbeat needs another one.
+        const isUrgent = !isSteady || this.#confirmationWaiters.length > 0;
+        await this.#wait(isUrgent ? Math.min(heartbeatIntervalMs, FAST_HEARTBEAT_MS) : heartbeatIntervalMs);
       }
     } catch (error) {
       if (!this.#over) this.options.onFault(toBarnabasError(error));

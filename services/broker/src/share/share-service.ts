@@ -89,15 +89,22 @@ async function errorFrom(run: () => Promise<void>): Promise<v1.Error | undefined
 }
 
 async function list(coordinator: ShareCoordinator): Promise<v1.ListShareGroupsResponse> {
-  const groups: v1.ListedShareGroup[] = [];
   const errors: v1.Error[] = [];
-  for (const running of coordinator.runners()) {
-    if (running.kind === 'none') errors.push(errorOf(running.error));
-    else
-      for (const { groupId, members } of running.runner.shard.groups())
-        groups.push({ groupId, consumers: members.size });
-  }
-  return { groups, errors };
+  const groups = await Promise.all(
+    coordinator.runners().map(async (running): Promise<v1.ListedShareGroup[]> => {
+      try {
+        if (running.kind === 'none') throw running.error;
+        return await running.runner.request((shard) => {
+          const response = [...shard.groups()].map(({ groupId, members }) => ({ groupId, consumers: members.size }));
+          return { records: [], response };
+        });
+      } catch (error) {
+        errors.push(errorOf(error));
+        return [];
+      }
+    }),
+  );
+  return { groups: groups.flat(), errors };
 }
 
 async function alter(request: v1.AlterShareGroupOffsetsRequest, coordinator: ShareCoordinator): Promise<void> {

@@ -7,6 +7,7 @@
  */
 import {
   DIRECT_TRANSACTION_VERSION,
+  KEPT_EPOCH_TRANSACTION_VERSION,
   LEADER_COMMIT_TRANSACTION_VERSION,
   PREPARED_TRANSACTION_VERSION,
   TRANSACTION_VERSION,
@@ -76,6 +77,11 @@ export function mayCommitDirectly(features: ReadonlyMap<string, number>): boolea
 /** Version-gated because an earlier release rejects producers' markers and never aborts leader-only transactions. */
 export function leadersMayCommit(features: ReadonlyMap<string, number>): boolean {
   return (features.get(TRANSACTION_VERSION) ?? 0) >= LEADER_COMMIT_TRANSACTION_VERSION;
+}
+
+/** Version-gated because an earlier release rejects a transaction whose sequence numbers do not start at 0. */
+export function tracksKeptEpochs(features: ReadonlyMap<string, number>): boolean {
+  return (features.get(TRANSACTION_VERSION) ?? 0) >= KEPT_EPOCH_TRANSACTION_VERSION;
 }
 
 function checkVersion(features: ReadonlyMap<string, number>): void {

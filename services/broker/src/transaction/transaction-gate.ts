@@ -40,7 +40,7 @@ type Input = ProduceInput<ProduceToken>;
 interface Joining {
   readonly request: internal.AddToTransactionRequest;
   readonly timeoutMs: number;
-  readonly done: Deferred<void>;
+  readonly done: Deferred<internal.AddToTransactionResponse>;
 }
 
 /** Maximum wait for the coordinator. The producer retries after REQUEST_TIMED_OUT and similar errors. */
@@ -97,10 +97,11 @@ export class TransactionGate {
     const timeoutMs = Math.min(VERIFY_MS, Math.max(1, input.deadline - clock.monotonic()));
     this.join({ transactionalId, producerId, producerEpoch }, { partition, timeoutMs, direct, registers })
       .then(
-        () => {
+        ({ sequencesSinceEpoch }) => {
           this.#waiting.delete(key);
           if (direct) this.#verified.add(partition, header);
-          for (const one of inputs) driver.produce(partition, { ...one, ...verified });
+          const joined = isTransactional ? { inTransaction: { ...inTransaction, sequencesSinceEpoch } } : {};
+          for (const one of inputs) driver.produce(partition, { ...one, ...joined });
         },
         (thrown: unknown) => {
           this.#waiting.delete(key);
@@ -153,7 +154,7 @@ export class TransactionGate {
       /** See AddToTransactionRequest. */
       readonly registers?: boolean;
     },
-  ): Promise<void> {
+  ): Promise<internal.AddToTransactionResponse> {
     const { direct = false, registers = false } = what;
     const key = `${of.producerId}/${of.producerEpoch}/${direct}/${registers}/${of.transactionalId}`;
     let joining = this.#joining.get(key);
@@ -161,7 +162,7 @@ export class TransactionGate {
       const created: Joining = {
         request: { ...of, partitions: [], groups: [], direct, registers },
         timeoutMs: what.timeoutMs,
-        done: deferred<void>(),
+        done: deferred(),
       };
       joining = created;
       this.#joining.set(key, created);
@@ -181,8 +182,8 @@ export class TransactionGate {
     return joining.done.promise;
   }
 
-  async #ask({ request, timeoutMs }: Joining): Promise<void> {
-    await callTransactionCoordinator(this.options.router, request.transactionalId, timeoutMs, (channel, options) =>
+  #ask({ request, timeoutMs }: Joining): Promise<internal.AddToTransactionResponse> {
+    return callTransactionCoordinator(this.options.router, request.transactionalId, timeoutMs, (channel, options) =>
       channel.client(internal.TransactionParticipantServiceDefinition).addToTransaction(request, options),
     );
   }

@@ -21,7 +21,9 @@ import type { Now, RecordCodec } from '../coordinator/core/coordinator-shard.js'
 import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import { decodeTransactionRecord, encodeTransactionRecord, pendingCompletionOf } from './core/index.js';
 import type {
+  AddParticipantsRequest,
   EndRequest,
+  InitResponse,
   PendingCompletion,
   InitRequest,
   ProducerIdentity,
@@ -111,12 +113,29 @@ export class TransactionRunner implements Runner {
   }
 
   /** Initializes a producer, after the previous producer's transaction has completed. */
-  async init(request: InitRequest, timeoutMs: number): Promise<ProducerIdentity> {
+  init(request: InitRequest, timeoutMs: number): Promise<ProducerIdentity> {
+    return this.#whenReady(request, timeoutMs, (freshId) =>
+      this.request((shard, now) => shard.init(request, freshId, now)),
+    );
+  }
+
+  /** Adds to the transaction of a producer that keeps its epoch, after its previous transaction has completed. */
+  addParticipants(request: AddParticipantsRequest, timeoutMs: number): Promise<ProducerIdentity> {
+    return this.#whenReady(request, timeoutMs, (freshId) =>
+      this.request((shard, now, image) => shard.addParticipants(request, freshId, now, image)),
+    );
+  }
+
+  async #whenReady(
+    request: { readonly transactionalId: string },
+    timeoutMs: number,
+    attempt: (freshId: number | undefined) => Promise<InitResponse>,
+  ): Promise<ProducerIdentity> {
     const { clock, nextProducerId } = this.options;
     const deadline = clock.monotonic() + timeoutMs;
     let freshId: number | undefined;
     for (;;) {
-      const response = await this.request((shard, now) => shard.init(request, freshId, now));
+      const response = await attempt(freshId);
       if (response.kind === 'ready') return response;
       if (response.kind === 'needs-id') freshId = await nextProducerId();
       else if (!(await this.#settled(request.transactionalId, deadline - clock.monotonic()))) {

@@ -7,20 +7,29 @@
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
+import { isInternalTopic } from '@barnabas/metadata';
+import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import type { ErrorMessage } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import type { TransactHandlers } from '@barnabas/subscribe';
+import { partitionKey } from '../coordinator/core/partition-key.js';
+import type { PartitionKey } from '../coordinator/core/partition-key.js';
 import { errorOf } from '../coordinator/error-of.js';
-import { fromGroupTopicPartitions } from '../group/core/index.js';
+import { checkGroupId, fromGroupTopicPartitions } from '../group/core/index.js';
 import type { GroupCoordinator } from '../group/group-coordinator.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
-import { EXHAUSTED_EPOCH, allGroups, allPartitions } from './core/index.js';
+import { EXHAUSTED_EPOCH, allGroups, allPartitions, sequencesSinceEpoch } from './core/index.js';
 import type { ProducerIdentity, TransactionDescription } from './core/index.js';
 import { endParts, writeMarker } from './end-parts.js';
-import { checkPreparedVersion, leadersMayCommit, mayCommitDirectly } from './transaction-coordinator.js';
+import {
+  checkPreparedVersion,
+  leadersMayCommit,
+  mayCommitDirectly,
+  tracksKeptEpochs,
+} from './transaction-coordinator.js';
 import type { TransactionCoordinator } from './transaction-coordinator.js';
 import type { TransactionGate } from './transaction-gate.js';
 
@@ -36,6 +45,8 @@ export interface Transactions {
 
 /** How long InitTransactions waits for the previous transaction to complete. */
 const INIT_WAIT_MS = 10_000;
+/** How long AddParticipants waits for it before it returns CONCURRENT_TRANSACTIONS. */
+const ADD_WAIT_MS = 2_000;
 const MAX_PARTITIONS = 10_000;
 
 export function transactionServices(
@@ -54,6 +65,7 @@ export function transactionServices(
   const clients: Handlers<typeof v1.TransactionServiceDefinition> = {
     ...transact,
     initTransactions: (request) => withErrorInResponse(NO_PRODUCER, () => init(request, now())),
+    addParticipants: (request) => withErrorInResponse(NO_PRODUCER, () => addParticipants(request, now())),
     endTransaction: (request) => withErrorInResponse(NO_PRODUCER, () => end(request, now())),
     prepareTransaction: (request) =>
       withErrorInResponse({ state: '' }, async () => {
@@ -81,8 +93,12 @@ export function transactionServices(
       withErrorInResponse({}, async () => {
         const runner = await now().coordinator.runnerFor(request.transactionalId);
         const partitions = fromGroupTopicPartitions(request.partitions);
-        await runner.request((shard, at, image) => shard.add({ ...request, partitions }, at, image));
-        return { error: undefined };
+        const since = await runner.request((shard, at, image) => {
+          const { records } = shard.add({ ...request, partitions }, at, image);
+          const value = shard.find(request.transactionalId);
+          return { records, response: value && sequencesSinceEpoch(value) };
+        });
+        return { error: undefined, sequencesSinceEpoch: since };
       }),
     endParts: (request) => endParts(request, now()),
     expireTransactions: (request) => expire(request, now()),
@@ -114,7 +130,8 @@ async function init(
   const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch = -1 } = request;
   const claim = producerId === undefined ? undefined : { producerId, producerEpoch };
   const runner = await coordinator.runnerFor(transactionalId);
-  const producer = await runner.init({ transactionalId, timeoutMs, claim }, INIT_WAIT_MS);
+  const keepsEpoch = request.keepsEpoch === true && tracksKeptEpochs(coordinator.image.features);
+  const producer = await runner.init({ transactionalId, timeoutMs, claim, keepsEpoch }, INIT_WAIT_MS);
   const { features } = coordinator.image;
   return {
     producerId: producer.producerId,
@@ -123,6 +140,31 @@ async function init(
     directCommits: mayCommitDirectly(features),
     leaderCommits: leadersMayCommit(features),
   };
+}
+
+async function addParticipants(
+  request: v1.AddParticipantsRequest,
+  { coordinator }: Transactions,
+): Promise<v1.AddParticipantsResponse> {
+  const runner = await coordinator.runnerFor(request.transactionalId);
+  const groups = [...new Set(request.groups)];
+  for (const groupId of groups) checkGroupId(groupId);
+  const partitions = new Set(request.partitions.map((one) => writablePartition(one, coordinator.image)));
+  const { producerId, producerEpoch } = await runner.addParticipants({ ...request, partitions, groups }, ADD_WAIT_MS);
+  return { producerId, producerEpoch, error: undefined };
+}
+
+function writablePartition({ topic, partition }: v1.TransactionPartition, image: MetadataImage): PartitionKey {
+  if (isInternalTopic(topic)) {
+    throw new BarnabasError('INVALID_TOPIC_EXCEPTION', `Cannot add the internal topic ${topic} to a transaction`);
+  }
+  const found = image.topics.named(topic);
+  if (found?.partitions[partition] !== undefined) return partitionKey(found.id, partition);
+  throw new BarnabasError(
+    'UNKNOWN_TOPIC_OR_PARTITION',
+    `Cannot add ${topic}-${partition} to the transaction: the partition does not exist. Create it, or retry if it is new.`,
+    { topic, partition },
+  );
 }
 
 async function end(
@@ -192,11 +234,15 @@ async function list(
   return { transactions, errors };
 }
 
-async function describe(transactionalId: string, { coordinator }: Transactions): Promise<v1.DescribedTransaction> {
+async function describe(
+  transactionalId: string,
+  { coordinator, clock }: Transactions,
+): Promise<v1.DescribedTransaction> {
   try {
     const runner = await coordinator.runnerFor(transactionalId);
     const found = await runner.request((shard) => shard.describe(transactionalId));
-    const { producerId, producerEpoch, timeoutMs, startedMs, state, prepared, beganEpoch } = found;
+    const { producerId, producerEpoch, timeoutMs, startedMs, state, prepared, beganEpoch, keptProducer, openedAtMs } =
+      found;
     const partitions = allPartitions(found).flatMap(({ topicId, partitions: numbers }) => {
       const topic = coordinator.image.topics.withId(topicId)?.name ?? '';
       return numbers.map((partition) => ({ topic, partition }));
@@ -206,6 +252,8 @@ async function describe(transactionalId: string, { coordinator }: Transactions):
       producerId,
       producerEpoch,
       beganEpoch,
+      keptProducer,
+      openMicros: openedAtMs === undefined ? undefined : Math.floor(1000 * (clock.monotonic() - openedAtMs)),
       timeoutMs,
       startedMs,
       partitions,

@@ -46,7 +46,7 @@ test('a level is raised when every node supports it', () => {
     { name: NAME, level: 1, minSupported: 1, maxSupported: SUPPORTED_METADATA_VERSION },
     { name: 'storage.version', level: 0, minSupported: 1, maxSupported: 2 },
     { name: 'streams.version', level: 0, minSupported: 1, maxSupported: 1 },
-    { name: 'transaction.version', level: 0, minSupported: 2, maxSupported: 5 },
+    { name: 'transaction.version', level: 0, minSupported: 2, maxSupported: 6 },
   ]);
   expect(update(2, { validateOnly: true })).toBe(1);
   expect(update(2)).toBe(2);

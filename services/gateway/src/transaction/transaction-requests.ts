@@ -51,6 +51,8 @@ export function transactionRequests(
     ...transact.handlers,
     initTransactions: (request, context) =>
       ask(request.transactionalId, context, noProducer, (stub, options) => stub.initTransactions(request, options)),
+    addParticipants: (request, context) =>
+      ask(request.transactionalId, context, noProducer, (stub, options) => stub.addParticipants(request, options)),
     endTransaction: (request, context) =>
       ask(request.transactionalId, context, noProducer, (stub, options) => stub.endTransaction(request, options)),
     prepareTransaction: (request, context) =>

@@ -113,6 +113,11 @@ class FakeGroupLog implements CoordinatorLog {
     return refusal;
   }
 
+  /** The fake has no replicas, so the controller decides. */
+  confirmWithReplicas(): boolean {
+    return false;
+  }
+
   read(request: ReadRequest): Promise<ReadResult> {
     return this.partition.read(request);
   }

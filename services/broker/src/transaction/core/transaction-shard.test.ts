@@ -401,3 +401,62 @@ describe('a producer whose transactions leaders may commit', () => {
     expect([...core.pendingCompletions()]).toMatchObject([{ keepsPartitions: false }]);
   });
 });
+
+describe('a producer that keeps its epoch', () => {
+  const initKept = (claim?: ProducerIdentity): InitResponse =>
+    write(core.init({ transactionalId: ID, timeoutMs: 1000, claim, keepsEpoch: true }, 7, { wallMs, monotonicMs }));
+  const addKept = (producer: ProducerIdentity, freshId?: number): InitResponse => {
+    const request = { transactionalId: ID, ...producer, partitions: new Set<never>(), groups: ['g'] };
+    return write(core.addParticipants(request, freshId, { wallMs, monotonicMs }, emptyImage));
+  };
+  const client = { producerId: 7, producerEpoch: 0 };
+
+  test('waits for the markers of its previous transaction, however long they take', () => {
+    initKept();
+    expect(addKept(client)).toEqual({ kind: 'ready', ...client });
+    end(client, false);
+    pass(3_600_000);
+    takeOver();
+    expect(addKept(client)).toEqual({ kind: 'wait' });
+    tellParts();
+    expect(addKept(client)).toEqual({ kind: 'ready', producerId: 7, producerEpoch: 1 });
+  });
+
+  test('continues under a new producer id when the epochs run out', () => {
+    initKept();
+    const last = { producerId: 7, producerEpoch: EXHAUSTED_EPOCH - 1 };
+    write({
+      records: log.map(({ value }) => ({ transactionalId: ID, value: value && { ...value, ...last } })),
+      response: 0,
+    });
+    expect(addKept(client)).toEqual({ kind: 'ready', ...last });
+    end(last, true);
+    tellParts();
+    expect(addKept(client)).toEqual({ kind: 'needs-id' });
+    const next = { producerId: 8, producerEpoch: 0 };
+    expect(addKept(client, 8)).toEqual({ kind: 'ready', ...next });
+    takeOver();
+    end(next, true);
+    tellParts();
+    expect(addKept(client)).toEqual({ kind: 'ready', producerId: 8, producerEpoch: 1 });
+    expect(() => add(last)).toThrow(expect.objectContaining({ errorName: 'INVALID_PRODUCER_ID_MAPPING' }));
+  });
+
+  test('is fenced by a timeout, and recovers with an initialization that it may retry', () => {
+    initKept();
+    addKept(client);
+    pass(1000);
+    tellParts();
+    expect(() => addKept(client)).toThrow(fenced);
+    const recovered = { kind: 'ready', producerId: 7, producerEpoch: 2 };
+    expect([initKept(client), initKept(client)]).toEqual([recovered, recovered]);
+    expect(() => addKept(client)).toThrow(fenced);
+  });
+
+  test('cannot recover once another producer has the id', () => {
+    initKept();
+    initKept();
+    expect(() => addKept(client)).toThrow(fenced);
+    expect(() => initKept(client)).toThrow(fenced);
+  });
+});

@@ -25,6 +25,7 @@ import { BarnabasError, internal } from '@barnabas/protocol';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { fromTopicPartitions, parsePartitionKey, toTopicPartitions } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../coordinator/core/partition-key.js';
+import { isSameProducer, mayContinue } from './kept-producers.js';
 import type { TransactionRecord } from './record.js';
 import type { TransactionSettings } from './settings.js';
 
@@ -47,6 +48,8 @@ export interface InitRequest {
   readonly timeoutMs: number;
   /** The identity of a producer that is resuming, or undefined for a new producer. */
   readonly claim: ProducerIdentity | undefined;
+  /** See kept-producers.ts. */
+  readonly keepsEpoch?: boolean | undefined;
 }
 
 export type InitResponse =
@@ -68,6 +71,9 @@ export interface AddRequest extends TransactionOf {
   /** With `direct`: also covers transactions of more than one batch. */
   readonly registers: boolean;
 }
+
+/** The identity is the one that the producer keeps. See kept-producers.ts. */
+export type AddParticipantsRequest = Omit<AddRequest, 'direct' | 'registers'>;
 
 /** A producer's open transaction, as reported by a leader. */
 export interface OpenAtLeader extends ProducerIdentity {
@@ -103,6 +109,8 @@ export interface KeptParticipants {
 
 export interface TransactionDescription extends Value {
   readonly transactionalId: string;
+  /** When this coordinator first saw the open transaction, in monotonic milliseconds. */
+  readonly openedAtMs?: number | undefined;
 }
 
 /** The maximum producer epoch. It marks the producer id as exhausted, and no producer writes with it. */
@@ -126,6 +134,8 @@ export class TransactionShard {
   readonly #ids = new Map<string, Value>();
   /** The times at which open transactions are aborted, in monotonic milliseconds. */
   readonly #deadlines = new Map<string, number>();
+  /** When this shard first saw each open transaction, in monotonic milliseconds. */
+  readonly #openedAt = new Map<string, number>();
   /** A lower bound on the earliest deadline. */
   #nextDeadline = Infinity;
   /** Ids whose completion is not in the log yet, with the time at which to write it, in FIFO order. */
@@ -187,9 +197,11 @@ export class TransactionShard {
     checkTransactionalId(transactionalId);
     const timeoutMs = this.#timeout(request.timeoutMs);
     const current = this.#ids.get(transactionalId);
-    if (current !== undefined && claim !== undefined) {
-      checkClaim(transactionalId, current, claim);
-      if (current.state === State.EMPTY && claim.producerEpoch === current.endedEpoch) {
+    const isKeptClaim = claim !== undefined && isSameProducer(current?.keptProducer, claim);
+    if (current !== undefined && claim !== undefined && !isKeptClaim) {
+      const isKeptRetry = current.state === State.EMPTY && isSameProducer(current.previousKeptProducer, claim);
+      if (!isKeptRetry) checkClaim(transactionalId, current, claim);
+      if (isKeptRetry || (current.state === State.EMPTY && claim.producerEpoch === current.endedEpoch)) {
         // A retry after a lost response.
         const { producerId, producerEpoch } = current;
         return { records: [], response: { kind: 'ready', producerId, producerEpoch } };
@@ -210,7 +222,7 @@ export class TransactionShard {
       timeoutMs,
       state: State.EMPTY,
       // Used to recognize a retry of this request. A new producer fences all others.
-      endedEpoch: claim === undefined || isExhausted ? -1 : claim.producerEpoch,
+      endedEpoch: claim === undefined || isExhausted || isKeptClaim ? -1 : claim.producerEpoch,
       startedMs: -1,
       updatedMs: now.wallMs,
       partitions: [],
@@ -221,6 +233,8 @@ export class TransactionShard {
       keepsPartitions: false,
       beganEpoch: producerEpoch,
       committedRequests: current?.committedRequests,
+      ...(request.keepsEpoch === true && { keptProducer: { producerId, producerEpoch } }),
+      ...(isKeptClaim && { previousKeptProducer: current?.keptProducer }),
     };
     return {
       records: [{ transactionalId, value }],
@@ -230,9 +244,36 @@ export class TransactionShard {
 
   /** Verifies that the producer may write, and adds the partitions and groups to its transaction. */
   add(request: AddRequest, now: Now, image: MetadataImage): TransactionDecision<void> {
-    const { transactionalId, partitions, groups } = request;
     this.#checkNotAborted(request);
-    const current = this.#current(request);
+    return this.#add(request, this.#current(request), now, image);
+  }
+
+  /** Like `add`, for a producer that keeps its epoch. Returns the identity of the open transaction. */
+  addParticipants(
+    request: AddParticipantsRequest,
+    freshId: number | undefined,
+    now: Now,
+    image: MetadataImage,
+  ): TransactionDecision<InitResponse> {
+    const { transactionalId } = request;
+    const found = this.#ids.get(transactionalId);
+    if (found?.keptProducer?.producerId !== request.producerId)
+      throw unknownMapping(transactionalId, request.producerId);
+    if (!mayContinue(found, request)) throw fenced(request, found);
+    // T3. Until its marker is written, a partition would add new records to the previous transaction.
+    if (isPreparing(found)) return { records: [], response: { kind: 'wait' } };
+    let current: Value = { ...found, continuesSequences: true };
+    if (found.producerEpoch >= EXHAUSTED_EPOCH) {
+      if (freshId === undefined) return { records: [], response: { kind: 'needs-id' } };
+      current = { ...current, producerId: freshId, producerEpoch: 0, endedEpoch: -1 };
+    }
+    const { records } = this.#add({ ...request, direct: false, registers: false }, current, now, image);
+    const { producerId, producerEpoch } = current;
+    return { records, response: { kind: 'ready', producerId, producerEpoch } };
+  }
+
+  #add(request: AddRequest, current: Value, now: Now, image: MetadataImage): TransactionDecision<void> {
+    const { transactionalId, partitions, groups } = request;
     if (current.prepared) {
       throw new BarnabasError(
         'INVALID_TXN_STATE',
@@ -415,7 +456,7 @@ export class TransactionShard {
   describe(transactionalId: string): TransactionDecision<TransactionDescription> {
     const value = this.#ids.get(transactionalId);
     if (value === undefined) throw notFound(transactionalId);
-    return { records: [], response: { transactionalId, ...value } };
+    return { records: [], response: { transactionalId, ...value, openedAtMs: this.#openedAt.get(transactionalId) } };
   }
 
   // --- timers ---
@@ -456,6 +497,8 @@ export class TransactionShard {
   }
 
   #follow(transactionalId: string, value: Value | undefined, now: Now): void {
+    if (value?.state !== State.ONGOING) this.#openedAt.delete(transactionalId);
+    else if (!this.#openedAt.has(transactionalId)) this.#openedAt.set(transactionalId, now.monotonicMs);
     if (value?.state !== State.ONGOING || value.prepared) {
       this.#deadlines.delete(transactionalId);
       return;
@@ -551,6 +594,7 @@ function preparing(
     directGroups: [],
     keepsPartitions,
     beganEpoch,
+    continuesSequences: undefined,
     state: commit ? State.PREPARE_COMMIT : State.PREPARE_ABORT,
     producerEpoch: current.producerEpoch + 1,
     endedEpoch: current.producerEpoch,

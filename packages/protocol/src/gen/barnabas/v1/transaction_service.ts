@@ -47,7 +47,15 @@ export interface InitTransactionsRequest {
     | number
     | undefined;
   /** The producer's current epoch. Set together with producer_id. */
-  producerEpoch?: number | undefined;
+  producerEpoch?:
+    | number
+    | undefined;
+  /**
+   * The producer may keep the returned id and epoch for all its transactions, as Kafka clients from before KIP-890 do.
+   * It then opens each transaction with AddParticipants. Ignored below transaction.version 6; see kept_producer of
+   * DescribedTransaction.
+   */
+  keepsEpoch?: boolean | undefined;
 }
 
 /** The producer's identity. */
@@ -77,6 +85,42 @@ export interface InitTransactionsResponse {
    * the producer's id ends the transaction.
    */
   leaderCommits?: boolean | undefined;
+}
+
+/** A producer id and epoch. */
+export interface ProducerIdAndEpoch {
+  /** The producer id. */
+  producerId: number;
+  /** The producer epoch. */
+  producerEpoch: number;
+}
+
+/** Adds partitions and groups to a transaction. */
+export interface AddParticipantsRequest {
+  /** Kafka's transactional.id. */
+  transactionalId: string;
+  /** The producer id that InitTransactions returned. */
+  producerId: number;
+  /** The epoch that InitTransactions returned. */
+  producerEpoch: number;
+  /** Partitions that the producer is about to write to. Its sequence numbers continue from its previous transaction. */
+  partitions: TransactionPartition[];
+  /** Groups in which it is about to commit offsets. */
+  groups: string[];
+}
+
+/** The partitions and groups are part of the open transaction. */
+export interface AddParticipantsResponse {
+  /** The producer id for the batches, offsets and end of this transaction. It changes when the epochs run out. */
+  producerId: number;
+  /** The producer epoch for the batches, offsets and end of this transaction. */
+  producerEpoch: number;
+  /**
+   * Absent on success. CONCURRENT_TRANSACTIONS until all markers of the previous transaction are written.
+   * PRODUCER_FENCED if another producer has been initialized, or a transaction of this one has timed out.
+   * UNKNOWN_TOPIC_OR_PARTITION. INVALID_TOPIC_EXCEPTION for an internal topic.
+   */
+  error: Error | undefined;
 }
 
 /** Ends a transaction. */
@@ -348,7 +392,18 @@ export interface DescribedTransaction {
     | number
     | undefined;
   /** The request_digest of the last 64 commits that had one, concatenated, oldest first. Absent from earlier releases. */
-  committedRequests?: Buffer | undefined;
+  committedRequests?:
+    | Buffer
+    | undefined;
+  /** The id and epoch that InitTransactions returned to a producer with keeps_epoch. Absent for other producers. */
+  keptProducer?:
+    | ProducerIdAndEpoch
+    | undefined;
+  /**
+   * The open transaction has been open for at least this many microseconds, by the coordinator's monotonic clock.
+   * Absent if none is open.
+   */
+  openMicros?: number | undefined;
 }
 
 /** A partition. */
@@ -416,7 +471,13 @@ export interface AbortTransactionResponse {
 }
 
 function createBaseInitTransactionsRequest(): InitTransactionsRequest {
-  return { transactionalId: "", transactionTimeoutMs: 0, producerId: undefined, producerEpoch: undefined };
+  return {
+    transactionalId: "",
+    transactionTimeoutMs: 0,
+    producerId: undefined,
+    producerEpoch: undefined,
+    keepsEpoch: undefined,
+  };
 }
 
 export const InitTransactionsRequest = {
@@ -432,6 +493,9 @@ export const InitTransactionsRequest = {
     }
     if (message.producerEpoch !== undefined) {
       writer.uint32(32).int32(message.producerEpoch);
+    }
+    if (message.keepsEpoch !== undefined) {
+      writer.uint32(40).bool(message.keepsEpoch);
     }
     return writer;
   },
@@ -471,6 +535,13 @@ export const InitTransactionsRequest = {
 
           message.producerEpoch = reader.int32();
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.keepsEpoch = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -489,6 +560,7 @@ export const InitTransactionsRequest = {
     message.transactionTimeoutMs = object.transactionTimeoutMs ?? 0;
     message.producerId = object.producerId ?? undefined;
     message.producerEpoch = object.producerEpoch ?? undefined;
+    message.keepsEpoch = object.keepsEpoch ?? undefined;
     return message;
   },
 };
@@ -578,6 +650,218 @@ export const InitTransactionsResponse = {
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
     message.directCommits = object.directCommits ?? undefined;
     message.leaderCommits = object.leaderCommits ?? undefined;
+    return message;
+  },
+};
+
+function createBaseProducerIdAndEpoch(): ProducerIdAndEpoch {
+  return { producerId: 0, producerEpoch: 0 };
+}
+
+export const ProducerIdAndEpoch = {
+  encode(message: ProducerIdAndEpoch, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.producerId !== 0) {
+      writer.uint32(8).int64(message.producerId);
+    }
+    if (message.producerEpoch !== 0) {
+      writer.uint32(16).int32(message.producerEpoch);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ProducerIdAndEpoch {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseProducerIdAndEpoch();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.producerId = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.producerEpoch = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ProducerIdAndEpoch>): ProducerIdAndEpoch {
+    return ProducerIdAndEpoch.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ProducerIdAndEpoch>): ProducerIdAndEpoch {
+    const message = createBaseProducerIdAndEpoch();
+    message.producerId = object.producerId ?? 0;
+    message.producerEpoch = object.producerEpoch ?? 0;
+    return message;
+  },
+};
+
+function createBaseAddParticipantsRequest(): AddParticipantsRequest {
+  return { transactionalId: "", producerId: 0, producerEpoch: 0, partitions: [], groups: [] };
+}
+
+export const AddParticipantsRequest = {
+  encode(message: AddParticipantsRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.transactionalId !== "") {
+      writer.uint32(10).string(message.transactionalId);
+    }
+    if (message.producerId !== 0) {
+      writer.uint32(16).int64(message.producerId);
+    }
+    if (message.producerEpoch !== 0) {
+      writer.uint32(24).int32(message.producerEpoch);
+    }
+    for (const v of message.partitions) {
+      TransactionPartition.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    for (const v of message.groups) {
+      writer.uint32(42).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AddParticipantsRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAddParticipantsRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.transactionalId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.producerId = longToNumber(reader.int64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.producerEpoch = reader.int32();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.partitions.push(TransactionPartition.decode(reader, reader.uint32()));
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.groups.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AddParticipantsRequest>): AddParticipantsRequest {
+    return AddParticipantsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AddParticipantsRequest>): AddParticipantsRequest {
+    const message = createBaseAddParticipantsRequest();
+    message.transactionalId = object.transactionalId ?? "";
+    message.producerId = object.producerId ?? 0;
+    message.producerEpoch = object.producerEpoch ?? 0;
+    message.partitions = object.partitions?.map((e) => TransactionPartition.fromPartial(e)) || [];
+    message.groups = object.groups?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseAddParticipantsResponse(): AddParticipantsResponse {
+  return { producerId: 0, producerEpoch: 0, error: undefined };
+}
+
+export const AddParticipantsResponse = {
+  encode(message: AddParticipantsResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.producerId !== 0) {
+      writer.uint32(8).int64(message.producerId);
+    }
+    if (message.producerEpoch !== 0) {
+      writer.uint32(16).int32(message.producerEpoch);
+    }
+    if (message.error !== undefined) {
+      Error.encode(message.error, writer.uint32(26).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AddParticipantsResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAddParticipantsResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.producerId = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.producerEpoch = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.error = Error.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AddParticipantsResponse>): AddParticipantsResponse {
+    return AddParticipantsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AddParticipantsResponse>): AddParticipantsResponse {
+    const message = createBaseAddParticipantsResponse();
+    message.producerId = object.producerId ?? 0;
+    message.producerEpoch = object.producerEpoch ?? 0;
+    message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
     return message;
   },
 };
@@ -1730,6 +2014,8 @@ function createBaseDescribedTransaction(): DescribedTransaction {
     prepared: false,
     beganEpoch: undefined,
     committedRequests: undefined,
+    keptProducer: undefined,
+    openMicros: undefined,
   };
 }
 
@@ -1773,6 +2059,12 @@ export const DescribedTransaction = {
     }
     if (message.committedRequests !== undefined) {
       writer.uint32(106).bytes(message.committedRequests);
+    }
+    if (message.keptProducer !== undefined) {
+      ProducerIdAndEpoch.encode(message.keptProducer, writer.uint32(114).fork()).ldelim();
+    }
+    if (message.openMicros !== undefined) {
+      writer.uint32(120).int64(message.openMicros);
     }
     return writer;
   },
@@ -1875,6 +2167,20 @@ export const DescribedTransaction = {
 
           message.committedRequests = reader.bytes() as Buffer;
           continue;
+        case 14:
+          if (tag !== 114) {
+            break;
+          }
+
+          message.keptProducer = ProducerIdAndEpoch.decode(reader, reader.uint32());
+          continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.openMicros = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1902,6 +2208,10 @@ export const DescribedTransaction = {
     message.prepared = object.prepared ?? false;
     message.beganEpoch = object.beganEpoch ?? undefined;
     message.committedRequests = object.committedRequests ?? undefined;
+    message.keptProducer = (object.keptProducer !== undefined && object.keptProducer !== null)
+      ? ProducerIdAndEpoch.fromPartial(object.keptProducer)
+      : undefined;
+    message.openMicros = object.openMicros ?? undefined;
     return message;
   },
 };
@@ -2353,6 +2663,18 @@ export const TransactionServiceDefinition = {
       requestType: InitTransactionsRequest,
       requestStream: false,
       responseType: InitTransactionsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Adds partitions and groups to the transaction of a producer that was initialized with keeps_epoch, and opens the
+     * transaction if none is open. The Kafka listener calls it; other producers just write. Safe to retry.
+     */
+    addParticipants: {
+      name: "AddParticipants",
+      requestType: AddParticipantsRequest,
+      requestStream: false,
+      responseType: AddParticipantsResponse,
       responseStream: false,
       options: {},
     },

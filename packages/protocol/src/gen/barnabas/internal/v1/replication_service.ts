@@ -109,6 +109,8 @@ export interface Unfollow {
 export interface Acknowledge {
   /** One entry per partition whose state has changed. */
   partitions: Acknowledgement[];
+  /** The response to a probe in LeaderMarks. The follower still replicates every partition that it has not unfollowed. */
+  probe?: number | undefined;
 }
 
 /** The follower's progress in one partition. */
@@ -202,6 +204,11 @@ export interface ReplicatedBatches {
 export interface LeaderMarks {
   /** One entry per partition whose offsets have changed. */
   partitions: LeaderMark[];
+  /**
+   * Asks the follower to return this number in an Acknowledge, which confirms the sender's leadership. Earlier releases
+   * do not respond.
+   */
+  probe?: number | undefined;
 }
 
 /** The leader's offsets in one partition. */
@@ -917,13 +924,16 @@ export const Unfollow = {
 };
 
 function createBaseAcknowledge(): Acknowledge {
-  return { partitions: [] };
+  return { partitions: [], probe: undefined };
 }
 
 export const Acknowledge = {
   encode(message: Acknowledge, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     for (const v of message.partitions) {
       Acknowledgement.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.probe !== undefined) {
+      writer.uint32(16).int64(message.probe);
     }
     return writer;
   },
@@ -942,6 +952,13 @@ export const Acknowledge = {
 
           message.partitions.push(Acknowledgement.decode(reader, reader.uint32()));
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.probe = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -957,6 +974,7 @@ export const Acknowledge = {
   fromPartial(object: DeepPartial<Acknowledge>): Acknowledge {
     const message = createBaseAcknowledge();
     message.partitions = object.partitions?.map((e) => Acknowledgement.fromPartial(e)) || [];
+    message.probe = object.probe ?? undefined;
     return message;
   },
 };
@@ -1526,13 +1544,16 @@ export const ReplicatedBatches = {
 };
 
 function createBaseLeaderMarks(): LeaderMarks {
-  return { partitions: [] };
+  return { partitions: [], probe: undefined };
 }
 
 export const LeaderMarks = {
   encode(message: LeaderMarks, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     for (const v of message.partitions) {
       LeaderMark.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.probe !== undefined) {
+      writer.uint32(16).int64(message.probe);
     }
     return writer;
   },
@@ -1551,6 +1572,13 @@ export const LeaderMarks = {
 
           message.partitions.push(LeaderMark.decode(reader, reader.uint32()));
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.probe = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1566,6 +1594,7 @@ export const LeaderMarks = {
   fromPartial(object: DeepPartial<LeaderMarks>): LeaderMarks {
     const message = createBaseLeaderMarks();
     message.partitions = object.partitions?.map((e) => LeaderMark.fromPartial(e)) || [];
+    message.probe = object.probe ?? undefined;
     return message;
   },
 };

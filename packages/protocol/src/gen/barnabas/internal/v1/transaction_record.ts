@@ -79,7 +79,30 @@ export interface TransactionValue {
     | number
     | undefined;
   /** Digests of the last committed Transact calls, 8 bytes each, oldest first. They outlive producers of the id. */
-  committedRequests?: Buffer | undefined;
+  committedRequests?:
+    | Buffer
+    | undefined;
+  /**
+   * The identity by which a producer that keeps its epoch knows itself. The producer id above differs from it once the
+   * epochs have run out. Requires transaction.version 6.
+   */
+  keptProducer?:
+    | KeptProducer
+    | undefined;
+  /** The kept_producer that was initialized again and became the current one, to recognize a retry of that request. */
+  previousKeptProducer?:
+    | KeptProducer
+    | undefined;
+  /** The open transaction was opened by AddParticipants, so the producer's sequence numbers do not restart at 0. */
+  continuesSequences?: boolean | undefined;
+}
+
+/** The id and epoch that a producer received when it was initialized. */
+export interface KeptProducer {
+  /** The producer id. */
+  producerId: number;
+  /** The producer epoch. */
+  producerEpoch: number;
 }
 
 function createBaseTransactionKey(): TransactionKey {
@@ -144,6 +167,9 @@ function createBaseTransactionValue(): TransactionValue {
     directGroups: [],
     beganEpoch: undefined,
     committedRequests: undefined,
+    keptProducer: undefined,
+    previousKeptProducer: undefined,
+    continuesSequences: undefined,
   };
 }
 
@@ -193,6 +219,15 @@ export const TransactionValue = {
     }
     if (message.committedRequests !== undefined) {
       writer.uint32(122).bytes(message.committedRequests);
+    }
+    if (message.keptProducer !== undefined) {
+      KeptProducer.encode(message.keptProducer, writer.uint32(130).fork()).ldelim();
+    }
+    if (message.previousKeptProducer !== undefined) {
+      KeptProducer.encode(message.previousKeptProducer, writer.uint32(138).fork()).ldelim();
+    }
+    if (message.continuesSequences !== undefined) {
+      writer.uint32(144).bool(message.continuesSequences);
     }
     return writer;
   },
@@ -309,6 +344,27 @@ export const TransactionValue = {
 
           message.committedRequests = reader.bytes() as Buffer;
           continue;
+        case 16:
+          if (tag !== 130) {
+            break;
+          }
+
+          message.keptProducer = KeptProducer.decode(reader, reader.uint32());
+          continue;
+        case 17:
+          if (tag !== 138) {
+            break;
+          }
+
+          message.previousKeptProducer = KeptProducer.decode(reader, reader.uint32());
+          continue;
+        case 18:
+          if (tag !== 144) {
+            break;
+          }
+
+          message.continuesSequences = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -338,6 +394,69 @@ export const TransactionValue = {
     message.directGroups = object.directGroups?.map((e) => e) || [];
     message.beganEpoch = object.beganEpoch ?? undefined;
     message.committedRequests = object.committedRequests ?? undefined;
+    message.keptProducer = (object.keptProducer !== undefined && object.keptProducer !== null)
+      ? KeptProducer.fromPartial(object.keptProducer)
+      : undefined;
+    message.previousKeptProducer = (object.previousKeptProducer !== undefined && object.previousKeptProducer !== null)
+      ? KeptProducer.fromPartial(object.previousKeptProducer)
+      : undefined;
+    message.continuesSequences = object.continuesSequences ?? undefined;
+    return message;
+  },
+};
+
+function createBaseKeptProducer(): KeptProducer {
+  return { producerId: 0, producerEpoch: 0 };
+}
+
+export const KeptProducer = {
+  encode(message: KeptProducer, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.producerId !== 0) {
+      writer.uint32(8).int64(message.producerId);
+    }
+    if (message.producerEpoch !== 0) {
+      writer.uint32(16).int32(message.producerEpoch);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): KeptProducer {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseKeptProducer();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.producerId = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.producerEpoch = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<KeptProducer>): KeptProducer {
+    return KeptProducer.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<KeptProducer>): KeptProducer {
+    const message = createBaseKeptProducer();
+    message.producerId = object.producerId ?? 0;
+    message.producerEpoch = object.producerEpoch ?? 0;
     return message;
   },
 };

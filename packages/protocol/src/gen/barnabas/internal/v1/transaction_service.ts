@@ -41,7 +41,11 @@ export interface AddToTransactionResponse {
    * INVALID_PRODUCER_EPOCH, CONCURRENT_TRANSACTIONS (the previous transaction is still completing), and the errors
    * common to all coordinators.
    */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /** The producer's sequence numbers continue from its transactions in this and later epochs. Absent: they start at 0. */
+  sequencesSinceEpoch?: number | undefined;
 }
 
 /** Reports the outcome of a transaction. The request is idempotent. */
@@ -239,13 +243,16 @@ export const AddToTransactionRequest = {
 };
 
 function createBaseAddToTransactionResponse(): AddToTransactionResponse {
-  return { error: undefined };
+  return { error: undefined, sequencesSinceEpoch: undefined };
 }
 
 export const AddToTransactionResponse = {
   encode(message: AddToTransactionResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.sequencesSinceEpoch !== undefined) {
+      writer.uint32(16).int32(message.sequencesSinceEpoch);
     }
     return writer;
   },
@@ -264,6 +271,13 @@ export const AddToTransactionResponse = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.sequencesSinceEpoch = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -279,6 +293,7 @@ export const AddToTransactionResponse = {
   fromPartial(object: DeepPartial<AddToTransactionResponse>): AddToTransactionResponse {
     const message = createBaseAddToTransactionResponse();
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.sequencesSinceEpoch = object.sequencesSinceEpoch ?? undefined;
     return message;
   },
 };
