@@ -1,6 +1,6 @@
 // The root package is what installs outside the clone: it ships every compiled workspace but the simulator.
 // Its dependencies are those workspaces, linked beside it by npm so that each is imported by its own name, and
-// what they depend on. This writes them into package.json and package-lock.json; `--check` compares.
+// what they depend on. This writes them into package.json and package-lock.json, with the shipped files; `--check` compares.
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,18 +9,25 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const NOT_SHIPPED = ['packages/sim'];
 const read = (file) => JSON.parse(fs.readFileSync(path.join(root, file), 'utf8'));
 
+/** Folders are named one by one: npm 11 does not expand a pattern for folders, and npm 12 is slow with one for files. */
+const files = [
+  ...['bin', 'services/*/bin', 'proto/barnabas/v1', 'packages/edge-console/console'],
+  ...['packages/*/package.json', 'services/*/package.json'],
+];
 const dependencies = new Map();
 for (const parent of ['packages', 'services']) {
   for (const name of fs.readdirSync(path.join(root, parent))) {
     const folder = `${parent}/${name}`;
     if (NOT_SHIPPED.includes(folder) || !fs.existsSync(path.join(root, folder, 'package.json'))) continue;
     const workspace = read(`${folder}/package.json`);
+    files.push(`${folder}/dist`);
     dependencies.set(workspace.name, `file:${folder}`);
     for (const [dependency, range] of Object.entries(workspace.dependencies ?? {})) {
       if (!dependency.startsWith('@barnabas/')) dependencies.set(dependency, range);
     }
   }
 }
+files.push(...NOT_SHIPPED.map((folder) => `!${folder}/package.json`), '!packages/metadata/dist/testing');
 const wanted = Object.fromEntries([...dependencies].sort(([a], [b]) => (a < b ? -1 : 1)));
 
 const check = process.argv.includes('--check');
@@ -29,12 +36,13 @@ const stale = [];
 for (const [file, manifestOf] of Object.entries(places)) {
   const content = read(file);
   const manifest = manifestOf(content);
-  if (JSON.stringify(manifest.dependencies) === JSON.stringify(wanted)) continue;
+  const before = JSON.stringify(manifest);
+  Object.assign(manifest, { dependencies: wanted }, file === 'package.json' && { files });
+  if (JSON.stringify(manifest) === before) continue;
   stale.push(file);
-  manifest.dependencies = wanted;
   if (!check) fs.writeFileSync(path.join(root, file), `${JSON.stringify(content, null, 2)}\n`);
 }
 if (check && stale.length > 0) {
-  console.error(`${stale.join(', ')}: dependencies do not match the workspaces. Run node scripts/manifest.mjs.`);
+  console.error(`${stale.join(', ')}: dependencies or files do not match the workspaces. Run node scripts/manifest.mjs.`);
   process.exit(1);
 }
