@@ -1,4 +1,4 @@
-/** Measures the cost of security: TLS against plaintext, and ACLs against no ACLs. */
+/** Measures the cost of security: TLS against plaintext, and ACLs with the audit log against neither. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { makeAuthority, makeCertificate } from '@barnabas/auth';
@@ -18,7 +18,7 @@ export async function benchSecurity(bench: Bench): Promise<void> {
   console.error('Security, all roles in one process');
   await against(bench, { name: 'TLS', start: withTls, goal: 0.7, pairs: 5 });
   // A goal so near to one needs many pairs: two servers alike differ by up to a tenth.
-  await against(bench, { name: 'access rules', start: withRules, goal: 0.97, pairs: 12 });
+  await against(bench, { name: 'ACLs and the audit log', start: withRules, goal: 0.97, pairs: 12 });
 }
 
 function withTls(directory: string): Promise<Subject> {
@@ -38,7 +38,11 @@ function withTls(directory: string): Promise<Subject> {
 
 /** Everyone is ANONYMOUS here, and may do with the benchmark's topics what a rule allows. */
 async function withRules(directory: string): Promise<Subject> {
-  const set = { 'authorizer.class.name': 'StandardAuthorizer', 'allow.everyone.if.no.acl.found': 'true' };
+  const set = {
+    'authorizer.class.name': 'StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': 'true',
+    'audit.log.enable': 'true',
+  };
   const subject = await Subject.start(directory, { name: 'rules', set });
   const rule = ['--principal', 'User:ANONYMOUS', '--operation', 'all', '--topic', 'bench-', '--prefixed'];
   await run(process.execPath, [program, '--bootstrap', subject.server.bootstrap, 'acls', 'add', ...rule]);

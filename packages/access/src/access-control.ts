@@ -234,11 +234,22 @@ export class AccessControl {
       },
       sent: (message) => {
         review();
-        if (isSubscribe) grant(this.#check(caller, needsOfSubscribeResponse(message as object), checks.method));
+        if (isSubscribe) grant(this.#checkAssignment(caller, needsOfSubscribeResponse(message as object)));
         return message;
       },
       closed: () => void this.#streams.delete(closeIfRevoked),
     };
+  }
+
+  /** The error does not name the topic, which the caller may not be allowed to see. */
+  #checkAssignment(caller: Caller, needs: readonly Access[]): readonly Access[] {
+    const missing = needs.find((access) => !this.#allows(caller, access));
+    if (missing !== undefined) this.#tell(caller, missing, 'Subscribe', undefined);
+    if (missing === undefined || this.options.reportsOnly) return needs;
+    throw new BarnabasError(
+      'TOPIC_AUTHORIZATION_FAILED',
+      `The member was assigned a topic that ${caller.principal} is not authorized to READ. Join the group as a new member.`,
+    );
   }
 
   #review(caller: Caller, granted: readonly Access[], method: string): void {

@@ -17,8 +17,7 @@ const SECRET_PARAMETER = new RegExp(
   `(?:${SECRET_WORDS})\\d?$|secret[._-]?key$|^(?:pass|pwd|pw|key|sig|auth|code|jwt|appid)$`,
   'i',
 );
-/** Any other header may be a credential. */
-const PUBLIC_HEADER = /^(?:accept(?:-[a-z]+)?|content-[a-z]+|user-agent|cache-control)$/i;
+const SECRET_HEADER = /auth|key|token|secret|pass|pwd|cookie|cred|sign|session|jwt|licen[cs]e|hmac|access|api/i;
 
 /** A password may contain an unescaped `@`: as in URL parsers, the last one before the path ends it. */
 const USER_PASSWORD = /(:\/\/[^/:@\s]*:)((?:(?!,[a-z]+:\/\/)[^/\s])+)(?=@)/gi;
@@ -33,16 +32,19 @@ const PARAMETERS: readonly RegExp[] = [
 ];
 const HEADER = /((?:^|[,|\n])\s?\s?([\w-]{1,100})\s?:\s?)([^,\n]+)/g;
 
+const isSecretHeader = (name: string, value: string): boolean =>
+  SECRET_HEADER.test(name) || /^\s*(?:Bearer|Basic|Token) /i.test(value);
+
 /** Whether a key is named like a secret. It applies to keys that no connector defines, such as client overrides. */
 export const isSecretName = (name: string): boolean => SECRET_KEY.test(name);
 
 /** Returns the value of the key `name` with each embedded secret replaced. */
 export function maskEmbedded(name: string, text: string, mask: Mask): string {
-  const replaced = (given: string, pattern: RegExp, isSecret: (part: string) => boolean): string =>
+  const replaced = (given: string, pattern: RegExp, isSecret: (part: string, value: string) => boolean): string =>
     given.replace(pattern, (all, before: string, part: string, value: string) =>
-      isSecret(part) ? before + mask(value) : all,
+      isSecret(part, value) ? before + mask(value) : all,
     );
-  let shown = /header/i.test(name) ? replaced(text, HEADER, (header) => !PUBLIC_HEADER.test(header)) : text;
+  let shown = /header/i.test(name) ? replaced(text, HEADER, isSecretHeader) : text;
   for (const pattern of [USER_PASSWORD, USER_TOKEN, ORACLE_PASSWORD, WEBHOOK_PATH]) {
     shown = shown.replace(pattern, (_, before: string, secret: string) => before + mask(secret));
   }

@@ -15,7 +15,7 @@ const FORMS: readonly (readonly [key: string, value: string])[] = [
   ['http.url', 'https://example.org/hook?access_token=%s'],
   ['http.url', 'https://hooks.slack.com/services/%s'],
   ['http.headers.additional', 'Accept: text/plain, Authorization: %s'],
-  ['http.headers.additional', 'X-Anything: %s, Content-Type: text/plain'],
+  ['http.headers.additional', 'X-Api-Key: %s, X-Team: shop'],
   ['consumer.override.sasl.password', '%s'],
   ['producer.override.sasl.jaas.config', '%s'],
 ];

@@ -1,0 +1,91 @@
+/** The audit log and group rights on separate nodes, whose brokers have one listener for clients and nodes alike. */
+import type { AuditRecord } from '@barnabas/access';
+import { AUDIT_TOPIC } from '@barnabas/metadata';
+import type { RunningNode } from '@barnabas/node';
+import { addressOf, Nodes, readAll, until } from '../support/nodes.js';
+
+const nodes = new Nodes();
+let shared: Readonly<Record<string, unknown>>;
+let gateway: RunningNode;
+
+const startBroker = (id: number) =>
+  nodes.start({ name: `broker-${id}`, roles: ['broker'], config: { ...shared, 'node.id': id } });
+const as = (user: string) => {
+  const security = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.username': user, 'sasl.password': 'x' };
+  return nodes.client(gateway, { route: 'bootstrap', security });
+};
+
+beforeAll(async () => {
+  const controller = await nodes.start({ name: 'controller', roles: ['controller'] });
+  shared = {
+    'controller.quorum.voters': `1@${addressOf(controller, 'controller')}`,
+    'listener.security.protocol.map': 'CLIENT:SASL_PLAINTEXT',
+    'sasl.jaas.config':
+      'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="x" user_node="x" user_admin="x" user_ann="x";',
+    'authorizer.class.name': 'StandardAuthorizer',
+    'super.users': 'User:admin;User:node',
+    'barnabas.forwarding.principals': 'User:node',
+  };
+  await startBroker(1);
+  gateway = await nodes.start({ name: 'gateway', roles: ['gateway'], config: shared });
+});
+afterAll(() => nodes.close());
+
+test('each change is recorded once: after an upgrade, when forwarded, and while the topic has no leader', async () => {
+  const client = as('admin');
+  const admin = client.admin();
+  const recorded = (last: string): Promise<string[]> =>
+    until(
+      async () => {
+        const records = (await readAll(client, AUDIT_TOPIC, 1)).map(
+          ({ value }) => JSON.parse(value ?? '') as AuditRecord,
+        );
+        const lines = records.map(({ principal, action, resources }) => `${principal} ${action} ${resources.join()}`);
+        return lines.at(-1)?.endsWith(last) === true && lines;
+      },
+      { what: `the record "${last}"`, retryErrors: true, intervalMs: 100 },
+    );
+  const hasTopic = async (): Promise<boolean> =>
+    (await admin.listTopics({ internal: true })).some(({ name }) => name === AUDIT_TOPIC);
+  expect(await hasTopic()).toBe(false);
+
+  // Nothing new is stored at a level that the previous release supports.
+  const { level = 0 } = (await admin.describeFeatures()).find(({ name }) => name === 'metadata.version') ?? {};
+  await admin.updateFeatures([{ name: 'metadata.version', level: 6, allowDowngrade: true }]);
+  await admin.createTopics([{ name: 'orders', partitions: 1 }]);
+  await expect(admin.users().setGroups('ann', ['sales'])).rejects.toThrow(/metadata.version 7/);
+  expect(await hasTopic()).toBe(false);
+  await admin.updateFeatures([{ name: 'metadata.version', level }]);
+
+  await admin.alterGroupOffsets('billing', [{ topic: 'orders', partition: 0, offset: 0 }]);
+  await admin.deleteRecords([{ topic: 'orders', partition: 0, beforeOffset: 0 }]);
+  await recorded('DeleteRecords orders');
+  await startBroker(2);
+  await recorded('RegisterBroker 2');
+
+  await nodes.stop('broker-1');
+  await admin.createTopics([{ name: 'during-outage', partitions: 1 }]);
+  await startBroker(1);
+  expect(await recorded('during-outage')).toEqual([
+    'User:admin UpdateFeatures metadata.version',
+    'User:admin CommitOffsets billing',
+    'User:admin DeleteRecords orders',
+    'null RegisterBroker 2',
+    'User:admin CreateTopics during-outage',
+  ]);
+}, 180_000);
+
+test('the rights of a group hold at the gateway and at the broker, and groups prevent a downgrade', async () => {
+  const admin = as('admin').admin();
+  await admin.createTopics([{ name: 'leads', partitions: 1 }]);
+  await admin
+    .acls()
+    .create([{ principal: 'Group:sales', operation: 'ALL', resourceType: 'TOPIC', resourceName: 'leads' }]);
+  await admin.users().setGroups('ann', ['sales']);
+  const ann = as('ann');
+  await until(() => ann.producer().send({ topic: 'leads', value: 'lead' }), { retryErrors: true, intervalMs: 100 });
+  expect(await readAll(ann, 'leads', 1)).toMatchObject([{ value: 'lead' }]);
+  await expect(admin.updateFeatures([{ name: 'metadata.version', level: 6, allowDowngrade: true }])).rejects.toThrow(
+    /users have groups/,
+  );
+}, 120_000);
