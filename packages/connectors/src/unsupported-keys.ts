@@ -75,8 +75,7 @@ const USE_REPLACE_FIELD = 'Select fields with the ReplaceField transformation';
 const USE_TIMESTAMP_CONVERTER = 'Convert times with the TimestampConverter transformation';
 
 const keyStores = (prefix = ''): Table => [
-  reject(`${prefix}ssl.keystore.type`, USE_PEM, /^PEM$/i, without(`${prefix}ssl.keystore.location`)),
-  reject(`${prefix}ssl.truststore.type`, USE_PEM, /^PEM$/i, without(`${prefix}ssl.truststore.location`)),
+  reject(`${prefix}ssl.keystore.type ${prefix}ssl.truststore.type`, USE_PEM, /^PEM$/i),
   reject(`${prefix}ssl.keymanager.algorithm`, USE_PEM, /^(SunX509|PKIX)$/i),
   reject(
     `${prefix}ssl.key* ${prefix}ssl.truststore.*`,
@@ -91,12 +90,7 @@ const keyStores = (prefix = ''): Table => [
 
 const storage: Table = [
   reject('partition.field.name', 'Files can be partitioned only by time, with path.format'),
-  reject(
-    'timestamp.extractor',
-    'The record timestamp is used, unless timestamp.field is set',
-    /^Record(Field)?$/,
-    without('path.format'),
-  ),
+  reject('timestamp.extractor', 'The record timestamp is used, unless timestamp.field is set', /^Record(Field)?$/),
   reject('schema.compatibility', 'Records are not projected to another schema version', NONE),
   reject(
     'behavior.on.null.values',
