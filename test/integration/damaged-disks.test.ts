@@ -100,7 +100,9 @@ test('a broker that comes back with an empty disk leads nothing that it alone he
     .createTopics([{ name: 'new', partitions: 1 }]);
   expect((await nodes.client(node).producer().send({ topic: 'new', value: 'x' })).offset).toBe(0);
   expect(await accept(node)).toMatchObject({ code: 0 });
-  expect(await produce(node, 0, 1)).toEqual([0]);
+  const [offset] = await produce(node, 5, 6);
+  expect(offset).toBeGreaterThanOrEqual(10_000_000_000);
+  expect(await values(node)).toEqual(['record-5-end']);
 }, 180_000);
 
 test('an only controller whose log is damaged does not start before the loss is accepted; logs of lost topics are kept', async () => {

@@ -53,9 +53,10 @@ export interface Arrival {
  *   journal  the journal has lost records that may have been the log's last
  *   gap      the journal has lost records that may have been the log's, but not its last
  *   end      after a crash, the log could not be opened because its end was lost
+ *   disk     the directory is an outdated copy, or has lost unknown writes
  */
 export type Doubt = (typeof DOUBTS)[number];
-const DOUBTS = ['journal', 'gap', 'end'] as const;
+const DOUBTS = ['journal', 'gap', 'end', 'disk'] as const;
 
 export interface CheckpointsOptions {
   readonly clusterId: string;
@@ -230,12 +231,14 @@ export class Checkpoints {
   /** Synced. The controller knows the set's id, or the directory's own id if it was never in a set. */
   async replaceId(id: string): Promise<void> {
     const set = await this.readSet();
-    if (set !== undefined) await this.writeSet({ ...set, id });
-    else await this.replaceDirectoryId(id);
+    if (set === undefined) return this.replaceDirectoryId(id);
+    await this.#doubtAllLogs();
+    await this.writeSet({ ...set, id });
   }
 
   /** Synced. Controllers then no longer rely on the directory's earlier contents. */
   async replaceDirectoryId(id: string): Promise<void> {
+    await this.#doubtAllLogs();
     await this.#write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(id) }], { sync: true });
     this.directoryId = id;
   }
@@ -333,6 +336,15 @@ export class Checkpoints {
     await this.#lastWrite;
     await this.#opening?.catch(() => undefined);
     await this.current?.close();
+  }
+
+  async #doubtAllLogs(): Promise<void> {
+    const doubted = await this.#readGroup('doubt');
+    const ids = [...(await this.readLogIds())].filter((id) => doubted.get(id) !== 'journal');
+    await this.#write(
+      ids.map((id) => changeOf(Buffer.from(`doubt/${id}`), 'disk' satisfies Doubt)),
+      { sync: true },
+    );
   }
 
   /** The entries whose keys begin with `group/`, by the rest of their keys. */

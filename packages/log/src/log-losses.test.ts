@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { levelStoreFactory } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG } from './index.js';
-import { SKIPPED_OFFSETS } from './log-losses.js';
+import { OFFSETS_PER_EPOCH, SKIPPED_OFFSETS } from './log-losses.js';
 import { DIRECTORY, ORDERS, ORDERS_LOCATION, readAll, TOPIC_ID, World } from './test-support.js';
 
 const accept = async (world: World, leaderEpoch = 9) =>
@@ -80,6 +80,17 @@ describe('a log that ends below its high watermark', () => {
     await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition);
     expect(copies()).toEqual([]);
   });
+});
+
+test('after its disk is lost or restored from a copy, a log continues at a multiple of its leader epoch', async () => {
+  const world = new World();
+  const log = await accept(world, 2);
+  expect(world.append(log, ['a'], { leaderEpoch: 2 }).baseOffset).toBe(2 * OFFSETS_PER_EPOCH);
+  log.noteHighWatermark(log.logEndOffset);
+  await world.stop(1);
+  await (await world.manager()).identity?.replaceId('outdated');
+  const restored = await accept(world, 3);
+  expect([await readAll(restored), restored.logEndOffset]).toEqual([['a'], 3 * OFFSETS_PER_EPOCH]);
 });
 
 test.each([

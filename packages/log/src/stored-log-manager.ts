@@ -29,10 +29,10 @@ import { LogHome } from './log-home.js';
 import { beginJournal, findJournalOf, openStoresOf } from './log-journal.js';
 import type { LogJournal } from './log-journal.js';
 import { DEFAULT_LOG_LIMITS } from './log-limits.js';
-import { isEndLost, missingEndOf, SKIPPED_OFFSETS, wrongEpochOf } from './log-losses.js';
+import { LogLosses } from './log-losses.js';
+import type { Expected } from './log-losses.js';
 import { logMetrics, sampleLogs } from './log-metrics.js';
 import { repairLog } from './repair-log.js';
-import type { RepairOptions } from './repair-log.js';
 import type { LogMetrics } from './log-metrics.js';
 import type { OpenStores } from './open-stores.js';
 import { verifyLastSegment } from './recovery.js';
@@ -103,6 +103,7 @@ export class StoredLogManager implements LogManager {
   readonly #recoveries = new ConcurrencyLimit(MAX_CONCURRENT_RECOVERIES);
   readonly #metrics: LogMetrics;
   readonly #deleted: DeletedLogs;
+  readonly #losses: LogLosses;
   readonly #logs = new Map<string, StoredPartitionLog>();
   /** The directories of the open logs. */
   readonly #logHomes = new Map<string, LogHome<StoredLogManager>>();
@@ -110,8 +111,6 @@ export class StoredLogManager implements LogManager {
   readonly #arriving = new Set<string>();
   /** Logs that another directory may own after the next startup. Until then they are neither read nor written here. */
   readonly #undecided = new Set<string>();
-  /** Logs that are closed only because the journal may have lost their latest records. */
-  readonly #incomplete = new Set<string>();
   /** The pending open, close or delete of each log. Each operation waits for the previous one. */
   readonly #changing = new Map<string, Promise<unknown>>();
   /** The locations of the key index databases that exist or may exist. */
@@ -134,6 +133,7 @@ export class StoredLogManager implements LogManager {
     const { totalBytes = Infinity } = this.diskNow(options.directory) ?? {};
     const maxSegmentBytes = Math.max(MIN_SEGMENT_BYTES, totalBytes / MIN_SEGMENTS_PER_DISK);
     this.#limits = { ...DEFAULT_LOG_LIMITS, maxSegmentBytes, ...options.limits };
+    this.#losses = new LogLosses(checkpoints, options.skipsUnknownOffsets ?? true);
     this.#cache = new TailCache(this.#limits.tailCacheBytes);
     this.#metrics = logMetrics(options.metrics);
     // A journaled store holds no files. The journal's own pool limits the open databases.
@@ -172,58 +172,37 @@ export class StoredLogManager implements LogManager {
   async #recover(
     partition: TopicPartition,
     config: LogConfig,
-    { acceptLoss = false, leaderEpoch: maxLeaderEpoch = Infinity }: OpenLogOptions,
+    options: OpenLogOptions,
     home: LogHome<StoredLogManager>,
   ): Promise<StoredPartitionLog> {
-    const { checkpoints } = this;
-    const { topicId, partition: number } = partition;
-    await this.#deleted.restoreStray(partition, this.#location(directoryName(partition)));
-    const checkpointed = await checkpoints.read(topicId, number);
-    const { highWatermark: committedTo } = checkpointed;
-    const localStartOffset = await checkpoints.readLocalStart(topicId, number);
-    const doubt = await checkpoints.readDoubt(topicId, number);
-    const skippedOffsets = doubt === 'journal' || doubt === 'end' ? SKIPPED_OFFSETS : 0;
-    if (acceptLoss) await this.#repair(partition, { committedTo, localStartOffset, skippedOffsets, maxLeaderEpoch });
-    const cleaner = await checkpoints.readCleaner(topicId, number);
+    const { acceptLoss = false } = options;
+    const location = this.#location(directoryName(partition));
+    await this.#deleted.restoreStray(partition, location);
+    const expected = await this.#losses.expect(partition, config, options);
+    const { checkpoint } = expected;
+    if (acceptLoss) await this.#repair(expected);
+    const cleaner = await this.checkpoints.readCleaner(partition.topicId, partition.partition);
     const environment = this.#environmentOf(partition, home);
-    const isSynced = config.flushMessages === 1 || checkpoints.syncedLogs.has(idOf(partition));
-    const syncedTo = doubt === 'gap' || doubt === 'journal' ? Infinity : isSynced ? committedTo : undefined;
-    const checkpoint = { ...checkpointed, localStartOffset, syncedTo };
-    this.#incomplete.delete(idOf(partition));
+    let log: StoredPartitionLog | undefined;
     try {
       // Without a checkpoint it is not known which batches were deleted on purpose.
-      if (!acceptLoss && committedTo > 0) {
-        const storedFrom = Math.max(checkpointed.logStartOffset, localStartOffset);
+      if (!acceptLoss && checkpoint.highWatermark > 0) {
+        const storedFrom = Math.max(checkpoint.logStartOffset, checkpoint.localStartOffset);
         await environment.store.use((store) => verifyLastSegment(store, storedFrom));
       }
-      const log = await StoredPartitionLog.open(partition, config, environment, checkpoint, cleaner);
-      try {
-        const wrongEpoch = wrongEpochOf(log, maxLeaderEpoch);
-        if (wrongEpoch !== undefined) throw wrongEpoch;
-        const loss = acceptLoss ? undefined : missingEndOf(log, { isSynced, doubt });
-        if (loss !== undefined && doubt === 'journal') this.#incomplete.add(idOf(partition));
-        if (loss !== undefined) throw loss;
-        // If the first records were lost, the log starts after them now.
-        if (acceptLoss) await this.#writeCheckpoints([log], true);
-        if (doubt !== undefined) await checkpoints.writeDoubts([{ topicId, partition: number, doubt: undefined }]);
-      } catch (error) {
-        await log.abandon();
-        throw error;
-      }
-      checkpoints.syncedLogs.delete(idOf(partition));
+      log = await StoredPartitionLog.open(partition, config, environment, checkpoint, cleaner);
+      this.#losses.verify(log, expected);
+      // If the first records were lost, the log starts after them now.
+      if (acceptLoss) await this.#writeCheckpoints([log], true);
+      await this.#losses.opened(expected);
       return log;
     } catch (cause) {
+      await log?.abandon();
       // A database whose write has failed takes no more until it is reopened.
-      await this.#stores.close(this.#location(directoryName(partition)));
-      const error =
-        cause instanceof CorruptEntry
-          ? corruptLog(partition, cause.offset, cause.message, cause)
-          : cause instanceof StoreError
-            ? failedStorage(partition, cause)
-            : cause;
-      // The broker may be restarted cleanly before the loss is accepted.
-      if (isEndLost(error) && checkpoints.cleanShutdownEpoch === -1 && doubt !== 'journal')
-        await checkpoints.writeDoubts([{ topicId, partition: number, doubt: 'end' }]);
+      await this.#stores.close(location);
+      let error = cause instanceof StoreError ? failedStorage(partition, cause) : cause;
+      if (cause instanceof CorruptEntry) error = corruptLog(partition, cause.offset, cause.message, cause);
+      await this.#losses.failed(expected, error);
       throw error;
     }
   }
@@ -282,8 +261,7 @@ export class StoredLogManager implements LogManager {
       this.#forget({ topicId, partition });
       const [stored] = await Promise.all([this.#find(topicId, partition), log?.abandon()]);
       const target = log ?? stored;
-      if (this.#incomplete.delete(idOf({ topicId, partition })) && isDamaged)
-        return this.#continueIncomplete(topicId, partition);
+      if (isDamaged && (await this.#losses.continueIncomplete({ topicId, partition }))) return;
       if (keepMs === undefined && !isDamaged) await this.destroyDamagedCopies({ topicId, partition });
       if (target === undefined) return keepMs === undefined ? this.#forgetMissing(topicId, partition) : undefined;
       const location = this.#location(directoryName(target));
@@ -301,15 +279,6 @@ export class StoredLogManager implements LogManager {
       if (keepMs === undefined) this.#deleted.destroyAfter(newLocation, log?.config.fileDeleteDelayMs ?? 0);
       else this.#deleted.addStray({ topicId, partition, location: newLocation, until });
     });
-  }
-
-  /** Lets a log open with the records that it has. Its leader sends the rest. */
-  async #continueIncomplete(topicId: string, partition: number): Promise<void> {
-    const { logStartOffset } = await this.checkpoints.read(topicId, partition);
-    await this.checkpoints.write([{ topicId, partition, checkpoint: { highWatermark: 0, logStartOffset } }], {
-      sync: true,
-    });
-    await this.checkpoints.writeDoubts([{ topicId, partition, doubt: undefined }]);
   }
 
   /** The checkpoint of a log whose directory is lost would keep it from being created again. */
@@ -575,17 +544,18 @@ export class StoredLogManager implements LogManager {
   }
 
   /** Fills the gaps in a log, so that the remaining records can be opened. */
-  async #repair(partition: TopicPartition, options: RepairOptions): Promise<void> {
+  async #repair(expected: Expected): Promise<void> {
+    const { partition } = expected;
     const location = this.#location(directoryName(partition));
     try {
       await this.#stores.close(location);
-      if ((await this.#find(partition.topicId, partition.partition)) !== undefined)
-        await this.factory.salvage?.(location);
+      const isStored = (await this.#find(partition.topicId, partition.partition)) !== undefined;
+      if (isStored) await this.factory.salvage?.(location);
+      const options = this.#losses.repairOf(expected, isStored);
       const lost = await this.#stores.handle(location).use((store) => repairLog(store, options));
       this.options.logger.warn('Brought a partition log back online without its lost records', {
         partition: nameOf(partition),
         lost: lost.map(({ from, to }) => `${from} to ${to - 1}`).join(', ') || 'unknown',
-        ...(options.skippedOffsets > 0 && { skippedOffsets: options.skippedOffsets }),
         action: 'none; the loss was accepted',
       });
     } catch (error) {

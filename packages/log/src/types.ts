@@ -431,6 +431,8 @@ export interface LogManagerOptions {
   readonly mayUseValueFiles?: () => boolean;
   /** Whether the cluster's storage.version allows the checkpoints to list the journal's files. */
   readonly mayUseJournalLedger?: () => boolean;
+  /** Whether an accepted loss of unknown length leaves a large gap in the offsets (log-losses.ts). Defaults to true. */
+  readonly skipsUnknownOffsets?: boolean;
   /** Called when a log goes offline because its disk failed or a stored batch is corrupt. */
   readonly onOffline?: (log: PartitionLog, error: BarnabasError) => void;
 }

@@ -67,7 +67,9 @@ export class BrokerNode extends RoleNode {
     const minJournaledWrites = 1 + (idleCloseMs % 3);
     const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minValueFileBytes: 300 };
     const stores = hasValueFiles(idleCloseMs) ? factory : withoutValueFiles(factory);
-    const logs = truth.watching(this.id, await openLogManager({ ...options, factory: stores, limits }));
+    // The checks expect a record at every offset.
+    const own = { factory: stores, limits, skipsUnknownOffsets: false };
+    const logs = truth.watching(this.id, await openLogManager({ ...options, ...own }));
     this.#logs = checkingReadErrors(plant.logs?.(logs, this.around) ?? logs, this.around);
     return this.#logs;
   }
