@@ -82,9 +82,13 @@ async function withNode<T>(
 ): Promise<T> {
   const disk = await LoopDisk.mount(image, round.fileSystem);
   const node = startNode(round, disk, `${image}.log`);
+  // A node that is paused when the run is interrupted would not notice that its parent has gone.
+  const kill = (): void => node.signal('SIGKILL');
+  process.prependListener('exit', kill);
   try {
     return await work(node, disk);
   } finally {
+    process.off('exit', kill);
     await node.kill();
     await disk.unmount();
   }
