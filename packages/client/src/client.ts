@@ -55,6 +55,7 @@ export class BarnabasClient {
   readonly #telemetry: Telemetry | undefined;
   /** Keeps the process alive between connections, because the system timers do not. */
   readonly #keepAlive: NodeJS.Timeout | undefined;
+  #areProducersClosed = false;
   #closing: Promise<void> | undefined;
 
   constructor(given: ClientOptions) {
@@ -93,9 +94,21 @@ export class BarnabasClient {
 
   producer(options: ProducerOptions = {}): Producer {
     this.#checkOpen();
+    if (this.#producers.size >= MAX_IDLE_PRODUCERS) this.#suspendIdleProducers();
     const producer: Producer = new Producer(this.router, options, () => this.#producers.delete(producer));
     this.#producers.add(producer);
     return producer;
+  }
+
+  /** An application may create a producer for each record. A suspended one is freed once the application drops it. */
+  #suspendIdleProducers(): void {
+    for (const producer of this.#producers) {
+      const onResumed = (): void => {
+        if (!this.#areProducersClosed) this.#producers.add(producer);
+        else void producer.close(0);
+      };
+      if (producer.suspend(onResumed)) this.#producers.delete(producer);
+    }
   }
 
   consumer(options: ConsumerOptions = {}): Consumer {
@@ -172,6 +185,7 @@ export class BarnabasClient {
       ...[...this.#queues].map((queue) => queue.close(timeoutMs)),
       ...[...this.#tables].map((table) => table.close(timeoutMs)),
     ]);
+    this.#areProducersClosed = true;
     await Promise.all([...this.#producers].map((producer) => producer.close(leftMs())));
     this.router.close();
     this.#metadata.close();
@@ -186,6 +200,7 @@ export class BarnabasClient {
   }
 }
 
+const MAX_IDLE_PRODUCERS = 32;
 const KEEP_ALIVE_MS = 60_000;
 /** An unresponsive node is detected after three intervals. */
 const HEARTBEAT_INTERVAL_MS = 5_000;

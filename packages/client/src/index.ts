@@ -30,6 +30,8 @@ export { Producer } from './producer/producer.js';
 export type { ProducerMetrics } from './producer/producer.js';
 export { Consumer } from './consumer/consumer.js';
 export type { ConsumerGroupMetadata, ConsumerMetrics } from './consumer/consumer.js';
+export type { RecordFilter } from './consumer/record-filter.js';
+export type { RecordBatchOptions } from './consumer/batch-collector.js';
 export type { HistoryOptions } from './consumer/key-history.js';
 export type { OffsetCommitCallback } from './consumer/commits.js';
 export type { BatchHandler, HandlerContext, RecordHandler, RunOptions } from './consumer/run-options.js';

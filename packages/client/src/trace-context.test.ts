@@ -1,7 +1,7 @@
 /** Trace context from a producer to a handler, through the OpenTelemetry API with a minimal propagator. */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { context, createContextKey, propagation, ROOT_CONTEXT } from '@opentelemetry/api';
-import type { Context } from '@opentelemetry/api';
+import { context, createContextKey, propagation, ROOT_CONTEXT, SpanKind, trace as tracing } from '@opentelemetry/api';
+import type { Context, SpanOptions, Tracer } from '@opentelemetry/api';
 import { Harness } from './testing/harness.js';
 import { injectTraceContext, withTraceContext } from './trace-context.js';
 
@@ -35,6 +35,7 @@ function register(): void {
 afterEach(() => {
   context.disable();
   propagation.disable();
+  tracing.disable();
 });
 
 test('without OpenTelemetry a record is unchanged', () => {
@@ -75,6 +76,46 @@ test('each handler runs in the context in which its record was sent', async () =
       ['list', 2],
       ['its own', 1],
       [undefined, 0],
+    ]);
+  } finally {
+    await harness.close();
+  }
+});
+
+test('sends, loops and handlers get spans with the messaging attributes', async () => {
+  register();
+  const ended: object[] = [];
+  const startSpan = (name: string, { kind, attributes }: SpanOptions) => {
+    const all = { ...attributes };
+    return {
+      spanContext: () => ({}),
+      setAttributes: (more: object) => Object.assign(all, more),
+      setAttribute: (key: string, value: string) => Object.assign(all, { [key]: value }),
+      setStatus: () => {},
+      end: () => ended.push({ name, kind, ...all }),
+    };
+  };
+  tracing.setGlobalTracerProvider({ getTracer: () => ({ startSpan }) as unknown as Tracer });
+  const harness = new Harness({ topics: { t: 1 } });
+  try {
+    await harness.run(harness.client.producer().send({ topic: 't', value: '0' }));
+    const consumer = harness.client.consumer({ groupId: 'g', autoOffsetReset: 'earliest' });
+    consumer.subscribe(['t']);
+    const loop = consumer[Symbol.asyncIterator]();
+    await harness.run(loop.next());
+    await loop.return?.();
+    await expect(harness.run(consumer.run({ eachRecord: () => Promise.reject(new RangeError()) }))).rejects.toThrow(
+      RangeError,
+    );
+    const place = {
+      'messaging.destination.name': 't',
+      'messaging.destination.partition.id': '0',
+      'messaging.kafka.offset': 0,
+    };
+    expect(ended).toMatchObject([
+      { name: 'send t', kind: SpanKind.PRODUCER, 'messaging.operation.type': 'send', ...place },
+      { name: 'process t', kind: SpanKind.CONSUMER, 'messaging.operation.type': 'process', ...place },
+      { name: 'process t', 'error.type': 'RangeError' },
     ]);
   } finally {
     await harness.close();

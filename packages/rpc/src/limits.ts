@@ -136,3 +136,12 @@ export function serverLimits(given: Partial<ServerLimits> = {}): ServerLimits {
 export function clientLimits(given: Partial<ClientLimits> = {}): ClientLimits {
   return checked({ ...CLIENT_DEFAULTS, ...given });
 }
+
+/** These streams send records after decompression, so one message can be much larger than a batch. */
+const DECODING_STREAMS = new Set(['barnabas.v1.LogService/Consume', 'barnabas.v1.GroupService/Subscribe']);
+const DECODING_FACTOR = 4;
+
+/** The size limit for one response on a stream of the method, which is named as `package.Service/Method`. */
+export function maxResponseBytes(method: string, { maxMessageBytes }: Limits): number {
+  return DECODING_STREAMS.has(method) ? DECODING_FACTOR * maxMessageBytes : maxMessageBytes;
+}

@@ -50,11 +50,16 @@ export class FetchedBatches implements FetchedRecords {
   readonly #endOffset: number;
 
   /** `endOffset` is the end of the readable range. */
-  constructor(heading: Heading, data: FetchedData, from: number, endOffset: number) {
+  constructor(heading: Heading, data: FetchedData, from: number, endOffset: number, maxRecordBytes?: number) {
     this.#heading = heading;
     this.#data = data;
     this.#endOffset = endOffset;
-    this.#encoder = new ConsumedRecordsEncoder({ batches: data.batches, from, nextOffset: data.nextOffset });
+    this.#encoder = new ConsumedRecordsEncoder({
+      batches: data.batches,
+      from,
+      nextOffset: data.nextOffset,
+      maxRecordBytes,
+    });
   }
 
   get isDone(): boolean {

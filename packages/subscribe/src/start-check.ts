@@ -5,7 +5,7 @@
  * pattern compiles, that the assignor exists, and that the client may read the topics.
  */
 import { topicNameProblem } from '@barnabas/metadata';
-import { BarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, checkFilter, checkMaxRecordBytes, v1 } from '@barnabas/protocol';
 import type { MembershipOptions, ResumedMember } from '@barnabas/client/internals';
 import type { SubscriptionSettings } from './core/index.js';
 
@@ -35,6 +35,8 @@ export interface CheckedStart {
   readonly settings: SubscriptionSettings;
   readonly isolationLevel: v1.IsolationLevel;
   readonly rackId: string;
+  readonly filter?: v1.RecordFilter | undefined;
+  readonly maxRecordBytes?: number | undefined;
 }
 
 /** `topicIdOf` returns a topic name's current id, or empty if unknown. It is used for positions without an id. */
@@ -79,7 +81,16 @@ export function checkStart(start: v1.SubscribeStart, topicIdOf: (topic: string) 
     ...(resume && { resume }),
     ...(memberId !== '' && { joinAs: { memberId, incarnation: incarnation || 1 } }),
   };
-  return { membership, settings, isolationLevel: start.isolationLevel, rackId };
+  const { isolationLevel, filter } = start;
+  if (filter !== undefined) checkFilter(filter);
+  return {
+    membership,
+    settings,
+    isolationLevel,
+    rackId,
+    filter,
+    maxRecordBytes: checkMaxRecordBytes(start.maxRecordBytes),
+  };
 }
 
 /** Also called when the client changes its subscription. */

@@ -167,13 +167,14 @@ export class SubscribeSession {
       maxWaitMs: 0,
       isolationLevel,
       rack: rackId,
+      filter: start.filter,
       onBehalfOf: this.#context.caller,
     });
     const clientHost = peerHost(this.#context.peer);
     const canAsk = this.#stream.ping !== undefined;
     const options = { ...start.membership, clientHost, ...(canAsk && { isThere: () => this.#whenHeard() }) };
     const membership = new Membership(router, options, {
-      onJoined: (identity) => this.#input(() => subscription.joined(identity)),
+      onJoined: (identity) => this.#input(() => subscription.joined(identity, start.filter !== undefined)),
       onHeard: () => this.#input(() => this.#reportMissingTopics(subscription, membership)),
       onEpoch: ({ memberEpoch }) => this.#input(() => subscription.epochMoved(memberEpoch)),
       onAssigned: (_partitions, committed) =>
@@ -315,7 +316,7 @@ export class SubscribeSession {
             return;
           }
           const endOffset = isCommitted ? data.lastStableOffset : data.highWatermark;
-          const records = new FetchedBatches(heading, data, from, endOffset);
+          const records = new FetchedBatches(heading, data, from, endOffset, start.maxRecordBytes);
           from = data.nextOffset;
           this.#input(() => subscription.fetched(generation, records));
         },

@@ -602,9 +602,16 @@ type SubscribeStart struct {
 	Incarnation *int32 `protobuf:"varint,17,opt,name=incarnation,proto3,oneof" json:"incarnation,omitempty"`
 	// The client reads `more` of SubscribeResponse, so the node may send the records of many partitions in one message.
 	// Recommended with many partitions.
-	AcceptsMore   *bool `protobuf:"varint,18,opt,name=accepts_more,json=acceptsMore,proto3,oneof" json:"accepts_more,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AcceptsMore *bool `protobuf:"varint,18,opt,name=accepts_more,json=acceptsMore,proto3,oneof" json:"accepts_more,omitempty"`
+	// Pushes only the matching records. The group commits past the others, so all members need the same filter. An older
+	// server ignores this field, so check `filtered` in `joined`. Absent: all records.
+	Filter *RecordFilter `protobuf:"bytes,19,opt,name=filter,proto3,oneof" json:"filter,omitempty"`
+	// Records whose key, value and headers exceed this many bytes arrive as placeholders (ConsumedRecord.error). At most
+	// 62,914,560 (60 MiB); keep it 1 MiB below the client's receive limit. Absent or 0: no placeholders, and a record
+	// that exceeds the receive limit fails the stream.
+	MaxRecordBytes *int32 `protobuf:"varint,20,opt,name=max_record_bytes,json=maxRecordBytes,proto3,oneof" json:"max_record_bytes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SubscribeStart) Reset() {
@@ -761,6 +768,20 @@ func (x *SubscribeStart) GetAcceptsMore() bool {
 		return *x.AcceptsMore
 	}
 	return false
+}
+
+func (x *SubscribeStart) GetFilter() *RecordFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+func (x *SubscribeStart) GetMaxRecordBytes() int32 {
+	if x != nil && x.MaxRecordBytes != nil {
+		return *x.MaxRecordBytes
+	}
+	return 0
 }
 
 // Resumes a membership whose stream broke.
@@ -1658,8 +1679,10 @@ type SubscribeJoined struct {
 	Incarnation int32 `protobuf:"varint,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// How long a broken stream can be resumed, in milliseconds: the group's session timeout.
 	SessionTimeoutMs int32 `protobuf:"varint,4,opt,name=session_timeout_ms,json=sessionTimeoutMs,proto3" json:"session_timeout_ms,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The server applies the `filter` of `start`. Absent without a filter, and from a server that has none.
+	Filtered      *bool `protobuf:"varint,5,opt,name=filtered,proto3,oneof" json:"filtered,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubscribeJoined) Reset() {
@@ -1718,6 +1741,13 @@ func (x *SubscribeJoined) GetSessionTimeoutMs() int32 {
 		return x.SessionTimeoutMs
 	}
 	return 0
+}
+
+func (x *SubscribeJoined) GetFiltered() bool {
+	if x != nil && x.Filtered != nil {
+		return *x.Filtered
+	}
+	return false
 }
 
 // Newly assigned partitions.
@@ -1896,8 +1926,8 @@ type SubscribeRecords struct {
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	// Partition number.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// At least one, unless only `position` advances, past records removed by compaction or hidden by a transaction. The
-	// topic and partition of each record are left empty; use those of this message.
+	// At least one, unless only `position` advances, past records that are compacted, filtered or hidden by a
+	// transaction. The topic and partition of each record are left empty; use those of this message.
 	Records []*ConsumedRecord `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
 	// The position after this message. Acknowledge it once the records are processed.
 	Position *SubscribePosition `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
@@ -5112,7 +5142,7 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\theartbeat\x18d \x01(\bH\x01R\theartbeat\x88\x01\x01B\t\n" +
 	"\arequestB\f\n" +
 	"\n" +
-	"_heartbeat\"\xc5\x06\n" +
+	"_heartbeat\"\xcc\a\n" +
 	"\x0eSubscribeStart\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x18\n" +
@@ -5134,11 +5164,15 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\x06resume\x18\x0f \x01(\v2\x1c.barnabas.v1.SubscribeResumeR\x06resume\x12 \n" +
 	"\tmember_id\x18\x10 \x01(\tH\x00R\bmemberId\x88\x01\x01\x12%\n" +
 	"\vincarnation\x18\x11 \x01(\x05H\x01R\vincarnation\x88\x01\x01\x12&\n" +
-	"\faccepts_more\x18\x12 \x01(\bH\x02R\vacceptsMore\x88\x01\x01B\f\n" +
+	"\faccepts_more\x18\x12 \x01(\bH\x02R\vacceptsMore\x88\x01\x01\x126\n" +
+	"\x06filter\x18\x13 \x01(\v2\x19.barnabas.v1.RecordFilterH\x03R\x06filter\x88\x01\x01\x12-\n" +
+	"\x10max_record_bytes\x18\x14 \x01(\x05H\x04R\x0emaxRecordBytes\x88\x01\x01B\f\n" +
 	"\n" +
 	"_member_idB\x0e\n" +
 	"\f_incarnationB\x0f\n" +
-	"\r_accepts_more\"\xa9\x01\n" +
+	"\r_accepts_moreB\t\n" +
+	"\a_filterB\x13\n" +
+	"\x11_max_record_bytes\"\xa9\x01\n" +
 	"\x0fSubscribeResume\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12!\n" +
 	"\fmember_epoch\x18\x02 \x01(\x05R\vmemberEpoch\x12 \n" +
@@ -5195,12 +5229,14 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\n" +
 	"_heartbeat\"U\n" +
 	"\x15SubscribeResponseList\x12<\n" +
-	"\tresponses\x18\x01 \x03(\v2\x1e.barnabas.v1.SubscribeResponseR\tresponses\"\xa1\x01\n" +
+	"\tresponses\x18\x01 \x03(\v2\x1e.barnabas.v1.SubscribeResponseR\tresponses\"\xcf\x01\n" +
 	"\x0fSubscribeJoined\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12!\n" +
 	"\fmember_epoch\x18\x02 \x01(\x05R\vmemberEpoch\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x05R\vincarnation\x12,\n" +
-	"\x12session_timeout_ms\x18\x04 \x01(\x05R\x10sessionTimeoutMs\"t\n" +
+	"\x12session_timeout_ms\x18\x04 \x01(\x05R\x10sessionTimeoutMs\x12\x1f\n" +
+	"\bfiltered\x18\x05 \x01(\bH\x00R\bfiltered\x88\x01\x01B\v\n" +
+	"\t_filtered\"t\n" +
 	"\x11SubscribeAssigned\x12!\n" +
 	"\fmember_epoch\x18\x01 \x01(\x05R\vmemberEpoch\x12<\n" +
 	"\tpositions\x18\x02 \x03(\v2\x1e.barnabas.v1.SubscribePositionR\tpositions\"j\n" +
@@ -5626,12 +5662,13 @@ var file_barnabas_v1_group_service_proto_goTypes = []any{
 	(*LeaveGroupRequest)(nil),              // 66: barnabas.v1.LeaveGroupRequest
 	(*LeaveGroupResponse)(nil),             // 67: barnabas.v1.LeaveGroupResponse
 	(IsolationLevel)(0),                    // 68: barnabas.v1.IsolationLevel
-	(*Error)(nil),                          // 69: barnabas.v1.Error
-	(*ConsumedRecord)(nil),                 // 70: barnabas.v1.ConsumedRecord
-	(*StreamsGroupHeartbeatRequest)(nil),   // 71: barnabas.v1.StreamsGroupHeartbeatRequest
-	(*DescribeStreamsGroupsRequest)(nil),   // 72: barnabas.v1.DescribeStreamsGroupsRequest
-	(*StreamsGroupHeartbeatResponse)(nil),  // 73: barnabas.v1.StreamsGroupHeartbeatResponse
-	(*DescribeStreamsGroupsResponse)(nil),  // 74: barnabas.v1.DescribeStreamsGroupsResponse
+	(*RecordFilter)(nil),                   // 69: barnabas.v1.RecordFilter
+	(*Error)(nil),                          // 70: barnabas.v1.Error
+	(*ConsumedRecord)(nil),                 // 71: barnabas.v1.ConsumedRecord
+	(*StreamsGroupHeartbeatRequest)(nil),   // 72: barnabas.v1.StreamsGroupHeartbeatRequest
+	(*DescribeStreamsGroupsRequest)(nil),   // 73: barnabas.v1.DescribeStreamsGroupsRequest
+	(*StreamsGroupHeartbeatResponse)(nil),  // 74: barnabas.v1.StreamsGroupHeartbeatResponse
+	(*DescribeStreamsGroupsResponse)(nil),  // 75: barnabas.v1.DescribeStreamsGroupsResponse
 }
 var file_barnabas_v1_group_service_proto_depIdxs = []int32{
 	6,   // 0: barnabas.v1.SubscribeRequest.start:type_name -> barnabas.v1.SubscribeStart
@@ -5650,114 +5687,115 @@ var file_barnabas_v1_group_service_proto_depIdxs = []int32{
 	2,   // 13: barnabas.v1.SubscribeStart.credit_mode:type_name -> barnabas.v1.CreditMode
 	9,   // 14: barnabas.v1.SubscribeStart.credit:type_name -> barnabas.v1.SubscribeCredit
 	7,   // 15: barnabas.v1.SubscribeStart.resume:type_name -> barnabas.v1.SubscribeResume
-	8,   // 16: barnabas.v1.SubscribeResume.owned:type_name -> barnabas.v1.SubscribePosition
-	8,   // 17: barnabas.v1.SubscribeAck.positions:type_name -> barnabas.v1.SubscribePosition
-	8,   // 18: barnabas.v1.SubscribeCommit.positions:type_name -> barnabas.v1.SubscribePosition
-	8,   // 19: barnabas.v1.SubscribeSeek.positions:type_name -> barnabas.v1.SubscribePosition
-	4,   // 20: barnabas.v1.SubscribePause.paused:type_name -> barnabas.v1.GroupPartition
-	4,   // 21: barnabas.v1.SubscribePause.resumed:type_name -> barnabas.v1.GroupPartition
-	4,   // 22: barnabas.v1.SubscribeReleased.partitions:type_name -> barnabas.v1.GroupPartition
-	20,  // 23: barnabas.v1.SubscribeResponse.joined:type_name -> barnabas.v1.SubscribeJoined
-	21,  // 24: barnabas.v1.SubscribeResponse.assigned:type_name -> barnabas.v1.SubscribeAssigned
-	22,  // 25: barnabas.v1.SubscribeResponse.revoked:type_name -> barnabas.v1.SubscribeRevoked
-	23,  // 26: barnabas.v1.SubscribeResponse.lost:type_name -> barnabas.v1.SubscribeLost
-	24,  // 27: barnabas.v1.SubscribeResponse.records:type_name -> barnabas.v1.SubscribeRecords
-	25,  // 28: barnabas.v1.SubscribeResponse.committed:type_name -> barnabas.v1.SubscribeCommitted
-	26,  // 29: barnabas.v1.SubscribeResponse.sought:type_name -> barnabas.v1.SubscribeSought
-	27,  // 30: barnabas.v1.SubscribeResponse.partition_error:type_name -> barnabas.v1.SubscribePartitionError
-	19,  // 31: barnabas.v1.SubscribeResponse.more:type_name -> barnabas.v1.SubscribeResponseList
-	18,  // 32: barnabas.v1.SubscribeResponseList.responses:type_name -> barnabas.v1.SubscribeResponse
-	8,   // 33: barnabas.v1.SubscribeAssigned.positions:type_name -> barnabas.v1.SubscribePosition
-	4,   // 34: barnabas.v1.SubscribeRevoked.partitions:type_name -> barnabas.v1.GroupPartition
-	4,   // 35: barnabas.v1.SubscribeLost.partitions:type_name -> barnabas.v1.GroupPartition
-	69,  // 36: barnabas.v1.SubscribeLost.error:type_name -> barnabas.v1.Error
-	70,  // 37: barnabas.v1.SubscribeRecords.records:type_name -> barnabas.v1.ConsumedRecord
-	8,   // 38: barnabas.v1.SubscribeRecords.position:type_name -> barnabas.v1.SubscribePosition
-	38,  // 39: barnabas.v1.SubscribeCommitted.results:type_name -> barnabas.v1.CommittedOffsetResult
-	69,  // 40: barnabas.v1.SubscribeCommitted.error:type_name -> barnabas.v1.Error
-	8,   // 41: barnabas.v1.SubscribeSought.positions:type_name -> barnabas.v1.SubscribePosition
-	4,   // 42: barnabas.v1.SubscribePartitionError.partition:type_name -> barnabas.v1.GroupPartition
-	69,  // 43: barnabas.v1.SubscribePartitionError.error:type_name -> barnabas.v1.Error
-	30,  // 44: barnabas.v1.ConsumerGroupHeartbeatRequest.subscription:type_name -> barnabas.v1.GroupSubscription
-	31,  // 45: barnabas.v1.ConsumerGroupHeartbeatRequest.owned:type_name -> barnabas.v1.OwnedPartitions
-	29,  // 46: barnabas.v1.ConsumerGroupHeartbeatRequest.ready:type_name -> barnabas.v1.ReadyPartitions
-	4,   // 47: barnabas.v1.ReadyPartitions.partitions:type_name -> barnabas.v1.GroupPartition
-	4,   // 48: barnabas.v1.OwnedPartitions.partitions:type_name -> barnabas.v1.GroupPartition
-	33,  // 49: barnabas.v1.ConsumerGroupHeartbeatResponse.assignment:type_name -> barnabas.v1.GroupAssignment
-	69,  // 50: barnabas.v1.ConsumerGroupHeartbeatResponse.error:type_name -> barnabas.v1.Error
-	4,   // 51: barnabas.v1.GroupAssignment.partitions:type_name -> barnabas.v1.GroupPartition
-	36,  // 52: barnabas.v1.CommitOffsetsRequest.offsets:type_name -> barnabas.v1.OffsetToCommit
-	35,  // 53: barnabas.v1.CommitOffsetsRequest.transaction:type_name -> barnabas.v1.OffsetTransaction
-	4,   // 54: barnabas.v1.OffsetToCommit.partition:type_name -> barnabas.v1.GroupPartition
-	38,  // 55: barnabas.v1.CommitOffsetsResponse.results:type_name -> barnabas.v1.CommittedOffsetResult
-	69,  // 56: barnabas.v1.CommitOffsetsResponse.error:type_name -> barnabas.v1.Error
-	4,   // 57: barnabas.v1.CommittedOffsetResult.partition:type_name -> barnabas.v1.GroupPartition
-	69,  // 58: barnabas.v1.CommittedOffsetResult.error:type_name -> barnabas.v1.Error
-	4,   // 59: barnabas.v1.FetchOffsetsRequest.partitions:type_name -> barnabas.v1.GroupPartition
-	41,  // 60: barnabas.v1.FetchOffsetsResponse.offsets:type_name -> barnabas.v1.FetchedOffset
-	69,  // 61: barnabas.v1.FetchOffsetsResponse.error:type_name -> barnabas.v1.Error
-	4,   // 62: barnabas.v1.FetchedOffset.partition:type_name -> barnabas.v1.GroupPartition
-	69,  // 63: barnabas.v1.FetchedOffset.error:type_name -> barnabas.v1.Error
-	4,   // 64: barnabas.v1.DeleteOffsetsRequest.partitions:type_name -> barnabas.v1.GroupPartition
-	38,  // 65: barnabas.v1.DeleteOffsetsResponse.results:type_name -> barnabas.v1.CommittedOffsetResult
-	69,  // 66: barnabas.v1.DeleteOffsetsResponse.error:type_name -> barnabas.v1.Error
-	3,   // 67: barnabas.v1.ListGroupsRequest.states:type_name -> barnabas.v1.GroupState
-	46,  // 68: barnabas.v1.ListGroupsResponse.groups:type_name -> barnabas.v1.ListedGroup
-	69,  // 69: barnabas.v1.ListGroupsResponse.errors:type_name -> barnabas.v1.Error
-	3,   // 70: barnabas.v1.ListedGroup.state:type_name -> barnabas.v1.GroupState
-	49,  // 71: barnabas.v1.DescribeGroupsResponse.groups:type_name -> barnabas.v1.DescribedGroup
-	3,   // 72: barnabas.v1.DescribedGroup.state:type_name -> barnabas.v1.GroupState
-	50,  // 73: barnabas.v1.DescribedGroup.members:type_name -> barnabas.v1.DescribedMember
-	69,  // 74: barnabas.v1.DescribedGroup.error:type_name -> barnabas.v1.Error
-	30,  // 75: barnabas.v1.DescribedMember.subscription:type_name -> barnabas.v1.GroupSubscription
-	4,   // 76: barnabas.v1.DescribedMember.assignment:type_name -> barnabas.v1.GroupPartition
-	4,   // 77: barnabas.v1.DescribedMember.target:type_name -> barnabas.v1.GroupPartition
-	53,  // 78: barnabas.v1.DeleteGroupsResponse.results:type_name -> barnabas.v1.DeletedGroup
-	69,  // 79: barnabas.v1.DeletedGroup.error:type_name -> barnabas.v1.Error
-	56,  // 80: barnabas.v1.FindCoordinatorResponse.coordinators:type_name -> barnabas.v1.GroupCoordinator
-	69,  // 81: barnabas.v1.GroupCoordinator.error:type_name -> barnabas.v1.Error
-	58,  // 82: barnabas.v1.JoinGroupRequest.protocols:type_name -> barnabas.v1.GroupProtocol
-	60,  // 83: barnabas.v1.JoinGroupResponse.members:type_name -> barnabas.v1.JoinedMember
-	69,  // 84: barnabas.v1.JoinGroupResponse.error:type_name -> barnabas.v1.Error
-	62,  // 85: barnabas.v1.SyncGroupRequest.assignments:type_name -> barnabas.v1.ClassicAssignment
-	69,  // 86: barnabas.v1.SyncGroupResponse.error:type_name -> barnabas.v1.Error
-	69,  // 87: barnabas.v1.HeartbeatResponse.error:type_name -> barnabas.v1.Error
-	69,  // 88: barnabas.v1.LeaveGroupResponse.error:type_name -> barnabas.v1.Error
-	5,   // 89: barnabas.v1.GroupService.Subscribe:input_type -> barnabas.v1.SubscribeRequest
-	28,  // 90: barnabas.v1.GroupService.ConsumerGroupHeartbeat:input_type -> barnabas.v1.ConsumerGroupHeartbeatRequest
-	34,  // 91: barnabas.v1.GroupService.CommitOffsets:input_type -> barnabas.v1.CommitOffsetsRequest
-	39,  // 92: barnabas.v1.GroupService.FetchOffsets:input_type -> barnabas.v1.FetchOffsetsRequest
-	42,  // 93: barnabas.v1.GroupService.DeleteOffsets:input_type -> barnabas.v1.DeleteOffsetsRequest
-	44,  // 94: barnabas.v1.GroupService.ListGroups:input_type -> barnabas.v1.ListGroupsRequest
-	47,  // 95: barnabas.v1.GroupService.DescribeGroups:input_type -> barnabas.v1.DescribeGroupsRequest
-	51,  // 96: barnabas.v1.GroupService.DeleteGroups:input_type -> barnabas.v1.DeleteGroupsRequest
-	54,  // 97: barnabas.v1.GroupService.FindCoordinator:input_type -> barnabas.v1.FindCoordinatorRequest
-	57,  // 98: barnabas.v1.GroupService.JoinGroup:input_type -> barnabas.v1.JoinGroupRequest
-	61,  // 99: barnabas.v1.GroupService.SyncGroup:input_type -> barnabas.v1.SyncGroupRequest
-	64,  // 100: barnabas.v1.GroupService.Heartbeat:input_type -> barnabas.v1.HeartbeatRequest
-	66,  // 101: barnabas.v1.GroupService.LeaveGroup:input_type -> barnabas.v1.LeaveGroupRequest
-	71,  // 102: barnabas.v1.GroupService.StreamsGroupHeartbeat:input_type -> barnabas.v1.StreamsGroupHeartbeatRequest
-	72,  // 103: barnabas.v1.GroupService.DescribeStreamsGroups:input_type -> barnabas.v1.DescribeStreamsGroupsRequest
-	18,  // 104: barnabas.v1.GroupService.Subscribe:output_type -> barnabas.v1.SubscribeResponse
-	32,  // 105: barnabas.v1.GroupService.ConsumerGroupHeartbeat:output_type -> barnabas.v1.ConsumerGroupHeartbeatResponse
-	37,  // 106: barnabas.v1.GroupService.CommitOffsets:output_type -> barnabas.v1.CommitOffsetsResponse
-	40,  // 107: barnabas.v1.GroupService.FetchOffsets:output_type -> barnabas.v1.FetchOffsetsResponse
-	43,  // 108: barnabas.v1.GroupService.DeleteOffsets:output_type -> barnabas.v1.DeleteOffsetsResponse
-	45,  // 109: barnabas.v1.GroupService.ListGroups:output_type -> barnabas.v1.ListGroupsResponse
-	48,  // 110: barnabas.v1.GroupService.DescribeGroups:output_type -> barnabas.v1.DescribeGroupsResponse
-	52,  // 111: barnabas.v1.GroupService.DeleteGroups:output_type -> barnabas.v1.DeleteGroupsResponse
-	55,  // 112: barnabas.v1.GroupService.FindCoordinator:output_type -> barnabas.v1.FindCoordinatorResponse
-	59,  // 113: barnabas.v1.GroupService.JoinGroup:output_type -> barnabas.v1.JoinGroupResponse
-	63,  // 114: barnabas.v1.GroupService.SyncGroup:output_type -> barnabas.v1.SyncGroupResponse
-	65,  // 115: barnabas.v1.GroupService.Heartbeat:output_type -> barnabas.v1.HeartbeatResponse
-	67,  // 116: barnabas.v1.GroupService.LeaveGroup:output_type -> barnabas.v1.LeaveGroupResponse
-	73,  // 117: barnabas.v1.GroupService.StreamsGroupHeartbeat:output_type -> barnabas.v1.StreamsGroupHeartbeatResponse
-	74,  // 118: barnabas.v1.GroupService.DescribeStreamsGroups:output_type -> barnabas.v1.DescribeStreamsGroupsResponse
-	104, // [104:119] is the sub-list for method output_type
-	89,  // [89:104] is the sub-list for method input_type
-	89,  // [89:89] is the sub-list for extension type_name
-	89,  // [89:89] is the sub-list for extension extendee
-	0,   // [0:89] is the sub-list for field type_name
+	69,  // 16: barnabas.v1.SubscribeStart.filter:type_name -> barnabas.v1.RecordFilter
+	8,   // 17: barnabas.v1.SubscribeResume.owned:type_name -> barnabas.v1.SubscribePosition
+	8,   // 18: barnabas.v1.SubscribeAck.positions:type_name -> barnabas.v1.SubscribePosition
+	8,   // 19: barnabas.v1.SubscribeCommit.positions:type_name -> barnabas.v1.SubscribePosition
+	8,   // 20: barnabas.v1.SubscribeSeek.positions:type_name -> barnabas.v1.SubscribePosition
+	4,   // 21: barnabas.v1.SubscribePause.paused:type_name -> barnabas.v1.GroupPartition
+	4,   // 22: barnabas.v1.SubscribePause.resumed:type_name -> barnabas.v1.GroupPartition
+	4,   // 23: barnabas.v1.SubscribeReleased.partitions:type_name -> barnabas.v1.GroupPartition
+	20,  // 24: barnabas.v1.SubscribeResponse.joined:type_name -> barnabas.v1.SubscribeJoined
+	21,  // 25: barnabas.v1.SubscribeResponse.assigned:type_name -> barnabas.v1.SubscribeAssigned
+	22,  // 26: barnabas.v1.SubscribeResponse.revoked:type_name -> barnabas.v1.SubscribeRevoked
+	23,  // 27: barnabas.v1.SubscribeResponse.lost:type_name -> barnabas.v1.SubscribeLost
+	24,  // 28: barnabas.v1.SubscribeResponse.records:type_name -> barnabas.v1.SubscribeRecords
+	25,  // 29: barnabas.v1.SubscribeResponse.committed:type_name -> barnabas.v1.SubscribeCommitted
+	26,  // 30: barnabas.v1.SubscribeResponse.sought:type_name -> barnabas.v1.SubscribeSought
+	27,  // 31: barnabas.v1.SubscribeResponse.partition_error:type_name -> barnabas.v1.SubscribePartitionError
+	19,  // 32: barnabas.v1.SubscribeResponse.more:type_name -> barnabas.v1.SubscribeResponseList
+	18,  // 33: barnabas.v1.SubscribeResponseList.responses:type_name -> barnabas.v1.SubscribeResponse
+	8,   // 34: barnabas.v1.SubscribeAssigned.positions:type_name -> barnabas.v1.SubscribePosition
+	4,   // 35: barnabas.v1.SubscribeRevoked.partitions:type_name -> barnabas.v1.GroupPartition
+	4,   // 36: barnabas.v1.SubscribeLost.partitions:type_name -> barnabas.v1.GroupPartition
+	70,  // 37: barnabas.v1.SubscribeLost.error:type_name -> barnabas.v1.Error
+	71,  // 38: barnabas.v1.SubscribeRecords.records:type_name -> barnabas.v1.ConsumedRecord
+	8,   // 39: barnabas.v1.SubscribeRecords.position:type_name -> barnabas.v1.SubscribePosition
+	38,  // 40: barnabas.v1.SubscribeCommitted.results:type_name -> barnabas.v1.CommittedOffsetResult
+	70,  // 41: barnabas.v1.SubscribeCommitted.error:type_name -> barnabas.v1.Error
+	8,   // 42: barnabas.v1.SubscribeSought.positions:type_name -> barnabas.v1.SubscribePosition
+	4,   // 43: barnabas.v1.SubscribePartitionError.partition:type_name -> barnabas.v1.GroupPartition
+	70,  // 44: barnabas.v1.SubscribePartitionError.error:type_name -> barnabas.v1.Error
+	30,  // 45: barnabas.v1.ConsumerGroupHeartbeatRequest.subscription:type_name -> barnabas.v1.GroupSubscription
+	31,  // 46: barnabas.v1.ConsumerGroupHeartbeatRequest.owned:type_name -> barnabas.v1.OwnedPartitions
+	29,  // 47: barnabas.v1.ConsumerGroupHeartbeatRequest.ready:type_name -> barnabas.v1.ReadyPartitions
+	4,   // 48: barnabas.v1.ReadyPartitions.partitions:type_name -> barnabas.v1.GroupPartition
+	4,   // 49: barnabas.v1.OwnedPartitions.partitions:type_name -> barnabas.v1.GroupPartition
+	33,  // 50: barnabas.v1.ConsumerGroupHeartbeatResponse.assignment:type_name -> barnabas.v1.GroupAssignment
+	70,  // 51: barnabas.v1.ConsumerGroupHeartbeatResponse.error:type_name -> barnabas.v1.Error
+	4,   // 52: barnabas.v1.GroupAssignment.partitions:type_name -> barnabas.v1.GroupPartition
+	36,  // 53: barnabas.v1.CommitOffsetsRequest.offsets:type_name -> barnabas.v1.OffsetToCommit
+	35,  // 54: barnabas.v1.CommitOffsetsRequest.transaction:type_name -> barnabas.v1.OffsetTransaction
+	4,   // 55: barnabas.v1.OffsetToCommit.partition:type_name -> barnabas.v1.GroupPartition
+	38,  // 56: barnabas.v1.CommitOffsetsResponse.results:type_name -> barnabas.v1.CommittedOffsetResult
+	70,  // 57: barnabas.v1.CommitOffsetsResponse.error:type_name -> barnabas.v1.Error
+	4,   // 58: barnabas.v1.CommittedOffsetResult.partition:type_name -> barnabas.v1.GroupPartition
+	70,  // 59: barnabas.v1.CommittedOffsetResult.error:type_name -> barnabas.v1.Error
+	4,   // 60: barnabas.v1.FetchOffsetsRequest.partitions:type_name -> barnabas.v1.GroupPartition
+	41,  // 61: barnabas.v1.FetchOffsetsResponse.offsets:type_name -> barnabas.v1.FetchedOffset
+	70,  // 62: barnabas.v1.FetchOffsetsResponse.error:type_name -> barnabas.v1.Error
+	4,   // 63: barnabas.v1.FetchedOffset.partition:type_name -> barnabas.v1.GroupPartition
+	70,  // 64: barnabas.v1.FetchedOffset.error:type_name -> barnabas.v1.Error
+	4,   // 65: barnabas.v1.DeleteOffsetsRequest.partitions:type_name -> barnabas.v1.GroupPartition
+	38,  // 66: barnabas.v1.DeleteOffsetsResponse.results:type_name -> barnabas.v1.CommittedOffsetResult
+	70,  // 67: barnabas.v1.DeleteOffsetsResponse.error:type_name -> barnabas.v1.Error
+	3,   // 68: barnabas.v1.ListGroupsRequest.states:type_name -> barnabas.v1.GroupState
+	46,  // 69: barnabas.v1.ListGroupsResponse.groups:type_name -> barnabas.v1.ListedGroup
+	70,  // 70: barnabas.v1.ListGroupsResponse.errors:type_name -> barnabas.v1.Error
+	3,   // 71: barnabas.v1.ListedGroup.state:type_name -> barnabas.v1.GroupState
+	49,  // 72: barnabas.v1.DescribeGroupsResponse.groups:type_name -> barnabas.v1.DescribedGroup
+	3,   // 73: barnabas.v1.DescribedGroup.state:type_name -> barnabas.v1.GroupState
+	50,  // 74: barnabas.v1.DescribedGroup.members:type_name -> barnabas.v1.DescribedMember
+	70,  // 75: barnabas.v1.DescribedGroup.error:type_name -> barnabas.v1.Error
+	30,  // 76: barnabas.v1.DescribedMember.subscription:type_name -> barnabas.v1.GroupSubscription
+	4,   // 77: barnabas.v1.DescribedMember.assignment:type_name -> barnabas.v1.GroupPartition
+	4,   // 78: barnabas.v1.DescribedMember.target:type_name -> barnabas.v1.GroupPartition
+	53,  // 79: barnabas.v1.DeleteGroupsResponse.results:type_name -> barnabas.v1.DeletedGroup
+	70,  // 80: barnabas.v1.DeletedGroup.error:type_name -> barnabas.v1.Error
+	56,  // 81: barnabas.v1.FindCoordinatorResponse.coordinators:type_name -> barnabas.v1.GroupCoordinator
+	70,  // 82: barnabas.v1.GroupCoordinator.error:type_name -> barnabas.v1.Error
+	58,  // 83: barnabas.v1.JoinGroupRequest.protocols:type_name -> barnabas.v1.GroupProtocol
+	60,  // 84: barnabas.v1.JoinGroupResponse.members:type_name -> barnabas.v1.JoinedMember
+	70,  // 85: barnabas.v1.JoinGroupResponse.error:type_name -> barnabas.v1.Error
+	62,  // 86: barnabas.v1.SyncGroupRequest.assignments:type_name -> barnabas.v1.ClassicAssignment
+	70,  // 87: barnabas.v1.SyncGroupResponse.error:type_name -> barnabas.v1.Error
+	70,  // 88: barnabas.v1.HeartbeatResponse.error:type_name -> barnabas.v1.Error
+	70,  // 89: barnabas.v1.LeaveGroupResponse.error:type_name -> barnabas.v1.Error
+	5,   // 90: barnabas.v1.GroupService.Subscribe:input_type -> barnabas.v1.SubscribeRequest
+	28,  // 91: barnabas.v1.GroupService.ConsumerGroupHeartbeat:input_type -> barnabas.v1.ConsumerGroupHeartbeatRequest
+	34,  // 92: barnabas.v1.GroupService.CommitOffsets:input_type -> barnabas.v1.CommitOffsetsRequest
+	39,  // 93: barnabas.v1.GroupService.FetchOffsets:input_type -> barnabas.v1.FetchOffsetsRequest
+	42,  // 94: barnabas.v1.GroupService.DeleteOffsets:input_type -> barnabas.v1.DeleteOffsetsRequest
+	44,  // 95: barnabas.v1.GroupService.ListGroups:input_type -> barnabas.v1.ListGroupsRequest
+	47,  // 96: barnabas.v1.GroupService.DescribeGroups:input_type -> barnabas.v1.DescribeGroupsRequest
+	51,  // 97: barnabas.v1.GroupService.DeleteGroups:input_type -> barnabas.v1.DeleteGroupsRequest
+	54,  // 98: barnabas.v1.GroupService.FindCoordinator:input_type -> barnabas.v1.FindCoordinatorRequest
+	57,  // 99: barnabas.v1.GroupService.JoinGroup:input_type -> barnabas.v1.JoinGroupRequest
+	61,  // 100: barnabas.v1.GroupService.SyncGroup:input_type -> barnabas.v1.SyncGroupRequest
+	64,  // 101: barnabas.v1.GroupService.Heartbeat:input_type -> barnabas.v1.HeartbeatRequest
+	66,  // 102: barnabas.v1.GroupService.LeaveGroup:input_type -> barnabas.v1.LeaveGroupRequest
+	72,  // 103: barnabas.v1.GroupService.StreamsGroupHeartbeat:input_type -> barnabas.v1.StreamsGroupHeartbeatRequest
+	73,  // 104: barnabas.v1.GroupService.DescribeStreamsGroups:input_type -> barnabas.v1.DescribeStreamsGroupsRequest
+	18,  // 105: barnabas.v1.GroupService.Subscribe:output_type -> barnabas.v1.SubscribeResponse
+	32,  // 106: barnabas.v1.GroupService.ConsumerGroupHeartbeat:output_type -> barnabas.v1.ConsumerGroupHeartbeatResponse
+	37,  // 107: barnabas.v1.GroupService.CommitOffsets:output_type -> barnabas.v1.CommitOffsetsResponse
+	40,  // 108: barnabas.v1.GroupService.FetchOffsets:output_type -> barnabas.v1.FetchOffsetsResponse
+	43,  // 109: barnabas.v1.GroupService.DeleteOffsets:output_type -> barnabas.v1.DeleteOffsetsResponse
+	45,  // 110: barnabas.v1.GroupService.ListGroups:output_type -> barnabas.v1.ListGroupsResponse
+	48,  // 111: barnabas.v1.GroupService.DescribeGroups:output_type -> barnabas.v1.DescribeGroupsResponse
+	52,  // 112: barnabas.v1.GroupService.DeleteGroups:output_type -> barnabas.v1.DeleteGroupsResponse
+	55,  // 113: barnabas.v1.GroupService.FindCoordinator:output_type -> barnabas.v1.FindCoordinatorResponse
+	59,  // 114: barnabas.v1.GroupService.JoinGroup:output_type -> barnabas.v1.JoinGroupResponse
+	63,  // 115: barnabas.v1.GroupService.SyncGroup:output_type -> barnabas.v1.SyncGroupResponse
+	65,  // 116: barnabas.v1.GroupService.Heartbeat:output_type -> barnabas.v1.HeartbeatResponse
+	67,  // 117: barnabas.v1.GroupService.LeaveGroup:output_type -> barnabas.v1.LeaveGroupResponse
+	74,  // 118: barnabas.v1.GroupService.StreamsGroupHeartbeat:output_type -> barnabas.v1.StreamsGroupHeartbeatResponse
+	75,  // 119: barnabas.v1.GroupService.DescribeStreamsGroups:output_type -> barnabas.v1.DescribeStreamsGroupsResponse
+	105, // [105:120] is the sub-list for method output_type
+	90,  // [90:105] is the sub-list for method input_type
+	90,  // [90:90] is the sub-list for extension type_name
+	90,  // [90:90] is the sub-list for extension extendee
+	0,   // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_group_service_proto_init() }
@@ -5792,6 +5830,7 @@ func file_barnabas_v1_group_service_proto_init() {
 		(*SubscribeResponse_Sought)(nil),
 		(*SubscribeResponse_PartitionError)(nil),
 	}
+	file_barnabas_v1_group_service_proto_msgTypes[16].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[23].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[24].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[30].OneofWrappers = []any{}

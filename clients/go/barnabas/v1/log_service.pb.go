@@ -1015,7 +1015,10 @@ type FetchSubscribe struct {
 	Rack *string `protobuf:"bytes,11,opt,name=rack,proto3,oneof" json:"rack,omitempty"`
 	// The expected topic id; absent or empty accepts any topic with this name. If the node has an older or newer topic
 	// under the name, the subscription ends with INCONSISTENT_TOPIC_ID: either the client or the node has stale metadata.
-	TopicId       *string `protobuf:"bytes,12,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	TopicId *string `protobuf:"bytes,12,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	// Removes the other records from the batches, as compaction does. An older node ignores this field, so check
+	// `filtered` in every response that has batches. Absent: all records.
+	Filter        *RecordFilter `protobuf:"bytes,13,opt,name=filter,proto3,oneof" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1132,6 +1135,13 @@ func (x *FetchSubscribe) GetTopicId() string {
 		return *x.TopicId
 	}
 	return ""
+}
+
+func (x *FetchSubscribe) GetFilter() *RecordFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
 }
 
 // Ends a subscription.
@@ -1270,6 +1280,9 @@ type FetchResponse struct {
 	// Further responses, to be handled after this one as if each were a message of its own. Sent only to a client that
 	// has set `accepts_more` in a FetchCredit.
 	More *FetchResponseList `protobuf:"bytes,13,opt,name=more,proto3,oneof" json:"more,omitempty"`
+	// The node has applied the subscription's `filter` to `batches`. Batches without a match are left out, except that
+	// the last one is sent without records. Absent without a filter, and from a node that has none.
+	Filtered *bool `protobuf:"varint,14,opt,name=filtered,proto3,oneof" json:"filtered,omitempty"`
 	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
 	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. Skip it. For a client that sent no such header it
 	// repeats the last reported state of an open subscription, without batches; otherwise it sets no other field.
@@ -1397,6 +1410,13 @@ func (x *FetchResponse) GetMore() *FetchResponseList {
 		return x.More
 	}
 	return nil
+}
+
+func (x *FetchResponse) GetFiltered() bool {
+	if x != nil && x.Filtered != nil {
+		return *x.Filtered
+	}
+	return false
 }
 
 func (x *FetchResponse) GetHeartbeat() bool {
@@ -1650,9 +1670,16 @@ type ConsumeRequest struct {
 	// call, up to their own high watermark.
 	Rack *string `protobuf:"bytes,7,opt,name=rack,proto3,oneof" json:"rack,omitempty"`
 	// Resumes an earlier call from the positions that it reported. Absent: every partition begins at `start`.
-	Positions     *ConsumePositions `protobuf:"bytes,8,opt,name=positions,proto3,oneof" json:"positions,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Positions *ConsumePositions `protobuf:"bytes,8,opt,name=positions,proto3,oneof" json:"positions,omitempty"`
+	// Sends only the matching records; `max_records` counts those. An older server ignores this field, so check
+	// `filtered` in every response that has records. Absent: all records.
+	Filter *RecordFilter `protobuf:"bytes,9,opt,name=filter,proto3,oneof" json:"filter,omitempty"`
+	// Records whose key, value and headers exceed this many bytes arrive as placeholders (ConsumedRecord.error). At most
+	// 62,914,560 (60 MiB); keep it 1 MiB below the client's receive limit. Absent or 0: no placeholders, and a record
+	// that exceeds the receive limit fails the stream.
+	MaxRecordBytes *int32 `protobuf:"varint,10,opt,name=max_record_bytes,json=maxRecordBytes,proto3,oneof" json:"max_record_bytes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ConsumeRequest) Reset() {
@@ -1741,6 +1768,20 @@ func (x *ConsumeRequest) GetPositions() *ConsumePositions {
 	return nil
 }
 
+func (x *ConsumeRequest) GetFilter() *RecordFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+func (x *ConsumeRequest) GetMaxRecordBytes() int32 {
+	if x != nil && x.MaxRecordBytes != nil {
+		return *x.MaxRecordBytes
+	}
+	return 0
+}
+
 // The next records and state changes of a Consume call.
 type ConsumeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1756,6 +1797,8 @@ type ConsumeResponse struct {
 	// transaction markers. To resume without a gap, merge these into one ConsumePositions, advance a partition's position
 	// to `offset + 1` with each record, and pass the result in the next request. Absent if there is nothing to report.
 	Positions *ConsumePositions `protobuf:"bytes,4,opt,name=positions,proto3,oneof" json:"positions,omitempty"`
+	// The server has applied the request's `filter`. Absent without a filter, and from a server that has none.
+	Filtered *bool `protobuf:"varint,5,opt,name=filtered,proto3,oneof" json:"filtered,omitempty"`
 	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
 	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
 	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
@@ -1819,6 +1862,13 @@ func (x *ConsumeResponse) GetPositions() *ConsumePositions {
 		return x.Positions
 	}
 	return nil
+}
+
+func (x *ConsumeResponse) GetFiltered() bool {
+	if x != nil && x.Filtered != nil {
+		return *x.Filtered
+	}
+	return false
 }
 
 func (x *ConsumeResponse) GetHeartbeat() bool {
@@ -3054,7 +3104,7 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\theartbeat\x18d \x01(\bH\x01R\theartbeat\x88\x01\x01B\t\n" +
 	"\arequestB\f\n" +
 	"\n" +
-	"_heartbeat\"\xf7\x03\n" +
+	"_heartbeat\"\xba\x04\n" +
 	"\x0eFetchSubscribe\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
@@ -3068,17 +3118,19 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x12last_fetched_epoch\x18\n" +
 	" \x01(\x05H\x01R\x10lastFetchedEpoch\x88\x01\x01\x12\x17\n" +
 	"\x04rack\x18\v \x01(\tH\x02R\x04rack\x88\x01\x01\x12\x1e\n" +
-	"\btopic_id\x18\f \x01(\tH\x03R\atopicId\x88\x01\x01B\x0f\n" +
+	"\btopic_id\x18\f \x01(\tH\x03R\atopicId\x88\x01\x01\x126\n" +
+	"\x06filter\x18\r \x01(\v2\x19.barnabas.v1.RecordFilterH\x04R\x06filter\x88\x01\x01B\x0f\n" +
 	"\r_leader_epochB\x15\n" +
 	"\x13_last_fetched_epochB\a\n" +
 	"\x05_rackB\v\n" +
-	"\t_topic_id\";\n" +
+	"\t_topic_idB\t\n" +
+	"\a_filter\";\n" +
 	"\x10FetchUnsubscribe\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\"\\\n" +
 	"\vFetchCredit\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\rR\x05bytes\x12&\n" +
 	"\faccepts_more\x18\x02 \x01(\bH\x00R\vacceptsMore\x88\x01\x01B\x0f\n" +
-	"\r_accepts_more\"\x9b\x05\n" +
+	"\r_accepts_more\"\xc9\x05\n" +
 	"\rFetchResponse\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\x12\x18\n" +
 	"\abatches\x18\x02 \x01(\fR\abatches\x12%\n" +
@@ -3094,11 +3146,13 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	" \x01(\v2\x19.barnabas.v1.DivergingLogR\tdiverging\x129\n" +
 	"\x16preferred_read_replica\x18\v \x01(\x05H\x00R\x14preferredReadReplica\x88\x01\x01\x12-\n" +
 	"\x10throttle_time_ms\x18\f \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01\x127\n" +
-	"\x04more\x18\r \x01(\v2\x1e.barnabas.v1.FetchResponseListH\x02R\x04more\x88\x01\x01\x12!\n" +
-	"\theartbeat\x18d \x01(\bH\x03R\theartbeat\x88\x01\x01B\x19\n" +
+	"\x04more\x18\r \x01(\v2\x1e.barnabas.v1.FetchResponseListH\x02R\x04more\x88\x01\x01\x12\x1f\n" +
+	"\bfiltered\x18\x0e \x01(\bH\x03R\bfiltered\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x04R\theartbeat\x88\x01\x01B\x19\n" +
 	"\x17_preferred_read_replicaB\x13\n" +
 	"\x11_throttle_time_msB\a\n" +
-	"\x05_moreB\f\n" +
+	"\x05_moreB\v\n" +
+	"\t_filteredB\f\n" +
 	"\n" +
 	"_heartbeat\"M\n" +
 	"\x11FetchResponseList\x128\n" +
@@ -3113,7 +3167,7 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x03H\x00R\x06offset\x12#\n" +
 	"\ftimestamp_ms\x18\x04 \x01(\x03H\x00R\vtimestampMsB\n" +
 	"\n" +
-	"\bposition\"\xf1\x02\n" +
+	"\bposition\"\xf8\x03\n" +
 	"\x0eConsumeRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
@@ -3125,21 +3179,28 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\vstop_at_end\x18\x05 \x01(\bR\tstopAtEnd\x12D\n" +
 	"\x0fisolation_level\x18\x06 \x01(\x0e2\x1b.barnabas.v1.IsolationLevelR\x0eisolationLevel\x12\x17\n" +
 	"\x04rack\x18\a \x01(\tH\x00R\x04rack\x88\x01\x01\x12@\n" +
-	"\tpositions\x18\b \x01(\v2\x1d.barnabas.v1.ConsumePositionsH\x01R\tpositions\x88\x01\x01B\a\n" +
+	"\tpositions\x18\b \x01(\v2\x1d.barnabas.v1.ConsumePositionsH\x01R\tpositions\x88\x01\x01\x126\n" +
+	"\x06filter\x18\t \x01(\v2\x19.barnabas.v1.RecordFilterH\x02R\x06filter\x88\x01\x01\x12-\n" +
+	"\x10max_record_bytes\x18\n" +
+	" \x01(\x05H\x03R\x0emaxRecordBytes\x88\x01\x01B\a\n" +
 	"\x05_rackB\f\n" +
 	"\n" +
-	"_positions\"\xcd\x02\n" +
+	"_positionsB\t\n" +
+	"\a_filterB\x13\n" +
+	"\x11_max_record_bytes\"\xfb\x02\n" +
 	"\x0fConsumeResponse\x125\n" +
 	"\arecords\x18\x01 \x03(\v2\x1b.barnabas.v1.ConsumedRecordR\arecords\x12>\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2\x1e.barnabas.v1.ConsumedPartitionR\n" +
 	"partitions\x12-\n" +
 	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01\x12@\n" +
-	"\tpositions\x18\x04 \x01(\v2\x1d.barnabas.v1.ConsumePositionsH\x01R\tpositions\x88\x01\x01\x12!\n" +
-	"\theartbeat\x18d \x01(\bH\x02R\theartbeat\x88\x01\x01B\x13\n" +
+	"\tpositions\x18\x04 \x01(\v2\x1d.barnabas.v1.ConsumePositionsH\x01R\tpositions\x88\x01\x01\x12\x1f\n" +
+	"\bfiltered\x18\x05 \x01(\bH\x02R\bfiltered\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x03R\theartbeat\x88\x01\x01B\x13\n" +
 	"\x11_throttle_time_msB\f\n" +
 	"\n" +
-	"_positionsB\f\n" +
+	"_positionsB\v\n" +
+	"\t_filteredB\f\n" +
 	"\n" +
 	"_heartbeat\"\xac\x01\n" +
 	"\x10ConsumePositions\x12<\n" +
@@ -3297,7 +3358,8 @@ var file_barnabas_v1_log_service_proto_goTypes = []any{
 	(*Record)(nil),                 // 35: barnabas.v1.Record
 	(*Error)(nil),                  // 36: barnabas.v1.Error
 	(IsolationLevel)(0),            // 37: barnabas.v1.IsolationLevel
-	(*ConsumedRecord)(nil),         // 38: barnabas.v1.ConsumedRecord
+	(*RecordFilter)(nil),           // 38: barnabas.v1.RecordFilter
+	(*ConsumedRecord)(nil),         // 39: barnabas.v1.ConsumedRecord
 }
 var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	0,  // 0: barnabas.v1.ProduceRequest.acks:type_name -> barnabas.v1.Acks
@@ -3316,50 +3378,52 @@ var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	12, // 13: barnabas.v1.FetchRequest.unsubscribe:type_name -> barnabas.v1.FetchUnsubscribe
 	13, // 14: barnabas.v1.FetchRequest.credit:type_name -> barnabas.v1.FetchCredit
 	37, // 15: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	36, // 16: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
-	16, // 17: barnabas.v1.FetchResponse.diverging:type_name -> barnabas.v1.DivergingLog
-	15, // 18: barnabas.v1.FetchResponse.more:type_name -> barnabas.v1.FetchResponseList
-	14, // 19: barnabas.v1.FetchResponseList.responses:type_name -> barnabas.v1.FetchResponse
-	17, // 20: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
-	37, // 21: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	20, // 22: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
-	38, // 23: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	22, // 24: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
-	20, // 25: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
-	21, // 26: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
-	17, // 27: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
-	36, // 28: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
-	24, // 29: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
-	37, // 30: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	26, // 31: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
-	36, // 32: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
-	30, // 33: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
-	32, // 34: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
-	36, // 35: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
-	37, // 36: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	38, // 37: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	36, // 38: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
-	1,  // 39: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
-	8,  // 40: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
-	10, // 41: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
-	18, // 42: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
-	23, // 43: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
-	27, // 44: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
-	29, // 45: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
-	33, // 46: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
-	6,  // 47: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
-	9,  // 48: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
-	14, // 49: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
-	19, // 50: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
-	25, // 51: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
-	28, // 52: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
-	31, // 53: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
-	34, // 54: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
-	47, // [47:55] is the sub-list for method output_type
-	39, // [39:47] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	38, // 16: barnabas.v1.FetchSubscribe.filter:type_name -> barnabas.v1.RecordFilter
+	36, // 17: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
+	16, // 18: barnabas.v1.FetchResponse.diverging:type_name -> barnabas.v1.DivergingLog
+	15, // 19: barnabas.v1.FetchResponse.more:type_name -> barnabas.v1.FetchResponseList
+	14, // 20: barnabas.v1.FetchResponseList.responses:type_name -> barnabas.v1.FetchResponse
+	17, // 21: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
+	37, // 22: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	20, // 23: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
+	38, // 24: barnabas.v1.ConsumeRequest.filter:type_name -> barnabas.v1.RecordFilter
+	39, // 25: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	22, // 26: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
+	20, // 27: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
+	21, // 28: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
+	17, // 29: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
+	36, // 30: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
+	24, // 31: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
+	37, // 32: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	26, // 33: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
+	36, // 34: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
+	30, // 35: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
+	32, // 36: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
+	36, // 37: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
+	37, // 38: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	39, // 39: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	36, // 40: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
+	1,  // 41: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
+	8,  // 42: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
+	10, // 43: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
+	18, // 44: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
+	23, // 45: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
+	27, // 46: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
+	29, // 47: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
+	33, // 48: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
+	6,  // 49: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
+	9,  // 50: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
+	14, // 51: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
+	19, // 52: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
+	25, // 53: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
+	28, // 54: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
+	31, // 55: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
+	34, // 56: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
+	49, // [49:57] is the sub-list for method output_type
+	41, // [41:49] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_log_service_proto_init() }

@@ -219,7 +219,11 @@ type ConsumedRecord struct {
 	// Absent means null.
 	Value []byte `protobuf:"bytes,6,opt,name=value,proto3,oneof" json:"value,omitempty"`
 	// The headers, in order.
-	Headers       []*Header `protobuf:"bytes,7,rep,name=headers,proto3" json:"headers,omitempty"`
+	Headers []*Header `protobuf:"bytes,7,rep,name=headers,proto3" json:"headers,omitempty"`
+	// MESSAGE_TOO_LARGE if this is a placeholder, without key, value or headers, for a record above the request's
+	// `max_record_bytes`, or for a whole batch that decompresses to more than 64 MiB. Do not treat it as a tombstone.
+	// Only sent to a client that has set `max_record_bytes`.
+	Error         *Error `protobuf:"bytes,8,opt,name=error,proto3,oneof" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -303,11 +307,83 @@ func (x *ConsumedRecord) GetHeaders() []*Header {
 	return nil
 }
 
+func (x *ConsumedRecord) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+// Selects records on the server. A record must meet all conditions. Positions advance past the other records. A filter
+// with more than 16 headers or 4,096 bytes of keys, names and values is INVALID_REQUEST.
+type RecordFilter struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key must equal these bytes. Absent: any key.
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3,oneof" json:"key,omitempty"`
+	// The key must start with these bytes; a null key never does. Absent: any key.
+	KeyPrefix []byte `protobuf:"bytes,2,opt,name=key_prefix,json=keyPrefix,proto3,oneof" json:"key_prefix,omitempty"`
+	// For each entry, the record must have a header with this name and value. An entry without a value accepts any value.
+	Headers       []*Header `protobuf:"bytes,3,rep,name=headers,proto3" json:"headers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordFilter) Reset() {
+	*x = RecordFilter{}
+	mi := &file_barnabas_v1_record_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordFilter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordFilter) ProtoMessage() {}
+
+func (x *RecordFilter) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_record_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordFilter.ProtoReflect.Descriptor instead.
+func (*RecordFilter) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_record_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RecordFilter) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *RecordFilter) GetKeyPrefix() []byte {
+	if x != nil {
+		return x.KeyPrefix
+	}
+	return nil
+}
+
+func (x *RecordFilter) GetHeaders() []*Header {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
 var File_barnabas_v1_record_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"\x18barnabas/v1/record.proto\x12\vbarnabas.v1\"?\n" +
+	"\x18barnabas/v1/record.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\"?\n" +
 	"\x06Header\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\fH\x00R\x05value\x88\x01\x01B\b\n" +
@@ -319,7 +395,7 @@ const file_barnabas_v1_record_proto_rawDesc = "" +
 	"\ftimestamp_ms\x18\x04 \x01(\x03H\x02R\vtimestampMs\x88\x01\x01B\x06\n" +
 	"\x04_keyB\b\n" +
 	"\x06_valueB\x0f\n" +
-	"\r_timestamp_ms\"\xf2\x01\n" +
+	"\r_timestamp_ms\"\xab\x02\n" +
 	"\x0eConsumedRecord\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -327,9 +403,18 @@ const file_barnabas_v1_record_proto_rawDesc = "" +
 	"\ftimestamp_ms\x18\x04 \x01(\x03R\vtimestampMs\x12\x15\n" +
 	"\x03key\x18\x05 \x01(\fH\x00R\x03key\x88\x01\x01\x12\x19\n" +
 	"\x05value\x18\x06 \x01(\fH\x01R\x05value\x88\x01\x01\x12-\n" +
-	"\aheaders\x18\a \x03(\v2\x13.barnabas.v1.HeaderR\aheadersB\x06\n" +
+	"\aheaders\x18\a \x03(\v2\x13.barnabas.v1.HeaderR\aheaders\x12-\n" +
+	"\x05error\x18\b \x01(\v2\x12.barnabas.v1.ErrorH\x02R\x05error\x88\x01\x01B\x06\n" +
 	"\x04_keyB\b\n" +
-	"\x06_value*{\n" +
+	"\x06_valueB\b\n" +
+	"\x06_error\"\x8f\x01\n" +
+	"\fRecordFilter\x12\x15\n" +
+	"\x03key\x18\x01 \x01(\fH\x00R\x03key\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"key_prefix\x18\x02 \x01(\fH\x01R\tkeyPrefix\x88\x01\x01\x12-\n" +
+	"\aheaders\x18\x03 \x03(\v2\x13.barnabas.v1.HeaderR\aheadersB\x06\n" +
+	"\x04_keyB\r\n" +
+	"\v_key_prefix*{\n" +
 	"\x0eIsolationLevel\x12\x1f\n" +
 	"\x1bISOLATION_LEVEL_UNSPECIFIED\x10\x00\x12$\n" +
 	" ISOLATION_LEVEL_READ_UNCOMMITTED\x10\x01\x12\"\n" +
@@ -349,21 +434,25 @@ func file_barnabas_v1_record_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_barnabas_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_barnabas_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_barnabas_v1_record_proto_goTypes = []any{
 	(IsolationLevel)(0),    // 0: barnabas.v1.IsolationLevel
 	(*Header)(nil),         // 1: barnabas.v1.Header
 	(*Record)(nil),         // 2: barnabas.v1.Record
 	(*ConsumedRecord)(nil), // 3: barnabas.v1.ConsumedRecord
+	(*RecordFilter)(nil),   // 4: barnabas.v1.RecordFilter
+	(*Error)(nil),          // 5: barnabas.v1.Error
 }
 var file_barnabas_v1_record_proto_depIdxs = []int32{
 	1, // 0: barnabas.v1.Record.headers:type_name -> barnabas.v1.Header
 	1, // 1: barnabas.v1.ConsumedRecord.headers:type_name -> barnabas.v1.Header
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	5, // 2: barnabas.v1.ConsumedRecord.error:type_name -> barnabas.v1.Error
+	1, // 3: barnabas.v1.RecordFilter.headers:type_name -> barnabas.v1.Header
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_record_proto_init() }
@@ -371,16 +460,18 @@ func file_barnabas_v1_record_proto_init() {
 	if File_barnabas_v1_record_proto != nil {
 		return
 	}
+	file_barnabas_v1_error_proto_init()
 	file_barnabas_v1_record_proto_msgTypes[0].OneofWrappers = []any{}
 	file_barnabas_v1_record_proto_msgTypes[1].OneofWrappers = []any{}
 	file_barnabas_v1_record_proto_msgTypes[2].OneofWrappers = []any{}
+	file_barnabas_v1_record_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_record_proto_rawDesc), len(file_barnabas_v1_record_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

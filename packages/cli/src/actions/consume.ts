@@ -13,6 +13,8 @@ import type {
 import type { Action, CommandContext } from '../command-context.js';
 import type { DecodedRecords } from '../consume/decoded-records.js';
 import { Ending } from '../consume/ending.js';
+import { filterOf } from '../consume/filter.js';
+import type { FilterFlags } from '../consume/filter.js';
 import { lastRecords } from '../consume/last-records.js';
 import type { PlacedRecord } from '../consume/last-records.js';
 import { recordOutput } from '../consume/record-output.js';
@@ -25,7 +27,7 @@ import type { ByteOutput } from '../terminal/byte-output.js';
 import type { RecordWriter } from '../text/record-format.js';
 import { isPattern, patternText, withoutPatterns } from '../topics/chosen-topics.js';
 
-interface ConsumeFlags extends StartFlags, OutputFlags {
+interface ConsumeFlags extends StartFlags, OutputFlags, FilterFlags {
   readonly partition?: readonly number[];
   readonly last?: number;
   readonly maxMessages?: number;
@@ -57,6 +59,7 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
     );
   }
   const { key } = flags;
+  const filter = filterOf(flags);
   if (key !== undefined)
     return context
       .withClient(async (client) => printHistory(context, client, await writerOf(client), args, { ...flags, key }))
@@ -71,7 +74,7 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
         );
       }
       const { isolationLevel, group: groupId = '', groupInstanceId = '' } = flags;
-      const consumer = client.consumer({ isolationLevel, ...resetOf(flags), groupId, groupInstanceId });
+      const consumer = client.consumer({ isolationLevel, ...resetOf(flags), groupId, groupInstanceId, filter });
       const ending = new Ending(context, () => consumer.wakeup(), flags.timeoutMs);
       try {
         const [only = ''] = args;

@@ -2,8 +2,11 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { momentFlag, offsetFlag } from '../consume/start.js';
-import { csvColumns, groupName, partitionList, repeatable, wholeNumber } from '../option-parsers.js';
+import { csvColumns, gather, groupName, partitionList, repeatable, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
+
+const filter = (flags: string, description: string): Option =>
+  new Option(flags, description).conflicts(['key', 'last']);
 
 export function addConsumeCommand(program: Command, run: Run): void {
   program
@@ -49,6 +52,13 @@ export function addConsumeCommand(program: Command, run: Run): void {
         'last',
         'since',
       ]),
+    )
+    .addOption(filter('--filter-key <text>', 'receive only records with this key; the server skips the others'))
+    .addOption(filter('--filter-key-prefix <text>', 'receive only records whose key starts with this text'))
+    .addOption(
+      filter('--filter-header <name[=value]>', 'receive only records that have this header; repeatable').argParser(
+        gather,
+      ),
     )
     .option('-n, --max-messages <n>', 'exit after this many records', wholeNumber(1))
     .option('--timeout-ms <ms>', 'exit if no record arrives for this long', wholeNumber(1))

@@ -56,6 +56,7 @@ consumer-options|clientRack||none|client.rack|The application's rack. If the bro
 consumer-options|defaultApiTimeoutMs|ms|60,000|default.api.timeout.ms|Timeout for an offset request, including retries.
 consumer-options|interceptors||none|interceptor.classes|Interceptors called for each batch before the application receives it, and for each commit. See ConsumerInterceptor.
 consumer-options|maxPollRecords||500|max.poll.records|Maximum number of records that one poll returns.
+consumer-options|filter||none||Receive only the records with this key, keyPrefix or headers. The server skips the others, and commits advance past them, so all members of a group need the same filter.
 run-options|eachRecord||||Handler for each record. The record counts as processed when the handler resolves. Set either this or eachBatch.
 run-options|eachBatch||||Handler for each record batch.
 run-options|concurrency||1||Maximum number of concurrent handlers.

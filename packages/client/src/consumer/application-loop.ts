@@ -6,12 +6,17 @@
  *   AL1  only one loop, poll or run is active at a time
  *   AL2  requesting more records marks the previous ones as processed, even if the request is woken without any
  *   AL3  a poll yields to the event loop before returning empty, because only then can connections deliver records
+ *   AL4  a loop cannot tell `break` from `throw`, so with auto-commit the next read repeats its last item
  * Reading owns the available data. RecordDelivery and HandlerRun track which records are processed.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
 import { sleep } from '../cluster/backoff.js';
 import type { ConsumerRecord } from '../records.js';
+import { beginProcessSpan, isTracing } from '../trace-context.js';
+import type { TracedRecord } from '../trace-context.js';
+import { BatchCollector } from './batch-collector.js';
+import type { RecordBatchOptions } from './batch-collector.js';
 import { ConsumerIterator } from './consumer-iterator.js';
 import { HandlerRun } from './handler-run.js';
 import type { Activity } from './poll-timer.js';
@@ -21,12 +26,23 @@ import type { ResolvedRunOptions } from './run-options.js';
 export interface ApplicationLoopParts {
   readonly environment: Environment;
   readonly reading: Reading;
+  /** Whether processed records are committed automatically. */
+  readonly commitsAutomatically: boolean;
   /** Called when the application starts consuming. */
   readonly onBegin: () => void;
   /** Called when the application requests records. */
   readonly onPoll: () => void;
   /** Called when no records are available. Throws if none ever will be. */
   readonly onNoRecords: () => void;
+}
+
+interface Iteration<T> {
+  readonly take: () => T | undefined;
+  readonly recordsOf: (item: T) => readonly TracedRecord[];
+  /** How long to wait before calling `take` again; undefined to wait for records. */
+  readonly waitMs: () => number | undefined;
+  /** Whether the item in hand at the end of the loop is delivered again by the next read. */
+  readonly putsBack: boolean;
 }
 
 export class ApplicationLoop {
@@ -38,6 +54,7 @@ export class ApplicationLoop {
   /** The current loop, or else the next one, must end at its next request for records. */
   #isWoken = false;
   #isClosed = false;
+  #mustPutBack = false;
 
   constructor(parts: ApplicationLoopParts) {
     this.#parts = parts;
@@ -57,26 +74,53 @@ export class ApplicationLoop {
     return this.#isClosed;
   }
 
-  /** Returns an async iterator over the results of `take`. */
-  iterate<T>(take: () => T | undefined): ConsumerIterator<T> {
+  /** Returns an async iterator over the results of `take`. `recordsOf` is for tracing. */
+  iterate<T>(take: () => T | undefined, recordsOf: (item: T) => readonly TracedRecord[]): ConsumerIterator<T> {
+    const { reading, commitsAutomatically } = this.#parts;
+    const takeUnlessWoken = (): T | undefined => {
+      if (!this.#isWoken) return take();
+      reading.delivery.settle();
+      return undefined;
+    };
+    return this.#iterate({ take: takeUnlessWoken, recordsOf, waitMs: () => undefined, putsBack: commitsAutomatically });
+  }
+
+  /** Returns an async iterator over batches that are bounded by count and time. */
+  collect(options: RecordBatchOptions): ConsumerIterator<readonly ConsumerRecord[]> {
+    const { reading, environment } = this.#parts;
+    const collector = new BatchCollector(reading.delivery, environment.clock, options);
+    return this.#iterate({
+      take: () => collector.take(this.#isWoken),
+      recordsOf: (records) => records,
+      waitMs: () => collector.leftMs,
+      putsBack: true,
+    });
+  }
+
+  #iterate<T>({ take, recordsOf, waitMs, putsBack }: Iteration<T>): ConsumerIterator<T> {
     this.#begin();
     const { reading } = this.#parts;
+    let endSpan: (() => void) | undefined;
     return new ConsumerIterator({
       take: () => {
+        endSpan?.();
+        endSpan = undefined;
         this.#resumePolling();
-        if (this.#isClosed) return undefined;
-        if (!this.#isWoken) return take();
-        reading.delivery.settle();
-        return undefined;
+        const item = this.#isClosed ? undefined : take();
+        if (item !== undefined && isTracing()) endSpan = beginProcessSpan(recordsOf(item));
+        return item;
       },
       waitForRecords: async () => {
         if (this.#shouldStop()) return false;
-        await this.#waitForRecords();
-        return !this.#shouldStop();
+        await this.#waitForRecords(waitMs());
+        // After a wakeup, an open batch is still delivered.
+        return (waitMs() !== undefined && !this.#isClosed) || !this.#shouldStop();
       },
       shouldYield: () => reading.shouldYield(),
       release: () => {
+        endSpan?.();
         this.#end();
+        this.#mustPutBack = putsBack;
         reading.delivery.stopWorking();
       },
     });
@@ -166,6 +210,12 @@ export class ApplicationLoop {
       );
     }
     this.#isReading = true;
+    // Not done when the loop ends, because the application may still commit the record after a break.
+    if (this.#mustPutBack) {
+      this.#mustPutBack = false;
+      this.#parts.reading.delivery.putBack();
+      this.#parts.reading.changed();
+    }
     this.#parts.onBegin();
   }
 

@@ -171,6 +171,17 @@ export class AssignedPartition implements TopicPartition {
     this.#unprocessedOffset = -1;
   }
 
+  /** Returns to the first record that is neither processed nor covered by a commit. */
+  putBack(): void {
+    const { done } = this;
+    const committed = Math.max(this.progress.committedUntil, this.#pendingTxnPosition?.offset ?? -1);
+    this.settle();
+    if (Math.max(done.offset, committed) >= this.position) return;
+    if (committed > done.offset) this.advance(committed, -1);
+    else this.advance(done.offset, done.leaderEpoch);
+    this.interrupt();
+  }
+
   /** Records that the application has started processing records of this partition. */
   begin(): void {
     this.#working++;

@@ -120,7 +120,7 @@ export class BatchReader {
       arrival.at += header.sizeInBytes;
       if (header.lastOffset < assigned.position) continue;
       if (header.isControl || header.recordCount === 0) {
-        assigned.position = header.lastOffset + 1;
+        assigned.advance(header.lastOffset + 1, header.partitionLeaderEpoch);
         continue;
       }
       this.#takenBytes += header.sizeInBytes;

@@ -17,6 +17,7 @@ import type { Assignment, ConsumerRecord, TopicPartition } from '../records.js';
 import type { TransactionPart } from '../transactions/transactions.js';
 import { ApplicationLoop } from './application-loop.js';
 import { AssignedPartition, UNKNOWN_POSITION } from './assigned-partition.js';
+import type { RecordBatchOptions } from './batch-collector.js';
 import type { Committer } from './commit-queue.js';
 import { Commits } from './commits.js';
 import type { OffsetCommitCallback } from './commits.js';
@@ -107,6 +108,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#loop = new ApplicationLoop({
       environment: router.environment,
       reading,
+      commitsAutomatically: this.#commits.isAutomatic,
       onBegin: () => {
         this.#group.onPoll();
         this.#commits.start();
@@ -332,6 +334,14 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     await this.#commits.commit(offsets);
   }
 
+  /** Commits this record and the earlier ones of its partition. Never moves the committed offset backward. */
+  async commitRecord(record: Pick<ConsumerRecord, 'topic' | 'partition' | 'offset'>): Promise<void> {
+    const { topic, partition } = record;
+    await this.commit([
+      { topic, partition, offset: Math.max(record.offset + 1, this.#find(record).progress.committedUntil) },
+    ]);
+  }
+
   /** Commits offsets in a producer's transaction. Used by Transaction.sendOffsets, which must report the outcome. */
   commitWith(transaction: v1.OffsetTransaction, offsets?: readonly OffsetToCommit[]): TransactionPart {
     this.#checkNotLeft();
@@ -366,8 +376,9 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
 
   /**
    * Yields records indefinitely, in order within each partition. A record counts as processed, and may be
-   * auto-committed, when the loop requests the next one. Exiting the loop keeps the position, and a new loop resumes
-   * there. The loop ends when the consumer is closed. Only one loop or run may be active at a time.
+   * auto-committed, when the loop requests the next one. After a break or an exception, a new loop resumes at the same
+   * position; with auto-commit, it first repeats the last record, unless the application has committed it. The loop ends
+   * when the consumer is closed. Only one loop or run may be active at a time.
    *
    * The loop throws on errors that the consumer cannot recover from, and can be restarted after a seek. These include a
    * batch that fails its CRC check, OFFSET_OUT_OF_RANGE with auto.offset.reset none (which is also how the loss of
@@ -375,7 +386,10 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
    * also throws if there is no subscription or assignment.
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<ConsumerRecord> {
-    return this.#loop.iterate(() => this.#reading.delivery.takeRecord());
+    return this.#loop.iterate(
+      () => this.#reading.delivery.takeRecord(),
+      (record) => [record],
+    );
   }
 
   /**
@@ -383,7 +397,19 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
    * read.
    */
   batches(): AsyncIterableIterator<ConsumerBatch> {
-    return this.#loop.iterate(() => this.#reading.delivery.takeBatch());
+    return this.#loop.iterate(
+      () => this.#reading.delivery.takeBatch(),
+      ({ topic, partition, baseOffset }) => [{ topic, partition, offset: baseOffset, headers: [] }],
+    );
+  }
+
+  /**
+   * Yields arrays of up to `maxRecords` records from any partitions, at most `maxWaitMs` after their first record. A
+   * batch counts as processed, and may be auto-committed, only when the loop requests the next one. After a break or an
+   * exception, the whole batch is delivered again.
+   */
+  recordBatches(options: RecordBatchOptions = {}): AsyncIterableIterator<readonly ConsumerRecord[]> {
+    return this.#loop.collect(options);
   }
 
   /**

@@ -190,6 +190,7 @@ export class GroupConsumer {
     const revoked = this.#find(partitions);
     for (const assigned of revoked) assigned.relinquish();
     reading.changed();
+    reading.signal();
     const deadlineMs = this.#now() + graceMs;
     // Partitions still being processed at the deadline are removed anyway. Their signal notifies the handlers.
     const remove = (): void => {

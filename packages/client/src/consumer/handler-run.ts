@@ -13,7 +13,8 @@
  */
 import { toBarnabasError } from '@barnabas/protocol';
 import type { ConsumerRecord } from '../records.js';
-import { withTraceContext } from '../trace-context.js';
+import { checkHandlerResult } from '../handler-result.js';
+import { inProcessSpan } from '../trace-context.js';
 import type { AssignedPartition } from './assigned-partition.js';
 import { unreadable } from './batch-reader.js';
 import type { BatchRecord, ConsumerBatch } from './consumer-batch.js';
@@ -136,13 +137,15 @@ export class HandlerRun {
     const { eachBatch, eachRecord } = this.#parts.options;
     const start = { offset: assigned.position, leaderEpoch: assigned.positionEpoch };
     if (eachRecord === undefined) {
-      this.#push(work.add(start, WHOLE_PARTITION, () => eachBatch?.(batch, { signal: assigned.signal })));
+      const traced = { topic: batch.topic, partition: batch.partition, offset: batch.baseOffset, headers: [] };
+      const handle = () => inProcessSpan([traced], () => eachBatch?.(batch, { signal: assigned.signal }));
+      this.#push(work.add(start, WHOLE_PARTITION, handle));
     } else {
       let at = start;
       for (const record of recordsOf(assigned, batch)) {
         const { topic, partition } = assigned;
         const whole: ConsumerRecord = { topic, partition, ...record };
-        const handle = () => withTraceContext(whole, () => eachRecord(whole, { signal: assigned.signal }));
+        const handle = () => inProcessSpan([whole], () => eachRecord(whole, { signal: assigned.signal }));
         this.#push(work.add(at, this.#queueName(record), handle));
         at = { offset: record.offset + 1, leaderEpoch: batch.leaderEpoch };
       }
@@ -196,7 +199,7 @@ export class HandlerRun {
     try {
       // Never run the handler synchronously inside the call that delivered the record.
       await Promise.resolve();
-      await task.handle();
+      checkHandlerResult(await task.handle());
       isDone = true;
     } catch (error) {
       // Ignore a handler's error if its partition has moved to another member.

@@ -18,6 +18,7 @@ import { BatchReader, unreadable } from './batch-reader.js';
 import type { NextItem } from './batch-reader.js';
 import { RecordDelivery } from './record-delivery.js';
 import type { AssignedBatch } from './record-delivery.js';
+import { toWireFilter } from './record-filter.js';
 import { InterceptorChain } from './interceptor-chain.js';
 import { PositionFinder } from './position-finder.js';
 import type { StartPositionsParts } from './start-positions.js';
@@ -66,6 +67,7 @@ export class Reading {
       maxWaitMs: options.fetchMaxWaitMs,
       isolationLevel: this.#isolationLevel,
       rack: options.clientRack,
+      filter: toWireFilter(options.filter),
     });
     this.#reader = new BatchReader({ ...options, intercept: this.#interceptor() });
     this.#finder = new PositionFinder(this.lookup, options, {

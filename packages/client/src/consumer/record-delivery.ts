@@ -54,7 +54,7 @@ export class RecordDelivery {
   /** Marks the previous delivery as processed and returns the next record. */
   takeRecord(): ConsumerRecord | undefined {
     this.settle();
-    return this.#nextRecord();
+    return this.nextRecord();
   }
 
   /**
@@ -68,7 +68,7 @@ export class RecordDelivery {
     if (failure !== undefined) throw failure;
     const taken: ConsumerRecord[] = [];
     try {
-      for (let record = this.#nextRecord(); record !== undefined; record = this.#nextRecord()) {
+      for (let record = this.nextRecord(); record !== undefined; record = this.nextRecord()) {
         taken.push(record);
         if (taken.length >= max) break;
       }
@@ -79,7 +79,8 @@ export class RecordDelivery {
     return taken;
   }
 
-  #nextRecord(): ConsumerRecord | undefined {
+  /** Returns the next record, and keeps the earlier ones in hand. */
+  nextRecord(): ConsumerRecord | undefined {
     for (;;) {
       const current = this.#liveCurrent() ?? this.#advance();
       if (current === undefined) return undefined;
@@ -119,6 +120,7 @@ export class RecordDelivery {
   takeReady(isReady: (assigned: AssignedPartition) => boolean): AssignedBatch | undefined {
     this.settle();
     const current = this.#liveCurrent();
+    this.#current = current;
     if (current !== undefined && isReady(current.assigned)) {
       this.#current = undefined;
       if (current.index < current.records.length) {
@@ -139,6 +141,23 @@ export class RecordDelivery {
     this.stopWorking();
     this.#inProgress = undefined;
     this.#otherInProgress = [];
+  }
+
+  /** Removes the partitions that the consumer no longer owns from those in progress, and returns them. */
+  forgetUnassigned(): readonly AssignedPartition[] {
+    const gone = this.inProgress.filter(({ isUnassigned }) => isUnassigned);
+    if (gone.length === 0) return gone;
+    const [first, ...others] = this.inProgress.filter(({ isUnassigned }) => !isUnassigned);
+    if (this.#isWorking) for (const assigned of gone) assigned.end();
+    this.#inProgress = first;
+    this.#otherInProgress = others;
+    return gone;
+  }
+
+  /** Arranges for the records in hand to be delivered again, except those that the application has committed. */
+  putBack(): void {
+    for (const assigned of this.inProgress) assigned.putBack();
+    this.forget();
   }
 
   /** Marks the last delivery as processed, because the application has requested more. */

@@ -52,6 +52,8 @@ const WAYS: readonly [string, () => Promise<Consumer>][] = [
 test.each(WAYS)('%s partitions are read without the one that has no leader, which is named', async (_, start) => {
   const consumer = await start();
   expect(await harness.run(take(consumer, 2))).toEqual([0, 1]);
+  // In a group, a new loop would repeat the uncommitted record before the break.
+  if (consumer.subscription().topics.length > 0) await harness.run(consumer.commit());
   const next = take(consumer, 1);
   await harness.pass(30_000);
   expect(warnings()).toEqual([expect.stringContaining('Cannot read t-2 ')]);

@@ -51,6 +51,7 @@ export class FetchSession {
   readonly #stopListening: () => void;
   #isPassDue = false;
   #isClosed = false;
+  #hasWarnedUnfiltered = false;
   #wakeTimer: Timer | undefined;
   #wakeAtMs = Number.POSITIVE_INFINITY;
 
@@ -168,11 +169,24 @@ export class FetchSession {
         if (replica === undefined) this.#onEnd(fetcher, endpoint, error);
         else this.#onReplicaEnd(fetcher, endpoint, error);
       },
+      onUnfiltered: () => this.#warnUnfiltered(endpoint),
       onNearer: (brokerId) => {
         preferredReplica.named(brokerId, leader.leaderEpoch, this.#now());
         this.#requestPass();
       },
     });
+  }
+
+  #warnUnfiltered({ address }: LeaderEndpoint): void {
+    if (this.#hasWarnedUnfiltered) return;
+    this.#hasWarnedUnfiltered = true;
+    this.#router.environment.logger.warn(
+      'Node does not support filters, so its records are filtered after the transfer',
+      {
+        address,
+        action: 'upgrade the node to save bandwidth',
+      },
+    );
   }
 
   #attach(endpoint: LeaderEndpoint): Attached {

@@ -6,7 +6,7 @@
  * of the preceding record, to detect log divergence (KIP-320), and the latest known epoch, so that a stale leader does
  * not validate the position against an outdated log.
  */
-import { lastLeaderEpoch } from '@barnabas/protocol';
+import { filterBatches, lastLeaderEpoch } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { leaderName } from '../cluster/cluster-router.js';
@@ -28,6 +28,8 @@ export interface FetchedData {
   readonly logStartOffset: number;
   readonly lastStableOffset: number;
   readonly leaderEpoch: number;
+  /** Whether the subscription's filter has been applied to the batches. */
+  readonly isFiltered?: boolean;
   /** Releases the bytes, returning their credit to the window. Only the first call has an effect. */
   release(): void;
 }
@@ -47,6 +49,8 @@ export interface FetchLimits {
   readonly isolationLevel: v1.IsolationLevel;
   /** The reader's rack, if any. Leaders may redirect the reader to a replica in it. */
   readonly rack?: string;
+  /** Only matching records are delivered. If a node is too old to apply the filter, the fetcher does. */
+  readonly filter?: v1.RecordFilter | undefined;
 }
 
 /** The partition to read. */
@@ -86,6 +90,8 @@ export interface AttachmentPorts {
   onEnd(error: BarnabasError): void;
   /** The leader selected a closer replica. */
   onNearer(brokerId: number): void;
+  /** The node has ignored the filter. */
+  onUnfiltered?(): void;
 }
 
 export class PartitionFetcher {
@@ -178,8 +184,8 @@ export class PartitionFetcher {
     const { topic, partition } = this;
     // Send the epoch even through a forwarding node, which may turn out to be a stale leader.
     const leaderEpoch = Math.max(leader.leaderEpoch, this.#seenEpoch);
-    const { maxBytes, minBytes, maxWaitMs, isolationLevel } = this.#limits;
-    const limits = { maxBytes, minBytes, maxWaitMs, isolationLevel };
+    const { maxBytes, minBytes, maxWaitMs, isolationLevel, filter } = this.#limits;
+    const limits = { maxBytes, minBytes, maxWaitMs, isolationLevel, ...(filter && { filter }) };
     const position = { offset: this.#nextOffset, lastFetchedEpoch: this.#lastEpoch };
     // The node may know a different topic by this name. Without the id, that topic's records would be mistaken for
     // ours.
@@ -231,8 +237,12 @@ export class PartitionFetcher {
     this.#seenEpoch = Math.max(this.#seenEpoch, response.leaderEpoch);
     ports.received(batches.length);
     let isReleased = false;
+    const { filter } = this.#limits;
+    const isUnfiltered = filter !== undefined && response.filtered !== true && batches.length > 0;
+    if (isUnfiltered) ports.onUnfiltered?.();
     this.#listener.onData({
-      batches,
+      batches: isUnfiltered ? filterBatches(batches, filter, true).batches : batches,
+      ...(filter && { isFiltered: true }),
       nextOffset: response.nextOffset,
       highWatermark: response.highWatermark,
       logStartOffset: response.logStartOffset,

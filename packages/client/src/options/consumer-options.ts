@@ -4,6 +4,8 @@
  */
 import { isOffsetReset } from '../consumer/offset-reset.js';
 import type { OffsetReset } from '../consumer/offset-reset.js';
+import { isRecordFilter } from '../consumer/record-filter.js';
+import type { RecordFilter } from '../consumer/record-filter.js';
 import type { ConsumerInterceptor } from '../interceptors.js';
 import {
   flag,
@@ -93,6 +95,11 @@ export interface ConsumerOptions {
   readonly interceptors?: readonly ConsumerInterceptor[];
   /** Maximum number of records that one `poll` returns. Default 500 (max.poll.records). */
   readonly maxPollRecords?: number;
+  /**
+   * Receive only the records with this `key`, `keyPrefix` or `headers`. The server skips the others, and commits
+   * advance past them, so all members of a group need the same filter. Default none.
+   */
+  readonly filter?: RecordFilter;
 }
 
 /** An alias of ConsumerOptions, kept for compatibility. */
@@ -139,6 +146,13 @@ export const CONSUMER_OPTIONS: OptionTable<Required<ConsumerOptions>> = {
   maxDecompressedBytes: { type: integer(1), default: 67_108_864 },
   clientRack: { kafka: 'client.rack', type: text, default: '' },
   defaultApiTimeoutMs: { kafka: 'default.api.timeout.ms', type: integer(1), default: 60_000 },
+  filter: {
+    type: such<RecordFilter>(
+      'an object with key, keyPrefix or headers, whose values are strings or bytes',
+      isRecordFilter,
+    ),
+    default: {},
+  },
   interceptors: { kafka: 'interceptor.classes', type: listOfObjects(), default: [] },
 };
 

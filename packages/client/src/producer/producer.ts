@@ -21,7 +21,7 @@ import { encodeRecord } from './encode.js';
 import type { ProducerBatch, Resolve } from './producer-batch.js';
 import { ProducerIds, TransactionId } from './producer-ids.js';
 import type { ProducerIdSource } from './producer-ids.js';
-import { injectTraceContext } from '../trace-context.js';
+import { inSendSpan, injectTraceContext, isTracing } from '../trace-context.js';
 import { traceSends } from '../tracing.js';
 import { Transactions } from '../transactions/transactions.js';
 import type { OpenTransaction, Transaction } from '../transactions/transaction.js';
@@ -63,20 +63,26 @@ export interface ProducerMetrics {
 export class Producer {
   readonly #router: ClusterRouter;
   readonly #options: ResolvedProducerOptions;
-  readonly #dispatcher: ProduceDispatcher;
+  #dispatcher: ProduceDispatcher;
   readonly #memory: BufferMemory;
   /** In a transactional producer, the accumulator of the open or most recent transaction. */
   #accumulator: Accumulator;
   readonly #transactions: Transactions | undefined;
-  readonly #conditional: ConditionalSender;
+  #conditional: ConditionalSender;
   /** Conditional appends in progress. */
   readonly #appending = new Set<Promise<unknown>>();
-  readonly #stopListening: () => void;
+  #stopListening: () => void;
   readonly #onClosed: () => void;
   readonly #records: Counter;
   readonly #errors: Counter;
   #sent = 0;
   #failed = 0;
+  /** Records passed to the accumulator. */
+  #entered = 0;
+  /** Of those, the records that have succeeded or failed. */
+  #settled = 0;
+  #isSuspended = false;
+  #onResumed: () => void = () => undefined;
   #closing: Promise<void> | undefined;
 
   /** Use BarnabasClient.producer to create a producer. */
@@ -86,14 +92,7 @@ export class Producer {
     this.#options = options;
     this.#onClosed = onClosed;
     this.#memory = new BufferMemory(options.bufferMemory, options.batchSize, extendedBatchSize(options));
-    this.#dispatcher = new ProduceDispatcher(router, {
-      acks: WIRE_ACKS[options.acks],
-      maxInFlight: options.maxInFlight,
-      maxRequestSize: options.maxRequestSize,
-      requestTimeoutMs: options.requestTimeoutMs,
-      transactionalId: options.transactionalId,
-      registersPartitions: () => this.#transactions?.registersPartitions === true,
-    });
+    this.#dispatcher = this.#newDispatcher();
     this.#accumulator = this.#newAccumulator(options.enableIdempotence ? this.#producerIds() : undefined);
     this.#transactions =
       options.transactionalId === undefined ? undefined : this.#makeTransactions(options.transactionalId);
@@ -134,7 +133,12 @@ export class Producer {
    * conflict the transaction must be aborted. Requires acks=all.
    */
   async append(records: readonly ProducerRecord[], condition: AppendCondition): Promise<readonly RecordMetadata[]> {
+    return inSendSpan(records[0]?.topic, () => this.#append(records, condition));
+  }
+
+  async #append(records: readonly ProducerRecord[], condition: AppendCondition): Promise<readonly RecordMetadata[]> {
     if (this.#closing !== undefined) throw closed();
+    if (this.#isSuspended) this.#resume();
     const sources = records.map((record) => this.#intercept(injectTraceContext(record)));
     if (this.#transactions !== undefined) return this.#appendWithin(this.#transactions, sources, condition);
     const appending = this.#conditional.append(sources, condition);
@@ -180,14 +184,16 @@ export class Producer {
     return sent;
   }
 
-  #send(given: ProducerRecord): Promise<RecordMetadata> {
-    const record = injectTraceContext(given);
+  #send(record: ProducerRecord): Promise<RecordMetadata> {
+    if (this.#isSuspended) this.#resume();
+    if (isTracing()) return inSendSpan(record.topic, () => this.#enter(this.#intercept(injectTraceContext(record))));
     return this.#enter(this.#options.interceptors.length === 0 ? record : this.#intercept(record));
   }
 
   #enter(source: ProducerRecord, condition?: WireCondition): Promise<RecordMetadata> {
     const promise = new Promise<RecordMetadata>(capture);
     const resolve = lastResolve;
+    this.#entered++;
     try {
       const failure = this.#transactions?.failure;
       if (failure !== undefined) throw failure;
@@ -195,6 +201,7 @@ export class Producer {
     } catch (thrown) {
       const error = toBarnabasError(thrown);
       resolve(Promise.reject(error));
+      this.#settled++;
       this.#onRejected(source, error);
     }
     return promise;
@@ -334,10 +341,48 @@ export class Producer {
     await (timeoutMs === Number.POSITIVE_INFINITY ? ended : Promise.race([ended, sleep(timers, timeoutMs)]));
     this.#transactions?.close();
     const error = new BarnabasError('REQUEST_TIMED_OUT', 'The producer was closed before the acknowledgement arrived');
+    if (!this.#isSuspended) this.#release(error);
+    this.#onClosed();
+  }
+
+  #release(error: BarnabasError): void {
     this.#stopListening();
     this.#accumulator.abort(error);
     this.#dispatcher.close(error);
-    this.#onClosed();
+  }
+
+  /**
+   * For BarnabasClient: releases the streams of an idle producer, so that nothing refers to it any more. The next
+   * record opens them again and calls `onResumed`. Returns false if the producer is busy or transactional.
+   */
+  suspend(onResumed: () => void): boolean {
+    const isBusy = this.#entered !== this.#settled || this.#appending.size > 0 || this.#closing !== undefined;
+    if (isBusy || this.#transactions !== undefined || this.#isSuspended) return false;
+    this.#isSuspended = true;
+    this.#onResumed = onResumed;
+    this.#release(closed());
+    return true;
+  }
+
+  #resume(): void {
+    this.#isSuspended = false;
+    this.#dispatcher = this.#newDispatcher();
+    this.#accumulator = this.#newAccumulator(this.#options.enableIdempotence ? this.#producerIds() : undefined);
+    this.#conditional = new ConditionalSender(this.#router, this.#dispatcher, this.#options);
+    this.#stopListening = this.#router.onChange(() => this.#accumulator.refreshTopics());
+    this.#onResumed();
+  }
+
+  #newDispatcher(): ProduceDispatcher {
+    const { acks, maxInFlight, maxRequestSize, requestTimeoutMs, transactionalId } = this.#options;
+    return new ProduceDispatcher(this.#router, {
+      acks: WIRE_ACKS[acks],
+      maxInFlight,
+      maxRequestSize,
+      requestTimeoutMs,
+      transactionalId,
+      registersPartitions: () => this.#transactions?.registersPartitions === true,
+    });
   }
 
   /** Aborts an open transaction or waits for its commit, then waits until all records have succeeded or failed. */
@@ -354,7 +399,10 @@ export class Producer {
       options: this.#options,
       memory: this.#memory,
       onSettled: (batch, outcome) => this.#onSettled(batch, outcome),
-      onRefused: (source, error) => this.#onRejected(source, error),
+      onRefused: (source, error) => {
+        this.#settled++;
+        this.#onRejected(source, error);
+      },
     });
   }
 
@@ -417,6 +465,7 @@ export class Producer {
       if (isFailure(outcome)) this.#transactions?.failed(outcome, true);
       return;
     }
+    this.#settled += batch.recordCount;
     if (isFailure(outcome)) {
       this.#errors.add(batch.recordCount, { error: outcome.errorName });
       this.#failed += batch.recordCount;

@@ -8,7 +8,8 @@ import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { sleep } from '../cluster/backoff.js';
 import { partitionName } from '../records.js';
 import type { RecordBytes } from '../records.js';
-import { withTraceContext } from '../trace-context.js';
+import { checkHandlerResult } from '../handler-result.js';
+import { inProcessSpan, withTraceContext } from '../trace-context.js';
 import type { QueueConsumer } from './queue-consumer.js';
 import type { QueueRecord } from './queue-records.js';
 
@@ -78,7 +79,8 @@ export class QueueWorker {
     const { topic, partition, offset } = record;
     try {
       try {
-        const response = await withTraceContext(record, () => handler(record));
+        const response = await inProcessSpan([record], () => handler(record));
+        checkHandlerResult(response);
         if (response !== undefined) await withTraceContext(record, () => reply(record, response as RecordBytes));
       } catch (error) {
         const reason = error instanceof Error ? error.message : String(error);

@@ -7,6 +7,7 @@ import { BarnabasError, v1 } from '@barnabas/protocol';
 import { sleep } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { listOffsets } from '../consumer/list-offsets.js';
+import { MAX_MESSAGE_BYTES } from '../options/option-table.js';
 import { Producer } from '../producer/producer.js';
 import { QueueConsumer } from './queue-consumer.js';
 import { QUEUE_HEADERS, headerOf } from './queue-records.js';
@@ -46,7 +47,8 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
   const queries = partitions.map(({ partition }) => ({ topic, partition, spec: 'latest' as const }));
   const ends = await listOffsets(router, queries, { isolationLevel: v1.IsolationLevel.READ_COMMITTED, timeoutMs });
   const own = `${groupId}.redrive`;
-  const producer = new Producer(router, { lingerMs: 0 });
+  // A large record may fit into its topic only when it is compressed.
+  const producer = new Producer(router, { lingerMs: 0, compressionType: 'gzip', maxRequestSize: MAX_MESSAGE_BYTES });
   const settings = v1.ShareGroupSettings.create({ order: v1.ShareOrder.NONE, deliveryCountLimit: 10_000 });
   const consumer = new QueueConsumer(router, {
     start: { groupId: own, topics: [topic], maxRecords: BATCH_SIZE, settings },
@@ -59,7 +61,11 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
   const republish = async (letter: QueueRecord): Promise<void> => {
     // The record was dead-lettered after this call began, possibly for a second time. Leave it for the next call.
     if (letter.offset >= (endOf.get(letter.partition) ?? 0)) return consumer.acknowledge(letter, 'RELEASE');
-    if (headerOf(letter, `${DEAD_LETTER}group`) === groupId) {
+    // A letter that only refers to an oversized record has nothing to resend.
+    if (
+      headerOf(letter, `${DEAD_LETTER}group`) === groupId &&
+      headerOf(letter, `${DEAD_LETTER}omitted`) === undefined
+    ) {
       await producer.send(toOriginal(letter, groupId));
       sent += 1;
     }

@@ -1,5 +1,5 @@
 /** Validates a Consume request and resolves its start and end offsets in each partition. */
-import { BarnabasError, errorFromProto, noSuchPartition } from '@barnabas/protocol';
+import { BarnabasError, checkFilter, checkMaxRecordBytes, errorFromProto, noSuchPartition } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { LogReads, ReadTopic } from './port.js';
 
@@ -21,6 +21,8 @@ export function checkConsume(request: v1.ConsumeRequest, topic: ReadTopic): read
   if (new Set(partitions).size !== partitions.length)
     throw invalid('partitions must not list a partition more than once');
   checkStart(start?.position);
+  checkMaxRecordBytes(request.maxRecordBytes);
+  if (request.filter !== undefined) checkFilter(request.filter);
   if (positions !== undefined) checkPositions(request, positions, topic);
   for (const partition of [...partitions, ...(positions?.partitions ?? []).map((each) => each.partition)]) {
     if (partition < 0 || partition >= topic.partitionCount) {

@@ -33,6 +33,7 @@ import { timeToTry } from '../deadline.js';
 import { UnreportedPositions } from './consume-positions.js';
 import { checkConsume, findExtents } from './consume-start.js';
 import type { Extent } from './consume-start.js';
+import { FilteredReads } from './filtered-reads.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
 
 /** Transient errors, which a new leader or a later retry may resolve. */
@@ -129,7 +130,7 @@ export class ConsumeStream {
     this.#from = (request.positions?.defaultStart ?? request.start)?.position;
     this.#resumed = new Map(request.positions?.partitions.map(({ partition, offset }) => [partition, offset]));
     this.#outgoing = new TurnBuffer(log.timers, (chunks) => this.#guarded(() => this.#sendRecords(chunks)));
-    this.#reads = log.open((message, release) => this.#receive(message, release), context.caller);
+    this.#reads = new FilteredReads(log, (message, release) => this.#receive(message, release), context.caller);
     stream.handle({
       onMessage() {},
       onDrain: () =>
@@ -241,7 +242,7 @@ export class ConsumeStream {
   }
 
   #read(reading: Reading): void {
-    const { topic, isolationLevel } = this.#request;
+    const { topic, isolationLevel, filter } = this.#request;
     const { partition, position, lastEpoch, rack } = reading;
     reading.retryAtMs = Infinity;
     try {
@@ -258,6 +259,7 @@ export class ConsumeStream {
         maxBytes: this.#log.limits.consumeMessageBytes,
         minBytes: 0,
         maxWaitMs: 0,
+        ...(filter && { filter }),
       });
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
@@ -375,7 +377,10 @@ export class ConsumeStream {
   }
 
   #send(records: v1.ConsumedRecord[], partitions: v1.ConsumedPartition[]): void {
-    this.#isBlocked = !this.#stream.write({ records, partitions, positions: this.#positions?.take() });
+    const message = { records, partitions, positions: this.#positions?.take() };
+    this.#isBlocked = !this.#stream.write(
+      this.#request.filter === undefined ? message : { ...message, filtered: true },
+    );
   }
 
   // --- records ---
@@ -448,7 +453,10 @@ export class ConsumeStream {
     const until = reading.isDone ? from : (reading.extent?.until ?? from);
     const wanted = { topic: this.#request.topic, partition: reading.partition, from, until };
     // A local log has verified the CRCs of what it read. Data from the network must be verified again.
-    return consumedRecords(wanted, batches, { checkCrcs: this.#log.isRouted });
+    return consumedRecords(wanted, batches, {
+      checkCrcs: this.#log.isRouted,
+      maxRecordBytes: this.#request.maxRecordBytes || undefined,
+    });
   }
 
   #write(reading: Reading, { records, bytes }: ConsumedChunk): void {
@@ -468,7 +476,7 @@ export class ConsumeStream {
     this.#laterPositions.clear();
   }
 
-  /** There is nothing to send below the offset: it follows transaction markers, aborted records or a gap. */
+  /** There is nothing to send below the offset: it follows transaction markers, skipped records or a gap. */
   #reach(reading: Reading, offset: number): void {
     if (offset <= reading.clientPosition) return;
     if (this.#outgoing.isEmpty) this.#moveClient(reading, offset);

@@ -12,6 +12,7 @@ import { TurnBuffer } from '@barnabas/common';
 import { BarnabasError, errorFromProto, errorToProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Caller, MessageStream } from '@barnabas/rpc';
+import { FilteredReads } from './filtered-reads.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
 
 type Stream = MessageStream<v1.FetchRequest, v1.FetchResponse>;
@@ -37,7 +38,7 @@ export class FetchStream {
   constructor(stream: Stream, log: LogReads, onClose: () => void, caller?: Caller) {
     this.#stream = stream;
     this.#log = log;
-    this.#reads = log.open((message, release) => this.#send(message, release), caller);
+    this.#reads = new FilteredReads(log, (message, release) => this.#send(message, release), caller);
     stream.handle({
       onMessage: (message) => this.#guarded(() => this.#receive(message)),
       onDrain: () => {

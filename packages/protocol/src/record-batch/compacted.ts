@@ -80,7 +80,8 @@ export function isFiller(header: BatchHeader): boolean {
   return header.recordCount === 0 && header.producerId === -1 && !header.isControl;
 }
 
-function sealed(batch: Buffer): Buffer {
+/** Sets the length and the checksum of a batch whose content has changed. */
+export function sealed(batch: Buffer): Buffer {
   batch.writeInt32BE(batch.length - layout.LENGTH_OVERHEAD_BYTES, layout.BATCH_LENGTH_AT);
   batch.writeUInt32BE(computeCrc(batch, 0, batch.length), layout.CRC_AT);
   return batch;

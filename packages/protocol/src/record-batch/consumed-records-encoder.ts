@@ -9,8 +9,10 @@
  *         that would make the field longer than CHUNK_BYTES; the first record is returned regardless of size
  *   CRE3  records that precede an invalid batch are returned first; the next call throws
  */
+import * as v1 from '../messages/v1.js';
 import { readBatchHeader, validateBatch } from './header.js';
-import { RecordReader } from './records.js';
+import { openOrPlaceholder, oversizedRecord } from './oversized.js';
+import { RecordReader, newSpan } from './records.js';
 import type { RecordSpan } from './records.js';
 import type { BatchHeader, RecordHeader } from './types.js';
 
@@ -21,6 +23,8 @@ export interface EncodedSource {
   readonly from: number;
   /** The offset after the last batch. */
   readonly nextOffset: number;
+  /** Larger records are replaced by placeholders. Default: no limit, and no placeholders. */
+  readonly maxRecordBytes?: number | undefined;
 }
 
 /** The framing around the field in its enclosing message. */
@@ -48,7 +52,7 @@ export interface EncodedRecords {
   readonly bytes: number;
   /** The offset to continue from. */
   readonly nextOffset: number;
-  /** The leader epoch of the last record, or of the last batch if there are no records. */
+  /** The leader epoch of the last batch that was read. */
   readonly leaderEpoch: number;
 }
 
@@ -69,15 +73,9 @@ const HEADER_VALUE_TAG = (2 << 3) | 2;
 
 export class ConsumedRecordsEncoder {
   readonly #source: EncodedSource;
-  readonly #span: RecordSpan = {
-    offset: -1,
-    timestamp: -1,
-    keyAt: 0,
-    keyLength: -1,
-    valueAt: 0,
-    valueLength: -1,
-    headers: [],
-  };
+  readonly #span = newSpan();
+  /** Set if the pending record is too large to send. */
+  #placeholder: v1.ConsumedRecord | undefined;
   /** The position of the next batch. */
   #at = 0;
   #reader: RecordReader | undefined;
@@ -111,16 +109,20 @@ export class ConsumedRecordsEncoder {
     let bytes = 0;
     while (this.#isPending && records < limits.maxRecords && bytes < limits.maxBytes) {
       const span = this.#span;
-      const content = this.#content;
-      const weight = weightOf(span);
-      const end = at + RECORD_OVERHEAD_BYTES + weight + overheadOf(span);
+      const placeholder = this.#placeholder && v1.ConsumedRecord.encode(this.#placeholder).finish();
+      const weight = placeholder?.length ?? weightOf(span);
+      const end = at + RECORD_OVERHEAD_BYTES + weight + (placeholder === undefined ? overheadOf(span) : 0);
       if (records > 0 && end - headBytes > CHUNK_BYTES) break;
       buffer = withRoom(buffer, at, end + tailBytes);
-      at = writeRecord(buffer, at, tag, span, content);
+      at =
+        placeholder === undefined
+          ? writeRecord(buffer, at, tag, span, this.#content)
+          : writeBytes(buffer, at, tag, Buffer.from(placeholder), 0, placeholder.length);
       records += 1;
       bytes += weight;
       this.#position = span.offset + 1;
       this.#isPending = false;
+      this.#placeholder = undefined;
       this.#settle();
     }
     if (this.isDone) this.#position = Math.max(this.#position, this.#source.nextOffset);
@@ -153,6 +155,16 @@ export class ConsumedRecordsEncoder {
         reader.readSpan(this.#span);
         this.#isPending = this.#span.offset >= this.#source.from;
         this.#leaderEpoch = reader.header.partitionLeaderEpoch;
+        const { maxRecordBytes } = this.#source;
+        if (
+          this.#isPending &&
+          maxRecordBytes !== undefined &&
+          reader.content.length * HEADER_OVERHEAD_BYTES > maxRecordBytes
+        ) {
+          const { offset, timestamp } = this.#span;
+          const size = sizeOf(this.#span);
+          if (size > maxRecordBytes) this.#placeholder = oversizedRecord(offset, timestamp, size, maxRecordBytes);
+        }
       }
     } catch (error) {
       this.#isPending = false;
@@ -160,7 +172,7 @@ export class ConsumedRecordsEncoder {
     }
   }
 
-  /** Opens the next batch that has records. Returns undefined at the end. */
+  /** Opens the next batch that has records. Returns undefined at the end, or if a placeholder is pending. */
   #open(): RecordReader | undefined {
     const { batches } = this.#source;
     while (this.#at < batches.length) {
@@ -169,11 +181,19 @@ export class ConsumedRecordsEncoder {
       validateBatch(batches, at);
       this.#at += header.sizeInBytes;
       if (isPassedOver(header, this.#source.from)) {
-        if (this.#leaderEpoch === -1) this.#leaderEpoch = header.partitionLeaderEpoch;
+        this.#leaderEpoch = header.partitionLeaderEpoch;
         continue;
       }
-      this.#reader = new RecordReader(batches, at);
-      return this.#reader;
+      const opened = openOrPlaceholder(batches, at, header, this.#source.maxRecordBytes !== undefined);
+      if (opened instanceof RecordReader) {
+        this.#reader = opened;
+        return opened;
+      }
+      this.#placeholder = opened;
+      this.#span.offset = opened.offset;
+      this.#leaderEpoch = header.partitionLeaderEpoch;
+      this.#isPending = true;
+      return undefined;
     }
     return undefined;
   }

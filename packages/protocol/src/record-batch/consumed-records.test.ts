@@ -68,8 +68,8 @@ describe('consumed records', () => {
       },
       { ...common, offset: 8, key: undefined, value: undefined, headers: [] },
     ]);
-    // Two records at 24, 'k', 'paid', and 'trace', 'ab', 'none'.
-    expect(chunk?.bytes).toBe(2 * 24 + 1 + 4 + 5 + 2 + 4);
+    // Two records at 24, two headers at 8, 'k', 'paid', and 'trace', 'ab', 'none'.
+    expect(chunk?.bytes).toBe(2 * 24 + 2 * 8 + 1 + 4 + 5 + 2 + 4);
   });
 
   it.each(['none', 'zstd'] as const)(

@@ -4,6 +4,7 @@
  */
 import type * as v1 from '../messages/v1.js';
 import { readBatchHeader, validateBatch } from './header.js';
+import { openOrPlaceholder, oversizedRecord } from './oversized.js';
 import { RecordReader } from './records.js';
 import type { StoredRecord } from './types.js';
 
@@ -12,6 +13,9 @@ const CHUNK_BYTES = 256 * 1024;
 const CHUNK_RECORDS = 5_000;
 /** The size counted for a record in addition to its key, value and headers. */
 const RECORD_OVERHEAD_BYTES = 24;
+/** The tags and lengths of a header. They count, because a record can have millions of empty headers. */
+const HEADER_OVERHEAD_BYTES = 8;
+const PLACEHOLDER_BYTES = 160;
 
 /** The partition and offset range to decode. */
 export interface WantedRecords {
@@ -26,6 +30,8 @@ export interface WantedRecords {
 export interface ConsumedRecordsOptions {
   /** Whether to verify CRCs. Disable it if the batches were verified when they were read. */
   readonly checkCrcs: boolean;
+  /** Larger records are replaced by placeholders. Default: no limit, and no placeholders. */
+  readonly maxRecordBytes?: number | undefined;
 }
 
 /** Records for one message. */
@@ -42,7 +48,7 @@ export interface ConsumedChunk {
 export function* consumedRecords(
   { topic, partition, from, until }: WantedRecords,
   batches: Buffer,
-  { checkCrcs }: ConsumedRecordsOptions,
+  { checkCrcs, maxRecordBytes = Infinity }: ConsumedRecordsOptions,
 ): Generator<ConsumedChunk, void, undefined> {
   let records: v1.ConsumedRecord[] = [];
   let bytes = 0;
@@ -52,12 +58,28 @@ export function* consumedRecords(
     end += header.sizeInBytes;
     if (header.isControl) continue;
     if (checkCrcs) validateBatch(batches, at);
-    const reader = new RecordReader(batches, at);
+    const reader = openOrPlaceholder(batches, at, header, maxRecordBytes < Infinity);
+    if (!(reader instanceof RecordReader)) {
+      if (reader.offset >= from && reader.offset < until) records.push({ ...reader, topic, partition });
+      continue;
+    }
     while (reader.remaining > 0) {
       const record = reader.read();
       if (record.offset < from || record.offset >= until) continue;
-      records.push(toConsumed(topic, partition, record));
-      bytes += weight(record);
+      const size = weight(record);
+      if (size - RECORD_OVERHEAD_BYTES > maxRecordBytes) {
+        const placeholder = oversizedRecord(
+          record.offset,
+          record.timestamp,
+          size - RECORD_OVERHEAD_BYTES,
+          maxRecordBytes,
+        );
+        records.push({ ...placeholder, topic, partition });
+        bytes += PLACEHOLDER_BYTES;
+      } else {
+        records.push(toConsumed(topic, partition, record));
+        bytes += size;
+      }
       if (bytes < CHUNK_BYTES && records.length < CHUNK_RECORDS) continue;
       yield { records, bytes };
       records = [];
@@ -70,7 +92,8 @@ export function* consumedRecords(
 
 function weight({ key, value, headers }: StoredRecord): number {
   let bytes = RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
-  for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0);
+  for (const header of headers)
+    bytes += HEADER_OVERHEAD_BYTES + Buffer.byteLength(header.key) + (header.value?.length ?? 0);
   return bytes;
 }
 

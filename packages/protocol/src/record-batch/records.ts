@@ -35,6 +35,12 @@ export interface RecordSpan {
 }
 
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([]);
+
+/** A span for `RecordReader.readSpan` to fill. */
+export function newSpan(): RecordSpan {
+  return { offset: -1, timestamp: -1, keyAt: 0, keyLength: -1, valueAt: 0, valueLength: -1, headers: NO_HEADERS };
+}
+
 /** One byte each for the lengths of the name and the value. */
 const SMALLEST_HEADER_BYTES = 2;
 

@@ -7,6 +7,8 @@
  * - A stream waits only briefly for its response headers.
  * - Every second call of any other method follows a health check. Each successful call leaves a round-robin proxy
  *   pointing at the frozen gateway, so without this extra call all retries could end up there.
+ *
+ * On a cluster that is only slow, extra calls would add to the overload. All waits therefore grow with the usual latency.
  */
 import type { Timer, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -16,6 +18,7 @@ import type { v1 } from '@barnabas/protocol';
 const ACTIVE_MS = 60_000;
 
 const MAX_COPIES = 8;
+const MAX_LATENCY_MS = 5_000;
 
 const notHeld = (): number => 0;
 
@@ -56,11 +59,21 @@ export class Hedging {
   /** The methods whose last call followed a health check. */
   readonly #shifted = new Set<string>();
 
+  #latencyMs = 0;
+
   constructor(
-    /** The wait for a response before the second copy is sent. It doubles with each copy. */
-    readonly delayMs: number,
+    private readonly minDelayMs: number,
     private readonly ports: HedgingPorts,
   ) {}
+
+  /** The wait for a response before the second copy is sent. It doubles with each copy. */
+  get delayMs(): number {
+    return Math.max(this.minDelayMs, 2 * this.#latencyMs);
+  }
+
+  #noteLatency(ms: number): void {
+    this.#latencyMs = Math.min(MAX_LATENCY_MS, (this.#latencyMs + ms) / 2);
+  }
 
   get isActive(): boolean {
     return this.ports.nowMs() < this.#activeUntilMs;
@@ -101,7 +114,11 @@ export class Hedging {
     try {
       const { response, copy } = await new Promise<{ response: unknown; copy: number }>((resolve, reject) => {
         const start = (copy: number): void => {
-          send(copies.signal).then((response) => resolve({ response, copy }), reject);
+          const sentAtMs = this.ports.nowMs();
+          send(copies.signal).then((response) => {
+            if (heldMs === 0) this.#noteLatency(this.ports.nowMs() - sentAtMs);
+            resolve({ response, copy });
+          }, reject);
           const next = (): void => {
             if (this.isActive) start(copy + 1);
             else timer = this.ports.timers.after(this.delayMs, next);

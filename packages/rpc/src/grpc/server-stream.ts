@@ -13,6 +13,7 @@ import { abortedByServer, callerDisconnected, deadlineExceeded } from '../call-e
 import type { Cancellation } from '../call-context.js';
 import { decodeRequest, encodeMessage } from '../codec.js';
 import type { Route } from '../dispatch.js';
+import { maxResponseBytes } from '../limits.js';
 import type { Limits } from '../limits.js';
 import { toWireStatus } from '../wire-status.js';
 import { GrpcStream } from './grpc-stream.js';
@@ -45,7 +46,7 @@ export class GrpcServerStream extends GrpcStream {
       {
         readable: route.kind === 'bidi' ? (call as ServerDuplexStream<Buffer, Buffer>) : undefined,
         writable: call,
-        encode: (message) => encodeMessage(route.method.responseType, message, limits.maxMessageBytes),
+        encode: (message) => encodeMessage(route.method.responseType, message, maxResponseBytes(route.name, limits)),
         decode: (bytes) => decodeRequest(route.method.requestType, bytes, route.name),
         hasHeartbeats: hasHeartbeats(route.name),
       },

@@ -15,7 +15,7 @@ import { callContext, Cancellation } from '../call-context.js';
 import type { CallFacts } from '../call-context.js';
 import { routesOf } from '../dispatch.js';
 import type { Route } from '../dispatch.js';
-import { callLimits } from '../limits.js';
+import { callLimits, maxResponseBytes } from '../limits.js';
 import type { Limits } from '../limits.js';
 import type { OutgoingCall } from '../outgoing-call.js';
 import type { ServiceRegistration } from '../role.js';
@@ -122,7 +122,8 @@ export class LocalEndpoint {
       pair.abort(error);
     });
     const classify = { client: call.classify, server: route.classify };
-    const pair = localPair(this.courier, this.#limits, classify, cancellation, () => release());
+    const limits = { ...this.#limits, maxMessageBytes: maxResponseBytes(call.name, this.#limits) };
+    const pair = localPair(this.courier, limits, classify, cancellation, () => release());
     this.courier.post(() =>
       route.stream(pair.server, () => request, contextOf(call, cancellation, this.#callers, this.#givesMessages)),
     );

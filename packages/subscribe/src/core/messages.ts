@@ -3,8 +3,8 @@ import { errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { IdentifiedPartition, MemberIdentity, Position, ServerMessage } from './types.js';
 
-export function joinedMessage(identity: MemberIdentity): ServerMessage {
-  return { $case: 'joined', joined: { ...identity } };
+export function joinedMessage(identity: MemberIdentity, isFiltered: boolean): ServerMessage {
+  return { $case: 'joined', joined: { ...identity, ...(isFiltered && { filtered: true }) } };
 }
 
 export function assignedMessage(

@@ -102,9 +102,9 @@ export class Subscription {
     return Math.min(this.#leaveAtMs, this.#pollDeadlineMs, this.#commits.deadlineMs, this.#assignment.deadlineMs);
   }
 
-  joined(identity: MemberIdentity): void {
+  joined(identity: MemberIdentity, isFiltered = false): void {
     this.#state.memberEpoch = identity.memberEpoch;
-    this.#state.send(joinedMessage(identity));
+    this.#state.send(joinedMessage(identity, isFiltered));
   }
 
   /** Another member still holds the client's instance id. Tells the client why it is waiting. */

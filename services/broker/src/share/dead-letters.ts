@@ -9,6 +9,7 @@
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { InvariantError } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
+import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { DeadLetter, SharePartitionId, ShareShard } from './core/index.js';
 import type { RecordLookup } from './record-lookup.js';
@@ -43,6 +44,8 @@ export const DEAD_LETTER_HEADERS = {
   group: '__dlq.errors.group',
   deliveries: '__dlq.errors.delivery.count',
   message: '__dlq.errors.message',
+  /** Not in Kafka: why the dead letter lacks the record's key, value and headers. */
+  omitted: '__dlq.errors.omitted',
 } as const;
 
 const MAX_BATCH_RECORDS = 500;
@@ -126,12 +129,34 @@ export class DeadLetters {
         wanted.map(async (letter) => {
           const record = found.get(letter.offset);
           if (record === undefined) return;
-          if (letter.dueMs > 0) await send(topic, toWaiting(record, { ...letter, groupId }), [], partition);
-          else await send(deadLetterTopic, record, headersOf(letter, topic));
+          if (letter.dueMs > 0 && record.error === undefined) {
+            await send(topic, toWaiting(record, { ...letter, groupId }), [], partition);
+          } else if (deadLetterTopic !== '') await this.#sendLetter(deadLetterTopic, record, headersOf(letter, topic));
         }),
       );
     }
     await markDeadLettered(sharePartition, offsets);
+  }
+
+  /** A record that the topic cannot take is replaced by a reference to it, because retrying would hold up the others. */
+  async #sendLetter(topic: string, record: v1.ConsumedRecord, headers: readonly v1.Header[]): Promise<void> {
+    const { send, logger } = this.options;
+    let reason = record.error?.message;
+    try {
+      if (reason === undefined) return await send(topic, record, headers);
+    } catch (error) {
+      if (!(error instanceof BarnabasError) || error.errorName !== 'MESSAGE_TOO_LARGE') throw error;
+      reason = error.message;
+    }
+    logger.warn('Dead letter is too large, so only a reference to it is written', {
+      topic: record.topic,
+      partition: record.partition,
+      offset: record.offset,
+      action: `read the record from its topic before retention deletes it, and raise max.message.bytes of ${topic}`,
+    });
+    const key = Buffer.from(`${record.topic}-${record.partition}@${record.offset}`);
+    const omitted = { key: DEAD_LETTER_HEADERS.omitted, value: Buffer.from(reason) };
+    await send(topic, { ...record, key, value: Buffer.alloc(0), headers: [] }, [...headers, omitted]);
   }
 }
 

@@ -51,19 +51,28 @@ export function makeShares(
   return { coordinator, close: () => deadLetters.close() };
 }
 
-/** Creates its producer lazily, for the first dead letter. */
+/** The largest request that a producer can send. The topic's max.message.bytes still applies. */
+const MAX_REQUEST_BYTES = 15 * 1024 * 1024;
+/** Larger records may have fitted into their topic only because they were compressed. */
+const COMPRESS_ABOVE_BYTES = 512 * 1024;
+
+/** Creates its producers lazily, for the first dead letter. */
 class DeadLetterProducer {
-  #producer: Producer | undefined;
+  readonly #producers = new Map<'none' | 'gzip', Producer>();
 
   constructor(private readonly router: ClusterRouter) {}
 
   readonly send: SendDeadLetter = async (topic, { key = null, value = null, headers }, more, partition) => {
-    this.#producer ??= new Producer(this.router, { lingerMs: 0 });
+    const compressionType = (value?.length ?? 0) > COMPRESS_ABOVE_BYTES ? 'gzip' : 'none';
+    const producer =
+      this.#producers.get(compressionType) ??
+      new Producer(this.router, { lingerMs: 0, compressionType, maxRequestSize: MAX_REQUEST_BYTES });
+    this.#producers.set(compressionType, producer);
     const all = [...headers, ...more].map((header) => ({ key: header.key, value: header.value ?? null }));
-    await this.#producer.send({ topic, key, value, headers: all, ...(partition === undefined ? {} : { partition }) });
+    await producer.send({ topic, key, value, headers: all, ...(partition === undefined ? {} : { partition }) });
   };
 
   close(): void {
-    void this.#producer?.close(0);
+    for (const producer of this.#producers.values()) void producer.close(0);
   }
 }

@@ -502,9 +502,34 @@ export class ShareRunner implements Runner {
       partition.sent(entry, lockedUntilMs);
       return [{ record, deliveryCount }];
     });
-    if (shared.length === 0) return;
-    metrics.delivered(shared.length);
-    if (!consumer.send(shared)) member.isBlocked = true;
+    const sendable = shared.filter(({ record }) => record?.error === undefined);
+    if (sendable.length > 0) {
+      metrics.delivered(sendable.length);
+      if (!consumer.send(sendable)) member.isBlocked = true;
+    }
+    for (const { record } of shared) {
+      if (record?.error !== undefined)
+        await this.#rejectOversized(member, partition, record.offset, record.error.message);
+    }
+  }
+
+  /** Rejects a record on behalf of the consumer that cannot receive it, which makes it a dead letter. */
+  async #rejectOversized(member: ShareMember, target: SharePartition, offset: number, reason: string): Promise<void> {
+    const { groupId, topicId, partition } = target.sharePartition;
+    this.options.logger.warn('Share group rejected a record that is too large to deliver', {
+      groupId,
+      topic: this.#lookupTarget(target).topic,
+      partition,
+      offset,
+      action: 'read the record from its topic, and make its producer send smaller records',
+    });
+    await this.acknowledge(groupId, member, {
+      topicId,
+      partition,
+      offsets: [offset],
+      type: v1.AcknowledgeType.REJECT,
+      reason,
+    });
   }
 
   /** Prefetches delayed records. Any that cannot be read now are read when they are due. */

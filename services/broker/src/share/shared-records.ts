@@ -12,6 +12,9 @@ const GROUP_HEADER = 'barnabas.group.id';
 /** On a record that was rewritten to outlive retention: its earlier delivery count. */
 const DELIVERIES_HEADER = 'barnabas.delivery.count';
 
+/** A larger record does not fit into a message to a consumer. It is decoded as a placeholder, which has `error`. */
+const MAX_RECORD_BYTES = 15 * 1024 * 1024;
+
 export interface ReadRecordOptions {
   readonly topic: string;
   readonly partition: number;
@@ -26,7 +29,9 @@ export function decodeBatches(
   batches: Buffer,
 ): v1.ConsumedRecord[] {
   const wanted = { topic, partition, from, until };
-  return [...consumedRecords(wanted, batches, { checkCrcs: true })].flatMap(({ records }) => records);
+  return [...consumedRecords(wanted, batches, { checkCrcs: true, maxRecordBytes: MAX_RECORD_BYTES })].flatMap(
+    ({ records }) => records,
+  );
 }
 
 export function isFor(groupId: string, { headers }: v1.ConsumedRecord): boolean {

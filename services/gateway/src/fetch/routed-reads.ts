@@ -169,6 +169,7 @@ export class RoutedReads implements PartitionReads {
       error: undefined,
       diverging: undefined,
       preferredReadReplica: undefined,
+      ...(data.isFiltered === true && { filtered: true }),
     };
     if (!this.#sink(message, release)) this.#isBlocked = true;
   }
@@ -197,12 +198,13 @@ export class RoutedReads implements PartitionReads {
 }
 
 function limitsOf(request: v1.FetchSubscribe, maxMessageBytes: number): FetchLimits {
-  const { maxBytes, minBytes, maxWaitMs, isolationLevel } = request;
+  const { maxBytes, minBytes, maxWaitMs, isolationLevel, filter } = request;
   return {
     maxBytes: Math.min(maxBytes === 0 ? DEFAULT_MAX_BYTES : maxBytes, maxMessageBytes),
     minBytes,
     maxWaitMs,
     isolationLevel,
+    filter,
   };
 }
 

@@ -8,7 +8,7 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Error } from "./error.js";
-import { ConsumedRecord, IsolationLevel } from "./record.js";
+import { ConsumedRecord, IsolationLevel, RecordFilter } from "./record.js";
 import {
   DescribeStreamsGroupsRequest,
   DescribeStreamsGroupsResponse,
@@ -180,7 +180,22 @@ export interface SubscribeStart {
    * The client reads `more` of SubscribeResponse, so the node may send the records of many partitions in one message.
    * Recommended with many partitions.
    */
-  acceptsMore?: boolean | undefined;
+  acceptsMore?:
+    | boolean
+    | undefined;
+  /**
+   * Pushes only the matching records. The group commits past the others, so all members need the same filter. An older
+   * server ignores this field, so check `filtered` in `joined`. Absent: all records.
+   */
+  filter?:
+    | RecordFilter
+    | undefined;
+  /**
+   * Records whose key, value and headers exceed this many bytes arrive as placeholders (ConsumedRecord.error). At most
+   * 62,914,560 (60 MiB); keep it 1 MiB below the client's receive limit. Absent or 0: no placeholders, and a record
+   * that exceeds the receive limit fails the stream.
+   */
+  maxRecordBytes?: number | undefined;
 }
 
 /** Resumes a membership whose stream broke. */
@@ -355,6 +370,8 @@ export interface SubscribeJoined {
   incarnation: number;
   /** How long a broken stream can be resumed, in milliseconds: the group's session timeout. */
   sessionTimeoutMs: number;
+  /** The server applies the `filter` of `start`. Absent without a filter, and from a server that has none. */
+  filtered?: boolean | undefined;
 }
 
 /** Newly assigned partitions. */
@@ -398,8 +415,8 @@ export interface SubscribeRecords {
   /** Partition number. */
   partition: number;
   /**
-   * At least one, unless only `position` advances, past records removed by compaction or hidden by a transaction. The
-   * topic and partition of each record are left empty; use those of this message.
+   * At least one, unless only `position` advances, past records that are compacted, filtered or hidden by a
+   * transaction. The topic and partition of each record are left empty; use those of this message.
    */
   records: ConsumedRecord[];
   /** The position after this message. Acknowledge it once the records are processed. */
@@ -1340,6 +1357,8 @@ function createBaseSubscribeStart(): SubscribeStart {
     memberId: undefined,
     incarnation: undefined,
     acceptsMore: undefined,
+    filter: undefined,
+    maxRecordBytes: undefined,
   };
 }
 
@@ -1398,6 +1417,12 @@ export const SubscribeStart = {
     }
     if (message.acceptsMore !== undefined) {
       writer.uint32(144).bool(message.acceptsMore);
+    }
+    if (message.filter !== undefined) {
+      RecordFilter.encode(message.filter, writer.uint32(154).fork()).ldelim();
+    }
+    if (message.maxRecordBytes !== undefined) {
+      writer.uint32(160).int32(message.maxRecordBytes);
     }
     return writer;
   },
@@ -1535,6 +1560,20 @@ export const SubscribeStart = {
 
           message.acceptsMore = reader.bool();
           continue;
+        case 19:
+          if (tag !== 154) {
+            break;
+          }
+
+          message.filter = RecordFilter.decode(reader, reader.uint32());
+          continue;
+        case 20:
+          if (tag !== 160) {
+            break;
+          }
+
+          message.maxRecordBytes = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1571,6 +1610,10 @@ export const SubscribeStart = {
     message.memberId = object.memberId ?? undefined;
     message.incarnation = object.incarnation ?? undefined;
     message.acceptsMore = object.acceptsMore ?? undefined;
+    message.filter = (object.filter !== undefined && object.filter !== null)
+      ? RecordFilter.fromPartial(object.filter)
+      : undefined;
+    message.maxRecordBytes = object.maxRecordBytes ?? undefined;
     return message;
   },
 };
@@ -2442,7 +2485,7 @@ export const SubscribeResponseList = {
 };
 
 function createBaseSubscribeJoined(): SubscribeJoined {
-  return { memberId: "", memberEpoch: 0, incarnation: 0, sessionTimeoutMs: 0 };
+  return { memberId: "", memberEpoch: 0, incarnation: 0, sessionTimeoutMs: 0, filtered: undefined };
 }
 
 export const SubscribeJoined = {
@@ -2458,6 +2501,9 @@ export const SubscribeJoined = {
     }
     if (message.sessionTimeoutMs !== 0) {
       writer.uint32(32).int32(message.sessionTimeoutMs);
+    }
+    if (message.filtered !== undefined) {
+      writer.uint32(40).bool(message.filtered);
     }
     return writer;
   },
@@ -2497,6 +2543,13 @@ export const SubscribeJoined = {
 
           message.sessionTimeoutMs = reader.int32();
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.filtered = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2515,6 +2568,7 @@ export const SubscribeJoined = {
     message.memberEpoch = object.memberEpoch ?? 0;
     message.incarnation = object.incarnation ?? 0;
     message.sessionTimeoutMs = object.sessionTimeoutMs ?? 0;
+    message.filtered = object.filtered ?? undefined;
     return message;
   },
 };

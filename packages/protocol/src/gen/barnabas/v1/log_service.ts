@@ -8,7 +8,7 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Error } from "./error.js";
-import { ConsumedRecord, IsolationLevel, Record } from "./record.js";
+import { ConsumedRecord, IsolationLevel, Record, RecordFilter } from "./record.js";
 
 /** The durability that a successful response guarantees. */
 export enum Acks {
@@ -277,7 +277,14 @@ export interface FetchSubscribe {
    * The expected topic id; absent or empty accepts any topic with this name. If the node has an older or newer topic
    * under the name, the subscription ends with INCONSISTENT_TOPIC_ID: either the client or the node has stale metadata.
    */
-  topicId?: string | undefined;
+  topicId?:
+    | string
+    | undefined;
+  /**
+   * Removes the other records from the batches, as compaction does. An older node ignores this field, so check
+   * `filtered` in every response that has batches. Absent: all records.
+   */
+  filter?: RecordFilter | undefined;
 }
 
 /** Ends a subscription. */
@@ -351,6 +358,13 @@ export interface FetchResponse {
     | FetchResponseList
     | undefined;
   /**
+   * The node has applied the subscription's `filter` to `batches`. Batches without a match are left out, except that
+   * the last one is sent without records. Absent without a filter, and from a node that has none.
+   */
+  filtered?:
+    | boolean
+    | undefined;
+  /**
    * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
    * `barnabas-heartbeat-interval-ms`, 15,000 ms by default. Skip it. For a client that sent no such header it
    * repeats the last reported state of an open subscription, without batches; otherwise it sets no other field.
@@ -413,7 +427,22 @@ export interface ConsumeRequest {
     | string
     | undefined;
   /** Resumes an earlier call from the positions that it reported. Absent: every partition begins at `start`. */
-  positions?: ConsumePositions | undefined;
+  positions?:
+    | ConsumePositions
+    | undefined;
+  /**
+   * Sends only the matching records; `max_records` counts those. An older server ignores this field, so check
+   * `filtered` in every response that has records. Absent: all records.
+   */
+  filter?:
+    | RecordFilter
+    | undefined;
+  /**
+   * Records whose key, value and headers exceed this many bytes arrive as placeholders (ConsumedRecord.error). At most
+   * 62,914,560 (60 MiB); keep it 1 MiB below the client's receive limit. Absent or 0: no placeholders, and a record
+   * that exceeds the receive limit fails the stream.
+   */
+  maxRecordBytes?: number | undefined;
 }
 
 /** The next records and state changes of a Consume call. */
@@ -437,6 +466,10 @@ export interface ConsumeResponse {
    */
   positions?:
     | ConsumePositions
+    | undefined;
+  /** The server has applied the request's `filter`. Absent without a filter, and from a server that has none. */
+  filtered?:
+    | boolean
     | undefined;
   /**
    * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
@@ -1550,6 +1583,7 @@ function createBaseFetchSubscribe(): FetchSubscribe {
     lastFetchedEpoch: undefined,
     rack: undefined,
     topicId: undefined,
+    filter: undefined,
   };
 }
 
@@ -1590,6 +1624,9 @@ export const FetchSubscribe = {
     }
     if (message.topicId !== undefined) {
       writer.uint32(98).string(message.topicId);
+    }
+    if (message.filter !== undefined) {
+      RecordFilter.encode(message.filter, writer.uint32(106).fork()).ldelim();
     }
     return writer;
   },
@@ -1685,6 +1722,13 @@ export const FetchSubscribe = {
 
           message.topicId = reader.string();
           continue;
+        case 13:
+          if (tag !== 106) {
+            break;
+          }
+
+          message.filter = RecordFilter.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1711,6 +1755,9 @@ export const FetchSubscribe = {
     message.lastFetchedEpoch = object.lastFetchedEpoch ?? undefined;
     message.rack = object.rack ?? undefined;
     message.topicId = object.topicId ?? undefined;
+    message.filter = (object.filter !== undefined && object.filter !== null)
+      ? RecordFilter.fromPartial(object.filter)
+      : undefined;
     return message;
   },
 };
@@ -1831,6 +1878,7 @@ function createBaseFetchResponse(): FetchResponse {
     preferredReadReplica: undefined,
     throttleTimeMs: undefined,
     more: undefined,
+    filtered: undefined,
     heartbeat: undefined,
   };
 }
@@ -1875,6 +1923,9 @@ export const FetchResponse = {
     }
     if (message.more !== undefined) {
       FetchResponseList.encode(message.more, writer.uint32(106).fork()).ldelim();
+    }
+    if (message.filtered !== undefined) {
+      writer.uint32(112).bool(message.filtered);
     }
     if (message.heartbeat !== undefined) {
       writer.uint32(800).bool(message.heartbeat);
@@ -1980,6 +2031,13 @@ export const FetchResponse = {
 
           message.more = FetchResponseList.decode(reader, reader.uint32());
           continue;
+        case 14:
+          if (tag !== 112) {
+            break;
+          }
+
+          message.filtered = reader.bool();
+          continue;
         case 100:
           if (tag !== 800) {
             break;
@@ -2018,6 +2076,7 @@ export const FetchResponse = {
     message.more = (object.more !== undefined && object.more !== null)
       ? FetchResponseList.fromPartial(object.more)
       : undefined;
+    message.filtered = object.filtered ?? undefined;
     message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
@@ -2234,6 +2293,8 @@ function createBaseConsumeRequest(): ConsumeRequest {
     isolationLevel: 0,
     rack: undefined,
     positions: undefined,
+    filter: undefined,
+    maxRecordBytes: undefined,
   };
 }
 
@@ -2264,6 +2325,12 @@ export const ConsumeRequest = {
     }
     if (message.positions !== undefined) {
       ConsumePositions.encode(message.positions, writer.uint32(66).fork()).ldelim();
+    }
+    if (message.filter !== undefined) {
+      RecordFilter.encode(message.filter, writer.uint32(74).fork()).ldelim();
+    }
+    if (message.maxRecordBytes !== undefined) {
+      writer.uint32(80).int32(message.maxRecordBytes);
     }
     return writer;
   },
@@ -2341,6 +2408,20 @@ export const ConsumeRequest = {
 
           message.positions = ConsumePositions.decode(reader, reader.uint32());
           continue;
+        case 9:
+          if (tag !== 74) {
+            break;
+          }
+
+          message.filter = RecordFilter.decode(reader, reader.uint32());
+          continue;
+        case 10:
+          if (tag !== 80) {
+            break;
+          }
+
+          message.maxRecordBytes = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2367,12 +2448,23 @@ export const ConsumeRequest = {
     message.positions = (object.positions !== undefined && object.positions !== null)
       ? ConsumePositions.fromPartial(object.positions)
       : undefined;
+    message.filter = (object.filter !== undefined && object.filter !== null)
+      ? RecordFilter.fromPartial(object.filter)
+      : undefined;
+    message.maxRecordBytes = object.maxRecordBytes ?? undefined;
     return message;
   },
 };
 
 function createBaseConsumeResponse(): ConsumeResponse {
-  return { records: [], partitions: [], throttleTimeMs: undefined, positions: undefined, heartbeat: undefined };
+  return {
+    records: [],
+    partitions: [],
+    throttleTimeMs: undefined,
+    positions: undefined,
+    filtered: undefined,
+    heartbeat: undefined,
+  };
 }
 
 export const ConsumeResponse = {
@@ -2388,6 +2480,9 @@ export const ConsumeResponse = {
     }
     if (message.positions !== undefined) {
       ConsumePositions.encode(message.positions, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.filtered !== undefined) {
+      writer.uint32(40).bool(message.filtered);
     }
     if (message.heartbeat !== undefined) {
       writer.uint32(800).bool(message.heartbeat);
@@ -2430,6 +2525,13 @@ export const ConsumeResponse = {
 
           message.positions = ConsumePositions.decode(reader, reader.uint32());
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.filtered = reader.bool();
+          continue;
         case 100:
           if (tag !== 800) {
             break;
@@ -2457,6 +2559,7 @@ export const ConsumeResponse = {
     message.positions = (object.positions !== undefined && object.positions !== null)
       ? ConsumePositions.fromPartial(object.positions)
       : undefined;
+    message.filtered = object.filtered ?? undefined;
     message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },

@@ -7,6 +7,7 @@
 /* eslint-disable */
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
+import { Error } from "./error.js";
 
 /** Controls which records a consumer can read. */
 export enum IsolationLevel {
@@ -64,6 +65,29 @@ export interface ConsumedRecord {
     | Buffer
     | undefined;
   /** The headers, in order. */
+  headers: Header[];
+  /**
+   * MESSAGE_TOO_LARGE if this is a placeholder, without key, value or headers, for a record above the request's
+   * `max_record_bytes`, or for a whole batch that decompresses to more than 64 MiB. Do not treat it as a tombstone.
+   * Only sent to a client that has set `max_record_bytes`.
+   */
+  error?: Error | undefined;
+}
+
+/**
+ * Selects records on the server. A record must meet all conditions. Positions advance past the other records. A filter
+ * with more than 16 headers or 4,096 bytes of keys, names and values is INVALID_REQUEST.
+ */
+export interface RecordFilter {
+  /** The key must equal these bytes. Absent: any key. */
+  key?:
+    | Buffer
+    | undefined;
+  /** The key must start with these bytes; a null key never does. Absent: any key. */
+  keyPrefix?:
+    | Buffer
+    | undefined;
+  /** For each entry, the record must have a header with this name and value. An entry without a value accepts any value. */
   headers: Header[];
 }
 
@@ -202,7 +226,16 @@ export const Record = {
 };
 
 function createBaseConsumedRecord(): ConsumedRecord {
-  return { topic: "", partition: 0, offset: 0, timestampMs: 0, key: undefined, value: undefined, headers: [] };
+  return {
+    topic: "",
+    partition: 0,
+    offset: 0,
+    timestampMs: 0,
+    key: undefined,
+    value: undefined,
+    headers: [],
+    error: undefined,
+  };
 }
 
 export const ConsumedRecord = {
@@ -227,6 +260,9 @@ export const ConsumedRecord = {
     }
     for (const v of message.headers) {
       Header.encode(v!, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.error !== undefined) {
+      Error.encode(message.error, writer.uint32(66).fork()).ldelim();
     }
     return writer;
   },
@@ -287,6 +323,13 @@ export const ConsumedRecord = {
 
           message.headers.push(Header.decode(reader, reader.uint32()));
           continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.error = Error.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -307,6 +350,74 @@ export const ConsumedRecord = {
     message.timestampMs = object.timestampMs ?? 0;
     message.key = object.key ?? undefined;
     message.value = object.value ?? undefined;
+    message.headers = object.headers?.map((e) => Header.fromPartial(e)) || [];
+    message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    return message;
+  },
+};
+
+function createBaseRecordFilter(): RecordFilter {
+  return { key: undefined, keyPrefix: undefined, headers: [] };
+}
+
+export const RecordFilter = {
+  encode(message: RecordFilter, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== undefined) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.keyPrefix !== undefined) {
+      writer.uint32(18).bytes(message.keyPrefix);
+    }
+    for (const v of message.headers) {
+      Header.encode(v!, writer.uint32(26).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RecordFilter {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRecordFilter();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.bytes() as Buffer;
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.keyPrefix = reader.bytes() as Buffer;
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.headers.push(Header.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RecordFilter>): RecordFilter {
+    return RecordFilter.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecordFilter>): RecordFilter {
+    const message = createBaseRecordFilter();
+    message.key = object.key ?? undefined;
+    message.keyPrefix = object.keyPrefix ?? undefined;
     message.headers = object.headers?.map((e) => Header.fromPartial(e)) || [];
     return message;
   },

@@ -1,0 +1,87 @@
+/** Records that the application has not finished: loops that fail, batches, and handlers that do not run. */
+import type { ConsumerRecord } from '../records.js';
+import type { Consumer } from './consumer.js';
+import { append, committed, consumer, harness, start } from './test-kit/group-reading.js';
+
+beforeEach(() => {
+  start();
+  append(0, 7);
+});
+afterEach(() => harness.close());
+
+function member(options: Parameters<typeof consumer>[0] = {}): Consumer {
+  const one = consumer(options);
+  one.subscribe('t');
+  return one;
+}
+
+const offsetsOf = (records: readonly ConsumerRecord[]) => records.map(({ offset }) => offset);
+
+/** Takes items and leaves the loop, which to the consumer looks the same as an exception. */
+function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
+  const loop = async (): Promise<T[]> => {
+    const taken: T[] = [];
+    for await (const item of items) if (taken.push(item) === count) break;
+    return taken;
+  };
+  return harness.run(loop());
+}
+
+test('a second loop repeats the last record of the first, unless it was committed', async () => {
+  const one = member();
+  expect(offsetsOf(await take(one, 3))).toEqual([0, 1, 2]);
+  expect(offsetsOf(await take(one, 2))).toEqual([2, 3]);
+  await harness.run(one.commit());
+  expect(offsetsOf(await take(one, 1))).toEqual([4]);
+});
+
+test('batches are bounded by count and time, and an unfinished one is neither committed nor skipped', async () => {
+  const one = member();
+  const batches = () => one.recordBatches({ maxRecords: 3, maxWaitMs: 500 });
+  expect((await take(batches(), 2)).map(offsetsOf)).toEqual([
+    [0, 1, 2],
+    [3, 4, 5],
+  ]);
+  await harness.pass(20_000);
+  expect(committed(0)).toBe(3);
+  expect((await take(batches(), 2)).map(offsetsOf)).toEqual([[3, 4, 5], [6]]);
+  await harness.run(one.close());
+  expect(committed(0)).toBe(6);
+});
+
+test('an open batch is not committed while it fills, and a wakeup delivers it', async () => {
+  const one = member();
+  const batches = one.recordBatches({ maxRecords: 100, maxWaitMs: 100_000 });
+  const next = batches.next();
+  await harness.pass(20_000);
+  expect(committed(0) ?? 0).toBe(0);
+  one.wakeup();
+  expect((await harness.run(next)).value).toHaveLength(7);
+  expect((await harness.run(batches.next())).done).toBe(true);
+  await harness.run(one.close());
+  expect(committed(0)).toBe(7);
+});
+
+test('commitRecord commits through the record, and never backward', async () => {
+  const one = member({ enableAutoCommit: false });
+  const records = await take(one, 5);
+  for (const record of records.slice(1, 4).reverse()) await harness.run(one.commitRecord(record));
+  expect(committed(0)).toBe(4);
+});
+
+test('a generator is not a handler', async () => {
+  const one = member();
+  const eachRecord = function* () {} as unknown as () => void;
+  await expect(harness.run(one.run({ eachRecord }))).rejects.toThrow(/returned a generator/);
+  await harness.run(one.close());
+  expect(committed(0) ?? 0).toBe(0);
+});
+
+test('a node that ignores the filter does not make the consumer ignore it', async () => {
+  const producer = harness.client.producer();
+  await harness.run(Promise.all(['a', 'b'].map((key) => producer.send({ topic: 't', partition: 0, key, value: key }))));
+  const warn = jest.spyOn(harness.environment.logger, 'warn');
+  expect(offsetsOf(await take(member({ filter: { key: 'b' } }), 1))).toEqual([8]);
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('does not support filters'), expect.anything());
+  expect(() => consumer({ filter: { keyprefix: 'b' } as never })).toThrow(/filter/);
+});

@@ -1,0 +1,52 @@
+/** The pace of filtered reads, on a log that delivers whenever it has credit and is not blocked. */
+import { VirtualTime } from '@barnabas/common';
+import { BatchBuilder, patchBatch, v1 } from '@barnabas/protocol';
+import { FilteredReads } from './filtered-reads.js';
+import type { LogReads, ReadSink } from './port.js';
+
+function start(valueBytes: number, batches: number) {
+  const timers = new VirtualTime();
+  const state = { credit: 0, delivered: 0, isBlocked: false };
+  const received: v1.FetchResponse[] = [];
+  const builder = new BatchBuilder({ compression: 'none' });
+  builder.tryAppend({ key: null, value: Buffer.alloc(valueBytes), headers: [], timestamp: 1 });
+  const batch = builder.build();
+  const open = (sink: ReadSink) => {
+    const pump = (): void => {
+      while (state.credit > 0 && !state.isBlocked && state.delivered < batches) {
+        patchBatch(batch, 0, { baseOffset: state.delivered++, partitionLeaderEpoch: 0 });
+        state.credit -= batch.length;
+        state.isBlocked = !sink(v1.FetchResponse.create({ batches: batch, nextOffset: state.delivered }));
+      }
+    };
+    const grant = (bytes: number): void => {
+      state.credit += bytes;
+      pump();
+    };
+    const drained = (): void => {
+      state.isBlocked = false;
+      pump();
+    };
+    return { read: () => ({ close() {} }), grant, drained, close() {} };
+  };
+  const reads = new FilteredReads({ open, timers } as unknown as LogReads, (one) => received.push(one) > 0, undefined);
+  reads.read(v1.FetchSubscribe.create({ filter: { key: Buffer.from('absent') } }));
+  return { timers, state, received, reads };
+}
+
+test('a filter that matches nothing yields to the event loop, and costs only the credit of what is sent', () => {
+  const { timers, state, received, reads } = start(100_000, 50);
+  reads.grant(50_000_000);
+  expect(state.delivered).toBe(3);
+  timers.advance(1_000);
+  expect(received.at(-1)).toMatchObject({ nextOffset: 50, filtered: true });
+  expect(state.credit).toBe(50_000_000 - received.reduce((sum, { batches }) => sum + batches.length, 0));
+});
+
+test('the positions after small skipped writes share one message', () => {
+  const { timers, received, reads } = start(10, 100);
+  reads.grant(1_000_000);
+  expect(received).toEqual([]);
+  timers.advance(500);
+  expect(received.map(({ nextOffset }) => nextOffset)).toEqual([100]);
+});

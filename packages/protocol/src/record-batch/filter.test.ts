@@ -1,0 +1,80 @@
+/** Filters on batches, compared with a filter on decoded records. */
+import fc from 'fast-check';
+import type * as v1 from '../messages/v1.js';
+import { BatchBuilder } from './builder.js';
+import { checkFilter, filterBatches } from './filter.js';
+import { patchBatch, splitBatches, validateBatch } from './header.js';
+import { decodeRecords } from './records.js';
+import type { StoredRecord } from './types.js';
+
+const bytes = fc.constantFrom('', 'a', 'ab', 'abc', 'b').map((text) => Buffer.from(text));
+const name = fc.constantFrom('x', 'y');
+const record = fc.record({
+  key: fc.option(bytes),
+  value: fc.option(bytes.map((one) => Buffer.from(one.toString().repeat(100)))),
+  headers: fc.array(fc.record({ key: name, value: fc.option(bytes) }), { maxLength: 3 }),
+  timestamp: fc.nat(),
+});
+const batch = fc.record({
+  compression: fc.constantFrom('none' as const, 'gzip' as const),
+  records: fc.array(record, { minLength: 1, maxLength: 10 }),
+});
+const optional = fc.option(bytes, { nil: undefined, freq: 2 });
+const filter = fc.record({
+  key: optional,
+  keyPrefix: optional,
+  headers: fc.array(fc.record({ key: name, value: optional }), { maxLength: 2 }),
+});
+
+const textOf = (data: Uint8Array | null | undefined) => (data ? Buffer.from(data).toString() : undefined);
+
+function isWanted({ key, keyPrefix, headers }: v1.RecordFilter, one: StoredRecord): boolean {
+  if (key !== undefined && textOf(one.key) !== textOf(key)) return false;
+  if (keyPrefix !== undefined && textOf(one.key)?.startsWith(keyPrefix.toString()) !== true) return false;
+  const has = ({ key: wanted, value }: v1.Header) =>
+    one.headers.some(
+      (header) => header.key === wanted && (value === undefined || textOf(header.value) === textOf(value)),
+    );
+  return headers.every(has);
+}
+
+const recordsOf = (batches: Buffer) => [...splitBatches(batches)].flatMap((one) => decodeRecords(one.bytes));
+
+test('the result has exactly the matching records, valid checksums and the original end', () => {
+  fc.assert(
+    fc.property(fc.array(batch, { minLength: 1, maxLength: 4 }), filter, (batches, wanted) => {
+      let baseOffset = 0;
+      const built = batches.map(({ compression, records }, partitionLeaderEpoch) => {
+        const builder = new BatchBuilder({ compression });
+        for (const one of records) builder.tryAppend(one);
+        const encoded = builder.build();
+        patchBatch(encoded, 0, { baseOffset, partitionLeaderEpoch });
+        baseOffset += records.length;
+        return encoded;
+      });
+      const input = Buffer.concat(built);
+      const result = filterBatches(input, wanted, true);
+      const expected = recordsOf(input).filter((one) => isWanted(wanted, one));
+      expect(recordsOf(result.batches)).toEqual(expected);
+      expect(result.isEmpty).toBe(expected.length === 0);
+      const headers = [...splitBatches(result.batches)].map((one) => validateBatch(one.bytes));
+      expect(headers.at(-1)).toMatchObject({ lastOffset: baseOffset - 1, partitionLeaderEpoch: batches.length - 1 });
+    }),
+    { seed: 60, numRuns: 500 },
+  );
+});
+
+test('a corrupt batch is passed on, and does not get a new checksum', () => {
+  const builder = new BatchBuilder({ compression: 'none' });
+  for (const key of ['a', 'b'])
+    builder.tryAppend({ key: Buffer.from(key), value: Buffer.from('value'), headers: [], timestamp: 1 });
+  const corrupt = builder.build();
+  corrupt.write('V', corrupt.indexOf('value'));
+  expect(filterBatches(corrupt, { key: Buffer.from('a'), headers: [] }, true).batches).toEqual(corrupt);
+});
+
+test('a filter above the limits is rejected', () => {
+  expect(() => checkFilter({ key: Buffer.alloc(4_096), headers: [] })).not.toThrow();
+  expect(() => checkFilter({ key: Buffer.alloc(4_097), headers: [] })).toThrow(/4096 bytes/);
+  expect(() => checkFilter({ headers: Array.from({ length: 17 }, () => ({ key: 'x' })) })).toThrow(/16 headers/);
+});

@@ -1,0 +1,105 @@
+/**
+ * Applies a RecordFilter to batches. The result looks like a compacted log, which every reader already handles.
+ *
+ * Invariants:
+ *   FIL1  the result has exactly the matching records, with their offsets and bytes unchanged
+ *   FIL2  the result ends with the last batch, even if that is left empty, so that a reader learns the offset and the
+ *         leader epoch at which it continues
+ *   FIL3  a batch that cannot be decoded is passed on unchanged, so that the reader reports it at its offset
+ */
+import { compress } from '../compression/index.js';
+import { BarnabasError } from '../errors.js';
+import type * as v1 from '../messages/v1.js';
+import { emptyBatch, sealed } from './compacted.js';
+import { splitBatches, validateBatch } from './header.js';
+import * as layout from './layout.js';
+import { RecordReader, newSpan } from './records.js';
+import type { RecordSpan } from './records.js';
+
+const MAX_HEADERS = 16;
+const MAX_BYTES = 4_096;
+
+/** Throws INVALID_REQUEST if the filter exceeds the limits. */
+export function checkFilter({ key, keyPrefix, headers }: v1.RecordFilter): void {
+  let bytes = (key?.length ?? 0) + (keyPrefix?.length ?? 0);
+  for (const header of headers) bytes += Buffer.byteLength(header.key) + (header.value?.length ?? 0);
+  if (headers.length <= MAX_HEADERS && bytes <= MAX_BYTES) return;
+  throw new BarnabasError(
+    'INVALID_REQUEST',
+    `The filter has ${headers.length} headers and ${bytes} bytes, but the limits are ${MAX_HEADERS} headers and ${MAX_BYTES} bytes. Use fewer or shorter conditions.`,
+  );
+}
+
+export interface FilteredBatches {
+  /** A copy that shares no memory with the input. */
+  readonly batches: Buffer;
+  /** Whether the result only advances the position. */
+  readonly isEmpty: boolean;
+  /** A measure of the work done: the size of the records after decompression. */
+  readonly scannedBytes: number;
+}
+
+/** Set `checkCrcs` unless the batches have been verified, because the result gets new checksums. */
+export function filterBatches(batches: Buffer, filter: v1.RecordFilter, checkCrcs: boolean): FilteredBatches {
+  const kept: Buffer[] = [];
+  let isEmpty = true;
+  let scannedBytes = 0;
+  for (const { header, bytes, at } of splitBatches(batches)) {
+    let rest: Buffer | undefined = bytes;
+    try {
+      if (checkCrcs) validateBatch(bytes);
+      const reader = new RecordReader(bytes);
+      scannedBytes += reader.content.length;
+      rest = header.isControl ? undefined : matching(bytes, reader, filter);
+    } catch (error) {
+      if (!(error instanceof BarnabasError)) throw error;
+    }
+    isEmpty &&= rest === undefined;
+    if (rest !== undefined) kept.push(rest);
+    else if (at + bytes.length === batches.length) kept.push(header.isControl ? bytes : emptyBatch(bytes));
+  }
+  return { batches: Buffer.concat(kept), isEmpty, scannedBytes };
+}
+
+/** Returns the batch with only the matching records, or undefined if there are none. */
+function matching(batch: Buffer, reader: RecordReader, filter: v1.RecordFilter): Buffer | undefined {
+  const { header, content } = reader;
+  const span = newSpan();
+  const kept: Buffer[] = [];
+  while (reader.remaining > 0) {
+    const from = reader.position;
+    reader.readSpan(span);
+    if (matches(filter, span, content)) kept.push(content.subarray(from, reader.position));
+  }
+  reader.finish();
+  if (kept.length === 0) return undefined;
+  if (kept.length === header.recordCount) return batch;
+  const records = Buffer.concat(kept);
+  // Compressing again is worth its cost only if the result would otherwise be larger than the original.
+  const isCompressed = header.compression !== 'none' && layout.RECORDS_AT + records.length > batch.length;
+  const stored = isCompressed ? compress(header.compression, records) : records;
+  const rest = Buffer.concat([batch.subarray(0, layout.RECORDS_AT), stored]);
+  if (!isCompressed) {
+    rest.writeUInt16BE(rest.readUInt16BE(layout.ATTRIBUTES_AT) & ~layout.COMPRESSION_MASK, layout.ATTRIBUTES_AT);
+  }
+  rest.writeInt32BE(kept.length, layout.RECORD_COUNT_AT);
+  return sealed(rest);
+}
+
+function matches({ key, keyPrefix, headers }: v1.RecordFilter, span: RecordSpan, content: Buffer): boolean {
+  if (key !== undefined && (span.keyLength !== key.length || !hasAt(content, span.keyAt, key))) return false;
+  if (keyPrefix !== undefined && (span.keyLength < keyPrefix.length || !hasAt(content, span.keyAt, keyPrefix))) {
+    return false;
+  }
+  return headers.every(({ key: name, value }) =>
+    span.headers.some(
+      (one) => one.key === name && (value === undefined || (one.value !== null && value.equals(one.value))),
+    ),
+  );
+}
+
+/** Faster than Buffer.compare for short keys, most of which differ in their first bytes. */
+function hasAt(content: Buffer, at: number, wanted: Buffer): boolean {
+  for (let index = 0; index < wanted.length; index++) if (content[at + index] !== wanted[index]) return false;
+  return true;
+}
