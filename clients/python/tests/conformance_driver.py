@@ -46,7 +46,16 @@ class Command:
             return lambda partitions: self.emit(event, partitions=[one.partition for one in partitions])
 
         callbacks = {f"on_{event}": report(event) for event in ("assigned", "revoked", "lost") if self.group}
-        return {"group": self.group, "start": "earliest", **callbacks}
+        wanted = None if self.keyPrefix is None else barnabas.Filter(key_prefix=self.keyPrefix)
+        options = {"filter": wanted, "auto_commit": self.commitOn is None}
+        return {"group": self.group, "start": "earliest", **options, **callbacks}
+
+    def on_batch(self, batch: list[Record]) -> None:
+        if any(int(record.text) == self.failOn for record in batch):
+            raise RuntimeError("failed as requested")
+        for record in batch:
+            self.on_record(record)
+        self.emit("batch", total=len(batch))
 
     def worker_options(self) -> dict[str, Any]:
         limits = {"concurrency": self.concurrency, "max_deliveries": self.deliveryLimit}
@@ -89,6 +98,13 @@ def run_blocking(client: barnabas.Client, c: Command) -> None:
         for record in consumer:
             time.sleep(c.delayMs / 1000)
             c.on_record(record)
+            if int(record.text) == c.commitOn:
+                consumer.commit(records=record)
+    elif c.op == "batches":
+        with client.consume(c.topic, **c.consumer_options()) as consumer:
+            c.stop = consumer.stop
+            for batch in consumer.batches(c.maxRecords, c.maxWaitMs / 1000):
+                c.on_batch(batch)
     else:
         is_worker = c.op == "work"
         task = (
@@ -121,6 +137,13 @@ async def run_asyncio(client: aio.Client, c: Command) -> None:
         async for record in consumer:
             await asyncio.sleep(c.delayMs / 1000)
             c.on_record(record)
+            if int(record.text) == c.commitOn:
+                await consumer.commit(records=record)
+    elif c.op == "batches":
+        async with client.consume(c.topic, **c.consumer_options()) as consumer:
+            c.stop = consumer.stop
+            async for batch in consumer.batches(c.maxRecords, c.maxWaitMs / 1000):
+                c.on_batch(batch)
     else:
         is_worker = c.op == "work"
         task = (

@@ -10,14 +10,17 @@ from .errors import (
     AuthorizationError,
     BarnabasError,
     ClosedError,
+    IncompleteReadError,
     InvalidRequestError,
     NotFoundError,
     RecordTooLargeError,
     Reject,
+    SerializationError,
     UnavailableError,
 )
-from .records import Output, Record, RecordMetadata, TopicPartition
+from .records import Filter, Output, Record, RecordMetadata, TopicPartition
 from .security import TLS, Credentials, OAuth, OAuthClientCredentials, Plain, Scram
+from .serde import Serde
 
 __all__ = [
     "TLS",
@@ -31,7 +34,9 @@ __all__ = [
     "Consumer",
     "Credentials",
     "Delivery",
+    "Filter",
     "GroupLag",
+    "IncompleteReadError",
     "InvalidRequestError",
     "NotFoundError",
     "OAuth",
@@ -46,6 +51,8 @@ __all__ = [
     "RecordTooLargeError",
     "Reject",
     "Scram",
+    "Serde",
+    "SerializationError",
     "Task",
     "TopicDescription",
     "TopicPartition",

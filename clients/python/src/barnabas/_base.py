@@ -2,23 +2,28 @@
 
 from __future__ import annotations
 
-import os
 import threading
+import time
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 
-from ._connection import Connection
-from ._member import Member, Rebalance
+from . import _process
+from ._connection import MAX_RECORD_BYTES, Connection, log, require_positive
+from ._member import Member, Partition, Rebalance
+from ._producer import ProducerCore, Producers
 from ._reader import Reader, start_position
-from ._session import Session, topic_list
+from ._session import Oversized, Session, topic_list
+from ._signals import on_sigterm
 from ._transform import Encoded, TransformSession
 from .errors import ClosedError
-from .records import Record, Start, TopicPartition
+from .records import Filter, Record, RecordMetadata, Start, TopicPartition
 from .security import TLS, Credentials
 from .v1 import log_service_pb2, record_pb2
 
 BATCH_BYTES = 900_000
 BUFFER_BYTES = 32 * 1024 * 1024
+CLOSE_TIMEOUT = 30
 
 
 class ClientBase:
@@ -49,8 +54,9 @@ class ClientBase:
         self._sessions: list[Session] = []
         self._stopping = False
         self._closing = False
+        self._has_exit_handler = False
         self._lock = threading.Lock()
-        self._pid = os.getpid()
+        self._producers = Producers()
 
     @property
     def stopping(self) -> bool:
@@ -60,21 +66,36 @@ class ClientBase:
     def stop(self) -> None:
         """Makes all consumers, workers and transforms end after their current records. Safe from any thread."""
         self._stopping = True
-        for session in list(self._sessions):
-            session.stop()
+        for session in [] if self._connection.is_inherited() else list(self._sessions):
+            session.interrupt()
 
     def _check_open(self) -> None:
         if self._closing:
             raise ClosedError()
-        if os.getpid() != self._pid:
-            raise ClosedError(message="The client belongs to the parent process. Create a new one after the fork")
+        self._connection.check_process()
+
+    def _producer_core(self, batch_bytes: int, buffer_bytes: int, delivery_timeout: float) -> ProducerCore:
+        self._check_open()
+        core = ProducerCore(self._connection, self._producers, batch_bytes, buffer_bytes, delivery_timeout)
+        self._producers.add(core)
+        _process.flush_before_child_exits(self._flush_at_exit)
+        return core
+
+    def _flush_at_exit(self) -> None:
+        if not self._connection.is_inherited():
+            self._close_producers(None)
+
+    def _close_producers(self, timeout: float | None) -> None:
+        with ExitStack() as stack:
+            for core in self._producers.unsettled():
+                stack.callback(core.close, core.close_timeout(CLOSE_TIMEOUT) if timeout is None else timeout)
 
     def _start(self, session: Session) -> None:
         self._check_open()
         with self._lock:
             self._sessions = [*(one for one in self._sessions if not one.finished), session]
         if self._stopping:
-            session.stop()
+            session.interrupt()
         session.start()
 
     def _source(
@@ -89,7 +110,11 @@ class ClientBase:
         commit_interval: float,
         max_processing_time: float,
         has_callbacks: bool,
+        auto_commit: bool,
+        filter: Filter | None,
     ) -> Member | Reader:
+        if not isinstance(filter, Filter | None):
+            raise TypeError(f"filter must be a barnabas.Filter, not {filter!r}.")
         names = topic_list(topics)
         source: Member | Reader
         if group is not None:
@@ -104,6 +129,8 @@ class ClientBase:
                 instance_id=instance_id,
                 commit_interval=commit_interval,
                 max_processing_time=max_processing_time,
+                auto_commit=auto_commit,
+                filter=filter,
             )
         elif len(names) > 1 or instance_id or has_callbacks:
             raise ValueError("Several topics, instance_id and rebalance callbacks require group=...")
@@ -115,6 +142,8 @@ class ClientBase:
                 partitions=partitions,
                 start=start_position(start if start is not None else "earliest" if stop_at_end else "latest"),
                 stop_at_end=stop_at_end,
+                filter=filter._message() if filter else None,
+                max_record_bytes=MAX_RECORD_BYTES,
                 isolation_level=record_pb2.ISOLATION_LEVEL_READ_COMMITTED if read_committed else None,
             )
             source = Reader(self._connection, request)
@@ -152,7 +181,13 @@ class ConsumerBase:
         source: Member | Reader,
         on_sigterm: Callable[[], None] | None,
         callbacks: dict[str, Callable[[list[TopicPartition]], object] | None],
+        on_oversized: Callable[[RecordMetadata], object] | None = None,
     ) -> None:
+        self._on_oversized = on_oversized
+        self._loop: object = None
+        """Identifies the latest loop."""
+        self._is_unfinished = False
+        """Whether the records that the program holds are from a loop or a call that did not continue after them."""
         self._source = source
         self._on_sigterm = on_sigterm
         self._callbacks = callbacks
@@ -168,9 +203,68 @@ class ConsumerBase:
 
     def stop(self) -> None:
         """Ends the loop after the current record. Safe from any thread."""
-        self._source.stop()
+        if not self._source.is_inherited():
+            self._source.stop()
+
+    @property
+    def paused(self) -> list[TopicPartition]:
+        return self._member("paused").paused()
+
+    def pause(self, partitions: Iterable[TopicPartition] | None = None) -> None:
+        """Stops receiving records from these partitions, or all assigned ones, until `resume` or their revocation."""
+        self._member("pause()").set_paused(partitions, True)
+
+    def resume(self, partitions: Iterable[TopicPartition] | None = None) -> None:
+        self._member("resume()").set_paused(partitions, False)
+
+    def _seek(self, partition: TopicPartition, to: Start) -> None:
+        member, position = self._member("seek()"), start_position(to)
+        topic, index = partition
+        offset = to if isinstance(to, int) else member.look_up(TopicPartition(topic, index), position)
+        member.seek(TopicPartition(topic, index), offset)
+
+    def _begin_commit(
+        self, timeout: object, records: Record | Iterable[Record] | None
+    ) -> tuple[Member, list[Partition]]:
+        if not isinstance(timeout, int | float | None):
+            raise TypeError("The first argument of commit() is a timeout. To commit a record, pass records=...")
+        member = self._member("commit()")
+        return member, member.begin_commit([records] if isinstance(records, Record) else records)
+
+    def _settle(self) -> None:
+        """Confirms the record of the last `poll`, or repeats those that a loop did not finish."""
+        self._source.check_process()
+        if self._is_unfinished:
+            self._source.put_back()
+        else:
+            self._source.confirm()
+        self._is_unfinished = False
+
+    @contextmanager
+    def _looping(self, owner: object) -> Iterator[None]:
+        self._check_open()
+        if self._loop is not None and not self._entered:
+            raise ClosedError(message="The consumer closed with its first loop. Use a with statement to loop again")
+        self._settle()
+        self._loop = loop = object()
+        self._iterated_by = owner
+        try:
+            with on_sigterm(self._on_sigterm):
+                yield
+        finally:
+            # An abandoned asynchronous generator may end after the next loop has begun.
+            if self._loop is loop and not self._source.is_inherited():
+                self._iterated_by = None
+                self._source.monitor.notify()
+
+    def _report_oversized(self, item: Oversized) -> object:
+        if self._on_oversized is not None:
+            return self._on_oversized(item.place)
+        log.error("Skipping a record: %s", item.error)
+        return None
 
     def _member(self, feature: str) -> Member:
+        self._source.check_process()
         if not isinstance(self._source, Member):
             raise ValueError(f"{feature} requires a group. Pass group=... to consume().")
         return self._source
@@ -198,6 +292,36 @@ class ConsumerBase:
             self._source.leave()
 
 
+class Collector:
+    """Collects one batch. It does not wait; the two interfaces do."""
+
+    def __init__(self, source: Member | Reader, max_records: int, max_wait: float) -> None:
+        self.records: list[Record] = []
+        self._source = source
+        self._max_records = max_records
+        self._max_wait = max_wait
+        self._due: float | None = None
+
+    @staticmethod
+    def check(max_records: int, max_wait: float) -> None:
+        require_positive(max_records=max_records)
+        if not 0 <= max_wait <= 86_400:
+            raise ValueError(f"max_wait must be between 0 and 86400 seconds, not {max_wait!r}.")
+
+    def step(self) -> Rebalance | Oversized | bool:
+        """Returns something to report, True if the batch is complete, or False to wait for `time_left`."""
+        outcome = self._source.fill(self.records, self._max_records)
+        if outcome is not False:
+            return outcome
+        self._due = (self._due or time.monotonic() + self._max_wait) if self.records else None
+        is_due = self._due is not None and time.monotonic() >= self._due
+        self._source.set_busy(is_due)
+        return is_due
+
+    def time_left(self) -> float | None:
+        return None if self._due is None else self._due - time.monotonic()
+
+
 class TaskBase:
     def __init__(self, session: Session, on_sigterm: Callable[[], None] | None) -> None:
         self._session = session
@@ -210,7 +334,8 @@ class TaskBase:
 
     def stop(self) -> None:
         """Stops taking records, and lets those in progress finish. Does not wait. Safe from any thread."""
-        self._session.stop()
+        if not self._session.is_inherited():
+            self._session.stop()
 
     def _is_settled(self) -> bool:
         return self.done and (self._reported or self._session.error is None)

@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import logging
 import os
+import queue
 import random
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
 import grpc
 from google.protobuf.message import Message
 
+from . import _hedging, _process
 from ._status import from_status, in_context
 from .errors import AuthenticationError, BarnabasError, ClosedError
-from .security import TLS, Credentials, OAuth, Plain
+from .security import TLS, Credentials, OAuth, Plain, _is_loopback
 from .v1.authentication_service_pb2 import AuthenticateResponse
 
 log = logging.getLogger("barnabas")
@@ -27,8 +30,12 @@ Result = TypeVar("Result")
 WARN_AFTER = 3.0
 _WARN_INTERVAL = 60.0
 _MAX_MESSAGE_BYTES = 16 * 1024 * 1024
+MAX_RECORD_BYTES = 60 * 1024 * 1024
+"""A compressed record can be much larger than any request. The server replaces larger ones with placeholders."""
+_deadline: ContextVar[float | None] = ContextVar("deadline", default=None)
+"""When the operation that is being retried must end."""
 _CHANNEL_OPTIONS: list[tuple[str, Any]] = [
-    ("grpc.max_receive_message_length", _MAX_MESSAGE_BYTES),
+    ("grpc.max_receive_message_length", 64 * 1024 * 1024),
     ("grpc.max_send_message_length", _MAX_MESSAGE_BYTES),
     ("grpc.keepalive_time_ms", 10_000),
     ("grpc.keepalive_timeout_ms", 5_000),
@@ -101,6 +108,10 @@ class Connection:
             tls = _security_from_environment()[0]
         settings = TLS() if tls is True else tls or None
 
+        _process.before_connecting()
+        self.pid = os.getpid()
+        self._has_orphaned_calls = False
+        self.hedging = _hedging.Hedging()
         self.client_id = client_id
         self.request_timeout = request_timeout
         self.closed = threading.Event()
@@ -116,17 +127,36 @@ class Connection:
 
     @staticmethod
     def _open(address: str, tls: TLS | None) -> grpc.Channel:
+        options = _CHANNEL_OPTIONS + (
+            [("grpc.enable_http_proxy", 0)] if _is_loopback(address.rpartition(":")[0]) else []
+        )
         if tls is None:
-            return grpc.insecure_channel(address, _CHANNEL_OPTIONS)
+            return grpc.insecure_channel(address, options)
         override = [("grpc.ssl_target_name_override", tls.server_name)] if tls.server_name else []
-        return grpc.secure_channel(address, tls._credentials(), _CHANNEL_OPTIONS + override)
+        return grpc.secure_channel(address, tls._credentials(), options + override)
 
     def close(self) -> None:
         self.closed.set()
-        for gateway in self._gateways:
+        for gateway in [] if self._has_orphaned_calls else self._gateways:
             gateway.channel.close()
 
+    def _abandon_channels(self) -> None:
+        """Closing or freeing a channel would wait forever for a call whose thread did not start."""
+        import ctypes
+
+        self._has_orphaned_calls = True
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(self._gateways))
+
+    def is_inherited(self) -> bool:
+        """Whether this process is a fork of the one that made the connection. No thread survives a fork."""
+        return os.getpid() != self.pid
+
+    def check_process(self) -> None:
+        if os.getpid() != self.pid:
+            raise _process.forked_error()
+
     def gateway(self) -> Gateway:
+        self.check_process()
         if self.closed.is_set():
             raise ClosedError()
         return self._gateways[self._current]
@@ -182,23 +212,51 @@ class Connection:
         timeout: float | None,
         started: float = 0.0,
     ) -> Response:
+        began, timeout = time.monotonic(), timeout or self.request_timeout
+        if (deadline := _deadline.get()) is not None:
+            timeout = max(0.1, min(timeout, deadline - began))
+        finished: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        copies: dict[Any, float] = {}
+        next_copy_at = began
         try:
             stub = gateway.channel.unary_unary(method.path, type(request).SerializeToString, method.response.FromString)
-            future = stub.future(request, timeout or self.request_timeout, metadata)
+            while True:
+                now = time.monotonic()
+                if not copies or (next_copy_at <= now < began + timeout and self.hedging.hedges(method.name)):
+                    next_copy_at = now + self.hedging.delay() * 2 ** len(copies)
+                    try:
+                        future = stub.future(request, began + timeout - now, metadata)
+                    except RuntimeError:  # A future needs a thread, which Python 3.12 does not start during exit.
+                        self._abandon_channels()
+                        return stub(request, began + timeout - now, metadata)
+                    copies[future] = now
+                    future.add_done_callback(finished.put)
+                try:
+                    first = finished.get(timeout=_hedging.MIN_DELAY)
+                except queue.Empty:
+                    if now - began >= WARN_AFTER:
+                        self.warn(f"Waiting to {what}", f"{gateway.address} has not responded for {WARN_AFTER:g} s")
+                    continue
+                response: Response = first.result()
+                self.hedging.note_latency(time.monotonic() - copies[first])
+                if first is not next(iter(copies)):
+                    self.hedging.activate()
+                return response
         except ValueError:
             if self.closed.is_set():
                 raise ClosedError() from None
             raise
-        try:
-            try:
-                return future.result(WARN_AFTER)
-            except grpc.FutureTimeoutError:
-                self.warn(f"Waiting to {what}", f"{gateway.address} has not responded for {WARN_AFTER:g} s")
-                return future.result()
         except grpc.FutureCancelledError:
             raise ClosedError() from None
         except grpc.RpcError as failure:
+            if failure.code() is grpc.StatusCode.DEADLINE_EXCEEDED and timeout >= self.request_timeout:
+                self.hedging.activate()
+                if len(copies) > 2:
+                    self.hedging.note_all_copies_late()
             raise self.translate(failure, gateway, started, stream=False) from None
+        finally:
+            for copy in copies:
+                copy.cancel()
 
     def retrying(
         self,
@@ -211,6 +269,7 @@ class Connection:
         backoff = Backoff(self, what)
         deadline = time.monotonic() + timeout
         while True:
+            token = _deadline.set(deadline)
             try:
                 return operation()
             except BarnabasError as error:
@@ -219,6 +278,8 @@ class Connection:
                 delay = backoff.next_delay(error)
                 if time.monotonic() + delay >= deadline:
                     raise in_context(f"Cannot {what} within {timeout:g} s", error) from None
+            finally:
+                _deadline.reset(token)
             self.closed.wait(delay)
 
     def warn(self, subject: str, reason: object, kind: str = "") -> None:
@@ -235,19 +296,21 @@ class Backoff:
 
     def __init__(self, connection: Connection, what: str) -> None:
         self._connection = connection
-        self._what = what
+        self.what = what
         self.reset()
 
     def reset(self) -> None:
+        self.failures = 0
         self._delay = 0.02
         self._failing_since: float | None = None
 
     def next_delay(self, error: BarnabasError) -> float:
         now = time.monotonic()
+        self.failures += 1
         if self._failing_since is None:
             self._failing_since = now
-        log.debug("Retrying to %s: %s", self._what, error)
+        log.debug("Retrying to %s: %s", self.what, error)
         if now - self._failing_since >= WARN_AFTER:
-            self._connection.warn(f"Waiting to {self._what}", error, error.code)
+            self._connection.warn(f"Waiting to {self.what}", error, error.code)
         delay, self._delay = self._delay, min(1.0, self._delay * 2)
         return delay * random.uniform(0.8, 1.2)

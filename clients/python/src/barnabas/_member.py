@@ -1,7 +1,8 @@
 """A member of a consumer group: one Subscribe stream at a time, resumed when it breaks.
 
-The program takes records and rebalance events with `poll`. A record counts as processed at the next `poll`. The
-member commits explicitly, so a revoked partition moves only after the program's callback and the commit.
+The program takes records and rebalance events with `poll` or `fill`, and holds the records until `confirm` marks them
+as processed or `put_back` has them delivered again. The member commits explicitly, so a revoked partition moves only
+after the program's callback and the commit.
 
 All state is guarded by the monitor's lock.
 """
@@ -14,18 +15,20 @@ import uuid
 from collections import deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Literal
+from typing import Any, Literal
 
-from ._connection import Connection, Method, log, require_positive
-from ._session import Session
-from ._status import from_proto, in_context, make_error
+from ._connection import MAX_RECORD_BYTES, Connection, Method, log, require_positive
+from ._session import Oversized, Session, unfiltered_error
+from ._status import check, from_proto, in_context, make_error
 from ._stream import RENEW_AFTER_BYTES, Ended, Stream
 from .errors import AuthorizationError, BarnabasError
-from .records import Record, Start, TopicPartition, decode
+from .records import Filter, Record, Start, TopicPartition, decode
 from .v1 import group_service_pb2 as groups
-from .v1 import record_pb2, transaction_service_pb2
+from .v1 import log_service_pb2, record_pb2, transaction_service_pb2
 
 _SUBSCRIBE = Method("GroupService/Subscribe", groups.SubscribeResponse)
+_LIST_OFFSETS = Method("LogService/ListOffsets", log_service_pb2.ListOffsetsResponse)
+_LOOKUP_TIMEOUT = 30
 _HEARTBEAT = groups.SubscribeRequest(heartbeat=True)
 _ALIVE = groups.SubscribeRequest(alive=groups.SubscribeAlive())
 _RESETS = {
@@ -45,9 +48,22 @@ class Partition:
     def __init__(self, position: groups.SubscribePosition) -> None:
         self.name = TopicPartition(position.topic, position.partition)
         self.topic_id = position.topic_id
-        self.offset = self.first_offset = position.offset
-        """The next offset to process."""
+        self.first_offset = position.offset
+        self.next_offset = position.offset
+        """The next offset to deliver."""
         self.leader_epoch = position.leader_epoch if position.HasField("leader_epoch") else -1
+        """Of the record before `next_offset`."""
+        self.offset = position.offset
+        """The first offset that is not processed."""
+        self.target = position.offset
+        """The offset to commit."""
+        self.delivered_until = -1
+        """The offset after the last record delivered. Only skipped offsets lie between it and `next_offset`."""
+        self.sought = -1
+        """Where the program has moved to since its last commit."""
+        self.paused = self.paused_on_server = False
+        self.seek_id: int | None = None
+        """Set while the stream's records are obsolete: 0 until the seek is sent, and then its correlation id."""
         self.committed = -1
         self.commit_error: BarnabasError | None = None
         self.confirmed = True
@@ -55,14 +71,17 @@ class Partition:
         self.revocation: Rebalance | None = None
         self.releasing = False
 
-    def position(self) -> groups.SubscribePosition:
+    def position(self, offset: int) -> groups.SubscribePosition:
         return groups.SubscribePosition(
             topic=self.name.topic,
             topic_id=self.topic_id,
             partition=self.name.partition,
-            offset=self.offset,
-            leader_epoch=self.leader_epoch,
+            offset=offset,
+            leader_epoch=self.leader_epoch if offset == self.next_offset else -1,
         )
+
+    def message(self) -> groups.GroupPartition:
+        return groups.GroupPartition(topic=self.name.topic, topic_id=self.topic_id, partition=self.name.partition)
 
 
 @dataclass(eq=False)
@@ -91,6 +110,8 @@ class Member(Session):
         instance_id: str | None,
         commit_interval: float,
         max_processing_time: float,
+        auto_commit: bool = True,
+        filter: Filter | None = None,
         transactional: bool = False,
     ) -> None:
         """With `transactional`, transactions commit the offsets, and every new stream starts at the committed ones."""
@@ -106,16 +127,28 @@ class Member(Session):
             auto_offset_reset=_RESETS[start],
             auto_commit_interval_ms=-1,
             accepts_more=True,
+            filter=filter._message() if filter else None,
+            max_record_bytes=MAX_RECORD_BYTES,
             max_poll_interval_ms=min(2**31 - 1, int(max_processing_time * 1000)),
             isolation_level=record_pb2.ISOLATION_LEVEL_READ_COMMITTED if read_committed else None,
         )
+        self.group = group
+        self._auto_commit = auto_commit
         self._commit_interval = commit_interval
         self._max_processing_time = max_processing_time
         self._transactional = transactional
         self._owned: dict[TopicPartition, Partition] = {}
         self._events: deque[Rebalance] = deque()
         self._batches: deque[_Batch] = deque()
-        self._current: tuple[Partition, int] | None = None
+        self._current: Partition | None = None
+        self._held: set[Partition] = set()
+        """The partitions of the records that the program has taken and not confirmed."""
+        self._moved: set[TopicPartition] = set()
+        """Seeks since the last confirmation. They make the records of an open batch obsolete."""
+        self._uncommitted_losses: list[Partition] = []
+        """Partitions that were lost with delivered records, which the next `commit` must not claim to cover."""
+        self._has_changes = False
+        """Whether a seek or a pause may have to be sent."""
         self._busy_since: float | None = None
         """Since when the program has had something to do without calling `poll`."""
         self._stream: _Stream | None = None
@@ -127,6 +160,7 @@ class Member(Session):
         self._leaving = False
         self._rewinding = False
         self._stalled = False
+        self._failure: BarnabasError | None = None
         self._become_new_member()
 
     # Called by the program's thread.
@@ -137,29 +171,101 @@ class Member(Session):
     def is_over(self) -> bool:
         return self.stopping or self.finished
 
-    def poll(self) -> Record | Rebalance | None:
+    def raise_error(self) -> None:
+        if self.error is not None:
+            raise self.error
+
+    def poll(self) -> Record | Oversized | Rebalance | None:
         with self.monitor.lock:
-            self._finish_current()
-            if self._stalled:
-                self._stalled = False
-                self.monitor.notify()
-            self._busy_since = time.monotonic()
+            self._note_poll()
             if self.is_over():
                 return None
             if self._events:
                 return self._events.popleft()
-            while self._batches:
-                batch = self._batches[0]
-                partition = batch.partition
-                while batch.records:
-                    record = batch.records.popleft()
-                    # A resumed stream repeats the record that was being processed when the last one broke.
-                    if record.offset >= partition.offset:
-                        self._current = partition, record.offset + 1
-                        return decode(*partition.name, record)
-                self._finish_batch(self._batches.popleft())
-            self._busy_since = None
-            return None
+            if (item := self._next()) is None:
+                self._busy_since = None
+            return item
+
+    def fill(self, batch: list[Record], max_records: int) -> Oversized | Rebalance | bool:
+        """Adds the available records to the batch. Returns whether it must be delivered now.
+
+        A rebalance waits for the open batch, so that its records are processed and committed before they move.
+        """
+        with self.monitor.lock:
+            self._note_poll()
+            if gone := {one.name for one in self._held if not self._owns(one)} | self._moved:
+                batch[:] = [one for one in batch if (one.topic, one.partition) not in gone]
+                self._held = {one for one in self._held if self._owns(one)}
+                self._moved = set()
+            if self.is_over():
+                return True
+            if self._events:
+                return True if batch else self._events.popleft()
+            while len(batch) < max_records and (item := self._next()) is not None:
+                if isinstance(item, Oversized):
+                    return item
+                batch.append(item)
+            return len(batch) >= max_records
+
+    def set_busy(self, busy: bool) -> None:
+        """Waiting for a batch to fill does not count as processing time."""
+        with self.monitor.lock:
+            self._busy_since = time.monotonic() if busy else None
+
+    def confirm(self, *, commit: bool = False) -> None:
+        """Marks the records that the program holds as processed. With `commit`, an automatic commit follows at once."""
+        with self.monitor.lock:
+            for partition in self._held:
+                partition.offset = partition.next_offset
+                if self._auto_commit:
+                    partition.target = partition.offset
+            self._held.clear()
+            self._moved.clear()
+            if commit and self._auto_commit:
+                self._commit_soon()
+
+    def put_back(self) -> None:
+        """Delivers again what the program holds, and without automatic commits, all that it has not committed."""
+        with self.monitor.lock:
+            for partition in self._owned.values():
+                if (offset := min(partition.offset, max(partition.target, partition.sought))) < partition.next_offset:
+                    self._move(partition, offset)
+            self._held.clear()
+
+    def seek(self, name: TopicPartition, offset: int) -> None:
+        with self.monitor.lock:
+            partition = self._find(name)
+            self._move(partition, offset)
+            self._held.discard(partition)
+            self._moved.add(name)
+            partition.sought = offset
+            if self._auto_commit:
+                partition.target = offset
+
+    def look_up(self, name: TopicPartition, position: log_service_pb2.StartPosition) -> int:
+        """Returns the offset of an end of the log, or of a time. A time after the last record means the end."""
+        what = f'look up an offset of topic "{name.topic}", partition {name.partition}'
+
+        def attempt(**spec: Any) -> int:
+            entry = log_service_pb2.ListOffsetsEntry(topic=name.topic, partition=name.partition, **spec)
+            request = log_service_pb2.ListOffsetsRequest(entries=[entry], isolation_level=self._start.isolation_level)
+            result = self._connection.attempt(_LIST_OFFSETS, request, what).results[0]
+            check(result)
+            return result.offset if result.offset >= 0 or "latest" in spec else attempt(latest=True)
+
+        wanted = {field.name: value for field, value in position.ListFields()}
+        return self._connection.retrying(what, _LOOKUP_TIMEOUT, lambda: attempt(**wanted))
+
+    def set_paused(self, names: Iterable[TopicPartition] | None, paused: bool) -> None:
+        with self.monitor.lock:
+            for partition in self._owned.values() if names is None else [self._find(name) for name in names]:
+                if partition.paused != paused:
+                    partition.paused = paused
+                    self._refetch(partition)
+
+    def paused(self) -> list[TopicPartition]:
+        with self.monitor.lock:
+            return sorted(name for name, one in self._owned.items() if one.paused)
 
     def release(self, event: Rebalance) -> None:
         """The program is done with the partitions of a revocation."""
@@ -172,13 +278,31 @@ class Member(Session):
         with self.monitor.lock:
             return sorted(self._owned)
 
-    def begin_commit(self) -> list[Partition]:
-        """Marks the current record as processed, and returns the partitions to wait for."""
+    def begin_commit(self, records: Iterable[Record] | None = None) -> list[Partition]:
+        """Commits these records, or all that were delivered. Returns the partitions to wait for."""
         with self.monitor.lock:
-            current = self._current
-            self._finish_current()
+            if records is None:
+                partitions = {*self._owned.values(), *self._held, *self._uncommitted_losses}
+                self._uncommitted_losses.clear()
+                self.confirm()
+                for partition in partitions:
+                    partition.target = partition.offset
+            else:
+                ends: dict[Partition, int] = {}
+                for record in records:
+                    partition = self._find(TopicPartition(record.topic, record.partition))
+                    ends[partition] = max(record.offset + 1, ends.get(partition, 0))
+                for partition, end in ends.items():
+                    if end > partition.target or partition.sought >= 0:  # Only a seek lets a commit go backward.
+                        partition.target = end
+                    partition.offset = max(partition.offset, min(end, partition.next_offset))
+                    if end == partition.delivered_until and partition.seek_id is None:
+                        partition.target = partition.offset = max(partition.target, partition.next_offset)
+                partitions = set(ends)
+            for partition in partitions:
+                partition.sought = -1
             self._commit_soon()
-            return [one for one in {*self._owned.values(), *(current[:1] if current else ())} if self._is_dirty(one)]
+            return [one for one in partitions if self._is_dirty(one)]
 
     def is_settled(self, partitions: list[Partition]) -> bool:
         return self.finished or not any(self._needs_commit(one) for one in partitions)
@@ -199,6 +323,9 @@ class Member(Session):
         """Stops, and returns the events that tell the program that it owns nothing any more."""
         with self.monitor.lock:
             self.stop()
+            for partition in self._held:  # A commit in a callback must not cover unfinished records.
+                partition.next_offset, partition.leader_epoch = partition.offset, -1
+            self._held.clear()
             events, self._events = list(self._events), deque()
             kept = [one for one in self._owned.values() if one.revocation is None]
             return [*events, Rebalance("lost" if self.finished else "revoked", kept)] if kept else events
@@ -214,13 +341,13 @@ class Member(Session):
         """Returns the processed offsets that differ from those in `since`."""
         with self.monitor.lock:
             if include_current:
-                self._finish_current()
+                self.confirm()
             kept = (one for one in self._owned.values() if not one.releasing)
             return {one: one.offset for one in kept if one.offset != since.get(one, one.first_offset)}
 
     def current_partition(self) -> Partition:
         assert self._current is not None
-        return self._current[0]
+        return self._current
 
     def transaction_offsets(self, partitions: Iterable[Partition]) -> transaction_service_pb2.TransactOffsets | None:
         """Returns the positions with the member's identity, or None if one of the partitions is no longer owned."""
@@ -232,7 +359,7 @@ class Member(Session):
                 member_id=self._member_id,
                 member_epoch=self._epoch,
                 incarnation=self._incarnation,
-                positions=[one.position() for one in partitions],
+                positions=[one.position(one.offset) for one in partitions],
             )
 
     def rewind(self) -> None:
@@ -242,19 +369,66 @@ class Member(Session):
             self._rewinding = True
             self._commit_soon()
 
-    def _finish_current(self) -> None:
-        if self._current is not None:
-            partition, offset = self._current
-            partition.offset, partition.leader_epoch = offset, -1
-            self._current = None
+    def _note_poll(self) -> None:
+        if self._stalled:
+            self._stalled = False
+            self.monitor.notify()
+        self._busy_since = time.monotonic()
+
+    def _next(self) -> Record | Oversized | None:
+        while self._batches:
+            batch = self._batches[0]
+            partition = batch.partition
+            while batch.records:
+                record = batch.records.popleft()
+                # A resumed stream repeats the records that were delivered while it was being opened.
+                if record.offset < partition.next_offset:
+                    continue
+                self._held.add(partition)
+                self._current = partition
+                partition.next_offset, partition.leader_epoch = record.offset + 1, -1
+                if not record.value and record.HasField("error"):
+                    return Oversized.of(*partition.name, record)
+                partition.delivered_until = record.offset + 1
+                return decode(*partition.name, record)
+            self._finish_batch(self._batches.popleft())
+        return None
 
     def _finish_batch(self, batch: _Batch) -> None:
         partition, end = batch.partition, batch.end
-        if batch.is_jump or end.offset >= partition.offset:
-            partition.offset = end.offset
+        if batch.is_jump or end.offset >= partition.next_offset:
+            # Skipped offsets need no processing, so they are committed once the records before them are.
+            if partition.target == partition.next_offset:
+                partition.target = end.offset
+            if partition.offset == partition.next_offset:
+                partition.offset = end.offset
+            partition.next_offset = end.offset
             partition.leader_epoch = end.leader_epoch if end.HasField("leader_epoch") else -1
-        if self._stream is not None and not batch.is_jump:
+        if not batch.is_jump:
+            self._return_credit(end)
+
+    def _return_credit(self, end: groups.SubscribePosition) -> None:
+        if self._stream is not None:
             self._stream.send(groups.SubscribeRequest(ack=groups.SubscribeAck(positions=[end])))
+
+    def _find(self, name: TopicPartition) -> Partition:
+        if (partition := self._owned.get(name)) is None:
+            topic, index = name
+            raise make_error("STALE_MEMBER_EPOCH", f'Topic "{topic}", partition {index} is not assigned to this member')
+        return partition
+
+    def _move(self, partition: Partition, offset: int) -> None:
+        partition.offset = partition.next_offset = offset
+        partition.leader_epoch = partition.delivered_until = -1
+        self._refetch(partition)
+
+    def _refetch(self, partition: Partition) -> None:
+        """Drops the partition's buffered records. The seek to its position returns their credit."""
+        partition.seek_id = 0
+        self._batches = deque(batch for batch in self._batches if batch.partition is not partition)
+        self._has_changes = True
+        if self._stream is not None:
+            self._stream.wake()
 
     def _commit_soon(self) -> None:
         self._commit_wanted = True
@@ -268,7 +442,7 @@ class Member(Session):
     def _is_dirty(self, partition: Partition) -> bool:
         if self._transactional:  # Only the starting position is committed outside a transaction.
             return partition.committed < 0 <= partition.offset == partition.first_offset
-        return 0 <= partition.offset != partition.committed
+        return 0 <= partition.target != partition.committed
 
     def _needs_commit(self, partition: Partition) -> bool:
         return self._is_dirty(partition) and partition.commit_error is None and self._owns(partition)
@@ -283,6 +457,8 @@ class Member(Session):
             try:
                 self._subscribe()
             except Ended:
+                if self._failure is not None:
+                    raise self._failure from None
                 if self._leaving:
                     return
                 self._become_new_member()
@@ -302,6 +478,8 @@ class Member(Session):
             if self._transactional:
                 self._lose_all()
             self._rewinding = False
+            for partition in self._owned.values():
+                partition.seek_id, partition.paused_on_server = None, False
             self._incarnation += 1
             request = groups.SubscribeRequest(start=self._start)
             request.start.member_id, request.start.incarnation = self._member_id, self._incarnation
@@ -309,12 +487,12 @@ class Member(Session):
                 resume = request.start.resume
                 resume.member_id, resume.member_epoch = self._member_id, self._epoch
                 resume.incarnation = self._incarnation
-                resume.owned.extend(one.position() for one in self._owned.values())
+                resume.owned.extend(one.position(one.next_offset) for one in self._owned.values())
             return request
 
     def _subscribe(self) -> None:
         """Runs one stream. Returns to have it renewed, and raises Ended after leaving the group."""
-        stream = self._stream = Stream(self._connection, _SUBSCRIBE, self._start_request(), self.what, _HEARTBEAT)
+        stream = self._stream = Stream(self._connection, _SUBSCRIBE, self._start_request(), self._backoff, _HEARTBEAT)
         has_left = False
         try:
             while not self._aborted:
@@ -344,6 +522,8 @@ class Member(Session):
     def _tick(self, stream: _Stream) -> bool:
         """Sends what is due. Returns whether the member leaves the group now."""
         now = time.monotonic()
+        if self._has_changes:
+            self._send_changes(stream)
         if self._committing is None and now >= self._commit_at:
             self._commit(stream, now)
         if self._busy_since is not None and not self._stalled:
@@ -361,14 +541,28 @@ class Member(Session):
                 stream.send(_ALIVE)
         return self._stalled or (self._leaving and not any(self._needs_commit(one) for one in self._owned.values()))
 
+    def _send_changes(self, stream: _Stream) -> None:
+        """Sends pauses and seeks. Those of unconfirmed partitions follow when they are confirmed."""
+        self._has_changes = False
+        confirmed = [one for one in self._owned.values() if one.confirmed and one.revocation is None]
+        for paused, field in ((True, "paused"), (False, "resumed")):
+            if changed := [one for one in confirmed if one.paused == paused != one.paused_on_server]:
+                pause = groups.SubscribePause(**{field: [one.message() for one in changed]})
+                stream.send(groups.SubscribeRequest(pause=pause))
+                for one in changed:
+                    one.paused_on_server = paused
+                    one.seek_id = 0  # A new stream may have pushed records before the pause.
+        if moved := [one for one in confirmed if one.seek_id == 0]:
+            seek_id, positions = next(self._correlation_ids), [one.position(one.next_offset) for one in moved]
+            stream.send(groups.SubscribeRequest(seek=groups.SubscribeSeek(correlation_id=seek_id, positions=positions)))
+            for one in moved:
+                one.seek_id = seek_id
+
     def _commit(self, stream: _Stream, now: float) -> None:
         """Releases the revoked partitions that are committed, and commits the rest."""
         owned = list(self._owned.values())
         if released := [one for one in owned if one.releasing and one.confirmed and not self._needs_commit(one)]:
-            names = [
-                groups.GroupPartition(topic=one.name.topic, topic_id=one.topic_id, partition=one.name.partition)
-                for one in released
-            ]
+            names = [one.message() for one in released]
             stream.send(groups.SubscribeRequest(released=groups.SubscribeReleased(partitions=names)))
             for one in released:
                 del self._owned[one.name]
@@ -376,20 +570,24 @@ class Member(Session):
         self._commit_wanted &= bool(dirty) or any(one.releasing for one in self._owned.values())
         self._commit_at = now + (_COMMIT_RETRY_SECONDS if self._commit_wanted else self._commit_interval)
         if ready := [one for one in dirty if one.confirmed]:
-            self._committing = [(one, one.offset) for one in ready]
-            positions = [one.position() for one in ready]
+            self._committing = [(one, one.target) for one in ready]
+            positions = [one.position(one.target) for one in ready]
             commit = groups.SubscribeCommit(correlation_id=next(self._correlation_ids), positions=positions)
             stream.send(groups.SubscribeRequest(commit=commit))
 
     def _handle(self, response: groups.SubscribeResponse) -> None:
-        match response.WhichOneof("response"):
+        match None if self._failure else response.WhichOneof("response"):
             case "records":
                 batch = response.records
                 partition = self._owned.get(TopicPartition(batch.topic, batch.partition))
-                if partition is not None and partition.revocation is None:
+                if partition is not None and not (
+                    partition.revocation or partition.paused or partition.seek_id is not None
+                ):
                     self._batches.append(_Batch(partition, deque(batch.records), batch.position))
             case "joined":
                 joined = response.joined
+                if self._start.HasField("filter") and not joined.filtered:
+                    self._failure, self._leaving = unfiltered_error(), True  # Leaves before it fails.
                 self._member_id, self._epoch = joined.member_id, joined.member_epoch
                 self._incarnation, self._has_joined = joined.incarnation, True
                 self._backoff.reset()
@@ -424,7 +622,7 @@ class Member(Session):
             elif partition.revocation is not None:  # If the revocation still applies, this stream repeats it.
                 partition.revocation, partition.releasing = None, False
                 added.append(partition)
-            partition.confirmed = True
+            partition.confirmed = self._has_changes = True
         if added:
             self._events.append(Rebalance("assigned", added))
             # Without a committed starting position, the next owner of a "latest" group would skip records.
@@ -445,6 +643,8 @@ class Member(Session):
     def _lose_all(self) -> None:
         if lost := [one for one in self._owned.values() if one.revocation is None or self._transactional]:
             self._events.append(Rebalance("lost", lost))
+        if not self._auto_commit:
+            self._uncommitted_losses = [one for one in self._owned.values() if one.next_offset != one.target]
         self._owned.clear()
         self._batches.clear()
         self.monitor.notify()
@@ -474,8 +674,14 @@ class Member(Session):
                 self._commit_at = 0.0
 
     def _on_sought(self, sought: groups.SubscribeSought) -> None:
+        if sought.correlation_id != 0:
+            for one in self._owned.values():
+                if one.seek_id == sought.correlation_id:
+                    one.seek_id = None
+            return
         for position in sought.positions:
-            if (partition := self._owned.get(TopicPartition(position.topic, position.partition))) is not None:
+            partition = self._owned.get(TopicPartition(position.topic, position.partition))
+            if partition is not None and partition.seek_id is None:
                 log.warning(
                     'The next records of topic "%s", partition %d no longer exist. Continuing at offset %d',
                     *partition.name,

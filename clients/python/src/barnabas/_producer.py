@@ -6,13 +6,16 @@ that arrive meanwhile form the next batch. A request keeps its id across retries
 
 from __future__ import annotations
 
+import inspect
 import time
 import uuid
+import weakref
 from collections import deque
 from collections.abc import Callable, Generator, Sequence
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from . import _tracing
 from ._connection import Backoff, Connection, Method, log, require_positive
 from ._monitor import Monitor, start_thread
 from ._status import from_proto, in_context, is_from_proxy, make_error
@@ -20,6 +23,10 @@ from .errors import BarnabasError, ClosedError
 from .records import Data, Headers, RecordMetadata, encode
 from .v1 import log_service_pb2, record_pb2
 
+if TYPE_CHECKING:
+    from opentelemetry.trace import Span
+
+DELIVERY_TIMEOUT = 120
 _PRODUCE = Method("LogService/Produce", log_service_pb2.ProduceResponse)
 _MAX_BATCH_RECORDS = 10_000
 _MAX_RECORD_BYTES = 15 * 1024 * 1024
@@ -28,6 +35,7 @@ _MAX_DELIVERY_TIMEOUT = 540.0
 # Added to each record's size, for its framing in requests and record batches.
 _RECORD_OVERHEAD = 32
 _IDLE_SECONDS = 5.0
+_MAX_FAILED_PRODUCERS = 1000
 # One record can cause these errors for its whole batch.
 _RECORD_ERRORS = {"MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD", "INVALID_TIMESTAMP"}
 
@@ -35,7 +43,8 @@ _Outcome = RecordMetadata | BarnabasError | None
 
 
 class _Batch:
-    def __init__(self, deadline: float) -> None:
+    def __init__(self, connection: Connection, deadline: float) -> None:
+        self.connection = connection
         self.deadline = deadline
         self.records: list[record_pb2.Record] = []
         self.size = 0
@@ -43,6 +52,7 @@ class _Batch:
         self.done = False
         self.monitor = Monitor()
         self.callbacks: list[Callable[[], object]] = []
+        self.spans: list[tuple[int, Span]] = []
         self.observed: set[int] = set()
         """The indexes of the records whose outcome the program has asked for."""
 
@@ -61,8 +71,10 @@ class Delivery:
 
     def result(self, timeout: float | None = None) -> RecordMetadata:
         """Waits until the record is acknowledged. Raises BarnabasError if it failed, or TimeoutError."""
-        if not self._batch.done and not self._batch.monitor.wait(self.done, timeout):
-            raise TimeoutError(f"The record was not acknowledged within {timeout} s. The producer is still trying.")
+        if not self._batch.done:
+            self._batch.connection.check_process()
+            if not self._batch.monitor.wait(self.done, timeout):
+                raise TimeoutError(f"The record was not acknowledged within {timeout} s. The producer is still trying.")
         outcome = self._batch.outcomes[self._index]
         if isinstance(outcome, BarnabasError):
             self._batch.observed.add(self._index)
@@ -72,6 +84,8 @@ class Delivery:
 
     def add_done_callback(self, callback: Callable[[Delivery], object]) -> None:
         """Calls the function once the outcome is known, on the producer's thread. It must not block."""
+        if inspect.iscoroutinefunction(callback):
+            raise TypeError(f"Expected an ordinary function, not {callback!r}. In a coroutine, await the delivery.")
         with self._batch.monitor.lock:
             if not self._batch.done:
                 self._batch.callbacks.append(partial(callback, self))
@@ -92,10 +106,10 @@ class _Lane:
 
 
 def prepare(
-    value: Data, key: Data, headers: Headers | None, timestamp_ms: int | None, delay: float | None
+    value: Data, key: Data, headers: Headers | None, timestamp_ms: int | None, delay: float | None, span: Span | None
 ) -> tuple[record_pb2.Record, int]:
     """Returns the message for a record, and the buffer space that it takes."""
-    record = encode(value, key, headers, timestamp_ms)
+    record = encode(value, key, headers, timestamp_ms, span)
     if delay is not None:
         if delay < 0:
             raise ValueError(f"delay must not be negative, but is {delay!r}.")
@@ -103,14 +117,42 @@ def prepare(
     return record, record.ByteSize() + _RECORD_OVERHEAD
 
 
+class Producers:
+    """A client's producers. One that the program has dropped stays only while it has records or unreported failures."""
+
+    def __init__(self) -> None:
+        self._monitor = Monitor()
+        self._all: weakref.WeakSet[ProducerCore] = weakref.WeakSet()  # The thread of a lane refers to its producer.
+        self._failed: dict[ProducerCore, None] = {}
+
+    def add(self, core: ProducerCore) -> None:
+        with self._monitor.lock:
+            self._all.add(core)
+
+    def keep_failed(self, core: ProducerCore) -> None:
+        """Lets the client's `close` raise the failure. The oldest are forgotten; they have been logged."""
+        with self._monitor.lock:
+            self._failed[core] = None
+            if len(self._failed) > _MAX_FAILED_PRODUCERS:
+                del self._failed[next(iter(self._failed))]
+
+    def unsettled(self) -> list[ProducerCore]:
+        with self._monitor.lock:
+            return [one for one in self._all if not one.is_settled()]
+
+
 class ProducerCore:
-    def __init__(self, connection: Connection, batch_bytes: int, buffer_bytes: int, delivery_timeout: float) -> None:
+    def __init__(
+        self, connection: Connection, owner: Producers, batch_bytes: int, buffer_bytes: int, delivery_timeout: float
+    ) -> None:
         require_positive(batch_bytes=batch_bytes, buffer_bytes=buffer_bytes, delivery_timeout=delivery_timeout)
         if delivery_timeout > _MAX_DELIVERY_TIMEOUT:
             raise ValueError(f"delivery_timeout must be at most {_MAX_DELIVERY_TIMEOUT:g} s, not {delivery_timeout}.")
         self.monitor = Monitor()
         self.closed = False
-        self._connection = connection
+        self.connection = connection
+        self._owner = owner
+        self._is_dropped = False
         self._batch_bytes = batch_bytes
         self._buffer_bytes = buffer_bytes
         self._delivery_timeout = delivery_timeout
@@ -122,11 +164,27 @@ class ProducerCore:
         self._older_failures = 0
         self._first_failure: BarnabasError | None = None
 
+    def drop(self) -> None:
+        """Ends idle threads, because the program no longer refers to the producer. The garbage collector calls this."""
+        self._is_dropped = True
+        if not self.connection.is_inherited() and self.monitor.lock.acquire(blocking=False):
+            try:
+                self.monitor.notify()
+            finally:
+                self.monitor.lock.release()
+
+    def close_timeout(self, default: float) -> float:
+        """How long to wait if the program gives no timeout. A delivery timeout that it has chosen is not cut short."""
+        return default if self._delivery_timeout == DELIVERY_TIMEOUT else max(default, self._delivery_timeout + 1)
+
     def has_space(self, size: int) -> bool:
         return self.closed or self._buffered + size <= self._buffer_bytes
 
-    def try_append(self, topic: str, partition: int | None, record: record_pb2.Record, size: int) -> Delivery | None:
+    def try_append(
+        self, topic: str, partition: int | None, record: record_pb2.Record, size: int, span: Span | None
+    ) -> Delivery | None:
         """Returns None if the buffer is full."""
+        self.connection.check_process()
         if not isinstance(topic, str) or not (partition is None or (type(partition) is int and 0 <= partition < 2**31)):
             raise ValueError(
                 f"Cannot produce to topic {topic!r}, partition {partition!r}: expected a name and an index."
@@ -141,14 +199,17 @@ class ProducerCore:
                 return None
             lane = self._lanes.get((topic, partition))
             if lane is None:
-                lane = self._lanes[topic, partition] = _Lane(topic, partition)
+                lane = _Lane(topic, partition)
                 start_thread(f"producer-{topic}", partial(self._run, lane))
+                self._lanes[topic, partition] = lane
             batch = lane.batches[-1] if lane.batches else None
             if batch is None or batch.size + size > self._batch_bytes or len(batch.records) >= _MAX_BATCH_RECORDS:
-                batch = _Batch(time.monotonic() + self._delivery_timeout)
+                batch = _Batch(self.connection, time.monotonic() + self._delivery_timeout)
                 lane.batches.append(batch)
                 self._pending.add(batch)
                 self.monitor.notify()
+            if span is not None:
+                batch.spans.append((len(batch.records), span))
             batch.records.append(record)
             batch.size += size
             self._buffered += size
@@ -156,8 +217,25 @@ class ProducerCore:
 
     def flushed(self) -> Callable[[], bool]:
         """Returns a condition that holds once all records sent so far have an outcome."""
+        self.connection.check_process()
         with self.monitor.lock:
             return partial(self._pending.isdisjoint, [] if self._aborted else list(self._pending))
+
+    def close(self, timeout: float | None) -> None:
+        if self.connection.is_inherited():  # The parent process delivers the records.
+            return
+        self.stop_accepting()
+        if not self.monitor.wait(self.flushed(), timeout):
+            raise self.abort()
+        self.raise_unobserved()
+
+    async def close_async(self, timeout: float | None) -> None:
+        if self.connection.is_inherited():
+            return
+        self.stop_accepting()
+        if not await self.monitor.wait_async(self.flushed(), timeout):
+            raise self.abort()
+        self.raise_unobserved()
 
     def stop_accepting(self) -> None:
         with self.monitor.lock:
@@ -196,7 +274,7 @@ class ProducerCore:
     def _run(self, lane: _Lane) -> None:
         while True:
             with self.monitor.lock:
-                self.monitor.wait(lambda: lane.batches or self.closed, _IDLE_SECONDS)
+                self.monitor.wait(lambda: lane.batches or self.closed or self._is_dropped, _IDLE_SECONDS)
                 if not lane.batches:
                     del self._lanes[lane.topic, lane.partition]
                     return
@@ -214,7 +292,7 @@ class ProducerCore:
         """Gives each of these records an outcome."""
         what = f'produce to topic "{lane.topic}"'
         request_id = uuid.uuid4().hex
-        backoff = Backoff(self._connection, what)
+        backoff = Backoff(self.connection, what)
         last = make_error("REQUEST_TIMED_OUT", "earlier records used up the time, and this one was not sent", True)
         maybe_written = False
         while indexes:
@@ -237,18 +315,18 @@ class ProducerCore:
             # A partition's records fail together, so the retry makes the same batch for it.
             indexes = sorted(again)
             if indexes:
-                self._connection.closed.wait(backoff.next_delay(last))
+                self.connection.closed.wait(backoff.next_delay(last))
 
     def _attempt(
         self, lane: _Lane, batch: _Batch, indexes: Sequence[int], request_id: str, what: str
     ) -> list[tuple[Sequence[int], BarnabasError]]:
         """Sends one request, stores the successes, and returns the failures."""
-        timeout = max(0.1, min(self._connection.request_timeout, batch.deadline - time.monotonic()))
+        timeout = max(0.1, min(self.connection.request_timeout, batch.deadline - time.monotonic()))
         request = log_service_pb2.ProduceRequest(request_id=request_id, timeout_ms=int(timeout * 800))
         entry = request.entries.add(topic=lane.topic, partition=lane.partition)
         entry.records.records.extend([batch.records[index] for index in indexes])
         try:
-            response = self._connection.attempt(_PRODUCE, request, what, timeout)
+            response = self.connection.attempt(_PRODUCE, request, what, timeout)
         except BarnabasError as error:
             return [(indexes, error)]
         failures = []
@@ -263,24 +341,27 @@ class ProducerCore:
         return failures
 
     def _fail(self, batch: _Batch, indexes: Sequence[int], error: BarnabasError) -> None:
-        self._connection.warn("Records failed", error, error.code)
+        self.connection.warn("Records failed", error, error.code)
         for index in indexes:
             batch.outcomes[index] = error
 
     def _complete(self, batch: _Batch) -> None:
+        for index, span in batch.spans:
+            _tracing.end_send(span, batch.outcomes[index])
         with batch.monitor.lock:
             batch.done = True
             batch.monitor.notify()
         for callback in batch.callbacks:
             try:
                 callback()
-            except Exception:
+            except BaseException:  # Nothing may end the thread of a lane.
                 log.exception("A delivery callback failed")
         with self.monitor.lock:
-            batch.records, batch.callbacks = [], []
+            batch.records, batch.callbacks, batch.spans = [], [], []
             self._buffered -= batch.size
             self._pending.remove(batch)
             if any(isinstance(outcome, BarnabasError) for outcome in batch.outcomes):
                 self._failed.append(batch)
+                self._owner.keep_failed(self)
                 self._retire_failures(keep=1000)
             self.monitor.notify()

@@ -15,6 +15,7 @@ from functools import partial
 from typing import TypeAlias
 
 from ._connection import Connection, Method, log
+from ._handlers import HandlerNotRunError
 from ._monitor import start_thread
 from ._session import LEAVE_TIMEOUT, Session
 from ._status import check, from_proto
@@ -29,6 +30,8 @@ _SHARE_CONSUME = Method("ShareService/ShareConsume", shares.ShareConsumeResponse
 _HEARTBEAT = shares.ShareConsumeRequest(heartbeat=True)
 _DRAIN = shares.ShareConsumeRequest(drain=shares.ShareDrain())
 _MAX_REASON_LENGTH = 1000
+_ACCEPT_DELAY = 0.002
+"""While other handlers are running, an ACCEPT waits this long to share a message with theirs."""
 
 Done: TypeAlias = Callable[[BaseException | None], None]
 Dispatch: TypeAlias = Callable[[Record, Done], None]
@@ -44,7 +47,12 @@ class _Link:
     renew_at: float = 0.0
     draining: bool = False
     closed: bool = False
-    unanswered: dict[int, _Job] = field(default_factory=dict)
+    is_busy: bool = False
+    """Records have just arrived, so the stream's thread looks for acknowledgements without being woken."""
+    unanswered: dict[int, list[_Job]] = field(default_factory=dict)
+    accepted: list[_Job] = field(default_factory=list)
+    """Jobs whose ACCEPT has not been sent yet."""
+    accept_at: float = 0.0
 
 
 @dataclass(eq=False)
@@ -110,7 +118,7 @@ class QueueSession(Session):
 
     def _consume(self) -> None:
         request = shares.ShareConsumeRequest(start=self._start)
-        link = _Link(Stream(self._connection, _SHARE_CONSUME, request, self.what, _HEARTBEAT))
+        link = _Link(Stream(self._connection, _SHARE_CONSUME, request, self._backoff, _HEARTBEAT))
         if self._serve(link):
             with self.monitor.lock:
                 self._start.ClearField("replaces_member_id")
@@ -132,9 +140,10 @@ class QueueSession(Session):
         renew = False
         try:
             while not self._aborted and not renew:
-                response = link.stream.receive()
+                response = link.stream.receive(_ACCEPT_DELAY if link.accepted or link.is_busy else None)
                 with self.monitor.lock:
                     if not link.closed:
+                        link.is_busy = response is not None and response.HasField("records")
                         if response is not None:
                             self._handle(link, response)
                         renew = self._tick(link)
@@ -164,6 +173,8 @@ class QueueSession(Session):
                 link.stream.half_close()
             return False
         now = time.monotonic()
+        if link.accepted and now >= link.accept_at:
+            self._send_accepted(link)
         if now >= link.renew_at:
             link.renew_at = now + link.renewal_interval
             self._renew_locks(link)
@@ -204,11 +215,12 @@ class QueueSession(Session):
                 self._start_handlers()
             case "acknowledged":
                 answer = response.acknowledged
-                answered = link.unanswered.pop(answer.correlation_id, None)
-                if answered is not None and self._jobs.get(answered.key) is answered:
-                    del self._jobs[answered.key]
-                if answer.HasField("error") and answered is not None:
-                    subject = f'A record of queue "{answered.record.topic}" may be processed again'
+                answered = link.unanswered.pop(answer.correlation_id, [])
+                for job in answered:
+                    if self._jobs.get(job.key) is job:
+                        del self._jobs[job.key]
+                if answer.HasField("error") and answered:
+                    subject = f'A record of queue "{answered[0].record.topic}" may be processed again'
                     self._connection.warn(subject, from_proto(answer.error))
 
     def _on_record(self, link: _Link, shared: shares.SharedRecord) -> None:
@@ -245,10 +257,17 @@ class QueueSession(Session):
             message = 'The handler failed on topic "%s", partition %d, offset %d (delivery %d)'
             log.warning(message, *job.key, job.record.delivery_count, exc_info=error)
         with self.monitor.lock:
+            if isinstance(error, HandlerNotRunError) and self.error is None:  # Every other record would fail too.
+                self._on_failure(error)
+                self.stop()
             job.running, job.outcome = False, outcome
             job.reason = reason[:_MAX_REASON_LENGTH].encode(errors="replace").decode()
             self._running -= 1
-            self._acknowledge(job)
+            link = job.link
+            if outcome == shares.ACKNOWLEDGE_TYPE_ACCEPT and link is not None:
+                self._accept_soon(link, job)
+            else:
+                self._acknowledge(job)
             self._start_handlers()
             if self.stopping:
                 self.monitor.notify()
@@ -262,18 +281,38 @@ class QueueSession(Session):
             if self._link is None or self._link.closed:
                 return
             job.link = self._link
-        correlation_id = next(self._correlation_ids)
-        job.link.unanswered[correlation_id] = job
-        topic, partition, offset = job.key
+        self._send(job.link, [job])
+
+    def _accept_soon(self, link: _Link, job: _Job) -> None:
+        link.accepted.append(job)
+        if not self._running:
+            self._send_accepted(link)
+        elif len(link.accepted) == 1:
+            link.accept_at = time.monotonic() + _ACCEPT_DELAY
+            if not link.is_busy:
+                link.stream.wake()
+
+    def _send_accepted(self, link: _Link) -> None:
+        by_partition = defaultdict(list)
+        for job in link.accepted:
+            by_partition[job.record.topic, job.record.partition].append(job)
+        link.accepted = []
+        for jobs in by_partition.values():
+            self._send(link, jobs)
+
+    def _send(self, link: _Link, jobs: list[_Job]) -> None:
+        """The jobs have the same partition and outcome."""
+        correlation_id, first = next(self._correlation_ids), jobs[0]
+        link.unanswered[correlation_id] = jobs
         acknowledge = shares.ShareAcknowledge(
             correlation_id=correlation_id,
-            topic=topic,
-            partition=partition,
-            offsets=[offset],
-            type=job.outcome,
-            reason=job.reason,
+            topic=first.record.topic,
+            partition=first.record.partition,
+            offsets=sorted(job.record.offset for job in jobs),
+            type=first.outcome,
+            reason=first.reason,
         )
-        job.link.stream.send(shares.ShareConsumeRequest(acknowledge=acknowledge))
+        link.stream.send(shares.ShareConsumeRequest(acknowledge=acknowledge))
 
 
 def share_start(

@@ -7,10 +7,10 @@ from collections import deque
 from datetime import datetime
 
 from ._connection import WARN_AFTER, Connection, Method
-from ._session import Session
+from ._session import Oversized, Session, unfiltered_error
 from ._status import from_proto
 from ._stream import Ended, Stream
-from .errors import BarnabasError, NotFoundError
+from .errors import BarnabasError, IncompleteReadError, NotFoundError
 from .records import Record, Start, decode
 from .v1 import log_service_pb2 as logs
 from .v1 import record_pb2
@@ -32,32 +32,75 @@ def start_position(start: Start) -> logs.StartPosition:
 
 
 class Reader(Session):
+    group = None
+
     def __init__(self, connection: Connection, request: logs.ConsumeRequest) -> None:
         super().__init__(connection, f'read topic "{request.topic}"')
         self._request = request
         self._positions: dict[int, int] = {}
         self._buffer: deque[record_pb2.ConsumedRecord] = deque()
         self._failing_since: float | None = None
+        self._has_read_all = False
+        self._is_interrupted = False
+        self._batch: list[Record] = []
+        self._again: deque[Record] = deque()
 
     def is_ready(self) -> bool:
-        return bool(self._buffer) or self.stopping or self.finished
+        return bool(self._buffer or self._again) or self.stopping or self.finished
 
     def is_over(self) -> bool:
-        return self.stopping or (self.finished and not self._buffer)
+        return self.stopping or (self.finished and not self._buffer and not self._again)
 
-    def poll(self) -> Record | None:
+    def interrupt(self) -> None:
+        self._is_interrupted |= not self.stopping
+        self.stop()
+
+    def raise_error(self) -> None:
+        """Raises unless the read has ended as it should."""
+        if self.error is not None:
+            raise self.error
+        is_complete = self._has_read_all and not (self._buffer or self._again)
+        if self._request.stop_at_end and self._is_interrupted and not is_complete:
+            raise IncompleteReadError("INCOMPLETE_READ", f"Cannot {self.what} to its end: the client was stopped")
+
+    def poll(self) -> Record | Oversized | None:
+        if self._again and not self.stopping:
+            return self._again.popleft()
         if self.stopping or not self._buffer:
             return None
         record = self._buffer.popleft()
         if not self._buffer:
             self.monitor.notify()
+        if not record.value and record.HasField("error"):
+            return Oversized.of(self._request.topic, record.partition, record)
         return decode(self._request.topic, record.partition, record)
+
+    def fill(self, batch: list[Record], max_records: int) -> Oversized | bool:
+        """Adds the available records to the batch. Returns whether it must be delivered now."""
+        self._batch = batch
+        while len(batch) < max_records and (item := self.poll()) is not None:
+            if isinstance(item, Oversized):
+                return item
+            batch.append(item)
+        return len(batch) >= max_records or self.is_over()
+
+    def set_busy(self, busy: bool) -> None:
+        """Only a group limits the processing time."""
+
+    def confirm(self, *, commit: bool = False) -> None:
+        self._batch = []
+
+    def put_back(self) -> None:
+        """Repeats an unfinished batch. Single records are not repeated, because nothing is committed."""
+        self._again.extendleft(reversed(self._batch))
+        self._batch = []
 
     def _run(self) -> None:
         while not self.stopping:
             try:
                 self._read()
             except Ended:
+                self._has_read_all = True
                 return
             except BarnabasError as error:
                 if not error.retriable or error.code == "INCONSISTENT_TOPIC_ID" or self._has_waited_enough(error):
@@ -76,7 +119,7 @@ class Reader(Session):
             del request.positions.partitions[:]
             for partition, offset in self._positions.items():
                 request.positions.partitions.add(partition=partition, offset=offset)
-        stream = Stream(self._connection, _CONSUME, request, self.what, None)
+        stream = Stream(self._connection, _CONSUME, request, self._backoff, None)
         try:
             while not self.stopping:
                 if (response := stream.receive()) is not None:
@@ -90,10 +133,14 @@ class Reader(Session):
 
     def _handle(self, response: logs.ConsumeResponse) -> None:
         self._backoff.reset()
+        if response.records and self._request.HasField("filter") and not response.filtered:
+            raise unfiltered_error()
         if response.HasField("positions"):
             self._request.positions.topic_id = response.positions.topic_id
             self._request.positions.default_start.CopyFrom(response.positions.default_start)
         for position in response.positions.partitions:
+            if position.offset > self._positions.get(position.partition, position.offset):
+                self._failing_since = None
             self._positions[position.partition] = position.offset
         for state in response.partitions:
             if state.HasField("error"):

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from ._connection import Backoff, Connection, log
 from ._monitor import Monitor, start_thread
-from ._status import in_context
+from ._status import from_proto, in_context, make_error
 from .errors import BarnabasError
+from .records import RecordMetadata
+from .v1 import record_pb2
 
 LEAVE_TIMEOUT = 10.0
 """How long a stopped worker or transform keeps trying to reach the cluster after its last record."""
@@ -21,6 +24,25 @@ def topic_list(topics: str | Sequence[str]) -> list[str]:
     return names
 
 
+def unfiltered_error() -> BarnabasError:
+    return make_error("UNSUPPORTED_VERSION", "the gateway does not support filters. Upgrade it, or remove the filter")
+
+
+@dataclass(frozen=True)
+class Oversized:
+    """Takes the place of a record that is too large to receive."""
+
+    place: RecordMetadata
+    error: BarnabasError
+
+    @staticmethod
+    def of(topic: str, partition: int, placeholder: record_pb2.ConsumedRecord) -> Oversized:
+        error = in_context(
+            f'Cannot receive a record of topic "{topic}", partition {partition}', from_proto(placeholder.error)
+        )
+        return Oversized(RecordMetadata(topic, partition, placeholder.offset), error)
+
+
 class Session(ABC):
     def __init__(self, connection: Connection, what: str, monitor: Monitor | None = None) -> None:
         self.what = what
@@ -29,6 +51,8 @@ class Session(ABC):
         self.finished = False
         self.error: BaseException | None = None
         self._connection = connection
+        self.is_inherited = connection.is_inherited
+        self.check_process = connection.check_process
         self._backoff = Backoff(connection, what)
         self._aborted = False
 
@@ -39,6 +63,10 @@ class Session(ABC):
         """Stops taking new records. Does not wait."""
         self.stopping = True
         self.monitor.notify()
+
+    def interrupt(self) -> None:
+        """Stops because the whole client does, not because the program is done with this session."""
+        self.stop()
 
     def abort(self) -> None:
         """Gives up on a clean shutdown."""

@@ -10,7 +10,7 @@ from typing import Any, Generic
 import grpc
 from google.protobuf.message import Message
 
-from ._connection import WARN_AFTER, Connection, Method, Response
+from ._connection import WARN_AFTER, Backoff, Connection, Method, Response
 from ._monitor import start_thread
 from ._status import make_error
 from .errors import BarnabasError, ClosedError
@@ -32,12 +32,18 @@ class Stream(Generic[Response]):
     """Any thread may send. One thread receives, and must keep doing so to drive the heartbeats."""
 
     def __init__(
-        self, connection: Connection, method: Method[Response], first: Message, what: str, heartbeat: Message | None
+        self,
+        connection: Connection,
+        method: Method[Response],
+        first: Message,
+        backoff: Backoff,
+        heartbeat: Message | None,
     ) -> None:
         """`heartbeat` is the client's heartbeat message, or None if only the server streams."""
         self.sent_bytes = 0
         self._connection = connection
-        self._what = what
+        self._what = backoff.what
+        self._failures = backoff.failures
         self._heartbeat = heartbeat
         self._interval = min(3.0, max(0.5, connection.request_timeout * 0.3))
         self._outbox: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
@@ -85,10 +91,10 @@ class Stream(Generic[Response]):
         """Makes `receive` return now."""
         self._inbox.put(None)
 
-    def receive(self) -> Response | None:
+    def receive(self, timeout: float | None = None) -> Response | None:
         """Returns the next message, or None after a short wait. Raises Ended or BarnabasError."""
         try:
-            item = self._inbox.get(timeout=_TICK)
+            item = self._inbox.get(timeout=timeout or _TICK)
         except queue.Empty:
             item = None
         now = time.monotonic()
@@ -115,13 +121,20 @@ class Stream(Generic[Response]):
             self._connection.warn(f"Waiting to {self._what}", f"{address} has not responded for {WARN_AFTER:g} s")
         if self._has_heartbeats is not False and seconds >= _MISSED_HEARTBEATS * self._interval:
             self._connection.avoid(self._gateway)
+            self._connection.hedging.activate()
             error = make_error("REQUEST_TIMED_OUT", f"{address} has sent nothing for {seconds:.0f} s", True)
             self._connection.warn(f"Reconnecting to {self._what}", error)
             raise error
+        hedging = self._connection.hedging
+        if self._has_heartbeats is None and hedging.is_active() and seconds >= hedging.short_timeout(0, self._failures):
+            self._connection.avoid(self._gateway)
+            raise make_error("REQUEST_TIMED_OUT", f"{address} has not responded for {seconds:.1f} s", True)
 
     def _read(self) -> None:
         try:
             self._has_heartbeats = any(key == _INTERVAL_HEADER for key, _ in self._call.initial_metadata() or ())
+            if self._has_heartbeats:
+                self._connection.hedging.note_latency(time.monotonic() - self._started)
             for message in self._call:
                 self._inbox.put(message)
                 self._read_ahead.acquire()

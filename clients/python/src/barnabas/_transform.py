@@ -14,7 +14,7 @@ from typing import TypeAlias
 from . import _tracing
 from ._connection import Connection, Method, log
 from ._member import MEMBERSHIP_ERRORS, Member, Partition, Rebalance
-from ._session import LEAVE_TIMEOUT, Session
+from ._session import LEAVE_TIMEOUT, Oversized, Session
 from .errors import BarnabasError
 from .records import Output, Record, encode
 from .v1 import record_pb2
@@ -49,8 +49,8 @@ def encode_outputs(outputs: Outputs) -> Encoded:
     return encoded
 
 
-def apply(function: Callable[[Record], Outputs], record: Record) -> Encoded:
-    with _tracing.activate(record.headers):
+def apply(function: Callable[[Record], Outputs], group: str, record: Record) -> Encoded:
+    with _tracing.in_handler(record, group):
         return encode_outputs(function(record))
 
 
@@ -63,6 +63,8 @@ class TransformSession(Session):
         self._transactional_id = transactional_id
         self._function = function
         self._committed: dict[Partition, int] = {}
+        self._usual_seconds = 0.0
+        """How long the last transaction took."""
         self._reset()
 
     def abort(self) -> None:
@@ -85,9 +87,12 @@ class TransformSession(Session):
         member.start()
         try:
             while not self.stopping and not member.is_over():
+                member.confirm()
                 item = member.poll()
                 if isinstance(item, Record):
                     self._process(item)
+                elif isinstance(item, Oversized):
+                    log.error("Skipping a record: %s", item.error)
                 elif isinstance(item, Rebalance):
                     self._rebalance(item)
                 else:
@@ -150,18 +155,22 @@ class TransformSession(Session):
         for (topic, partition), records in outputs.items():
             request.records.add(topic=topic, partition=partition, records=records)
         connection, began = self._connection, time.monotonic()
-
-        timeout = connection.request_timeout
+        timeout, failures = connection.request_timeout, 0
 
         def attempt() -> None:
-            nonlocal timeout
+            nonlocal timeout, failures
+            started, limit = time.monotonic(), timeout
+            if connection.hedging.is_active():
+                limit = min(timeout, connection.hedging.short_timeout(self._usual_seconds, failures))
             try:
-                connection.attempt(_TRANSACT, request, self.what, timeout)
+                connection.attempt(_TRANSACT, request, self.what, limit)
             except BarnabasError as error:
-                if error.code == "REQUEST_TIMED_OUT":
+                failures += 1
+                if error.code == "REQUEST_TIMED_OUT" and limit == timeout:
                     # Each attempt aborts the one before it, so a slow cluster needs more time to finish any.
                     timeout = max(timeout, min(2 * timeout, _TRANSACTION_TIMEOUT_MS / 1000))
                 raise
+            self._usual_seconds = time.monotonic() - started
 
         def must_give_up(error: BarnabasError) -> bool:
             return self.stopping and time.monotonic() - began > LEAVE_TIMEOUT

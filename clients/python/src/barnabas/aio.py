@@ -9,25 +9,26 @@ from __future__ import annotations
 import asyncio
 import atexit
 import inspect
-import os
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+import weakref
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from functools import cached_property, partial
-from typing import Literal, TypeAlias
+from typing import Any, Generic, Literal, TypeAlias, TypeVar
 
-from . import _tracing, admin
-from . import client as blocking
-from ._base import BATCH_BYTES, BUFFER_BYTES, ClientBase, ConsumerBase, TaskBase
+from . import _process, _tracing, admin, serde
+from ._base import BATCH_BYTES, BUFFER_BYTES, CLOSE_TIMEOUT, ClientBase, Collector, ConsumerBase, TaskBase
+from ._handlers import finish_async, require_function
 from ._member import Rebalance
 from ._producer import Delivery, ProducerCore, prepare
 from ._queue import Done, QueueSession, share_start
-from ._session import topic_list
+from ._session import Oversized, topic_list
 from ._signals import on_sigterm
 from ._transform import Encoded, Outputs, encode_outputs
-from .records import Data, Headers, Record, RecordMetadata, Start, TopicPartition
+from .records import Data, Filter, Headers, Record, RecordMetadata, Start, TopicPartition
 
-__all__ = ["Admin", "Client", "Consumer", "Producer", "Task"]
+__all__ = ["Admin", "Client", "Consumer", "Producer", "Serde", "Task"]
 
+T = TypeVar("T")
 RebalanceCallback: TypeAlias = Callable[[list[TopicPartition]], object]
 """An ordinary function or a coroutine function."""
 
@@ -42,6 +43,7 @@ class Producer:
         self._core = core
         self._turn = asyncio.Lock()
         self._sent = 0
+        weakref.finalize(self, core.drop).atexit = False
 
     async def send(
         self,
@@ -55,11 +57,15 @@ class Producer:
         delay: float | None = None,
     ) -> Delivery:
         """Queues a record, and waits only while the buffer is full. Await the result for the acknowledgement."""
-        core = self._core
-        record, size = prepare(value, key, headers, timestamp_ms, delay)
-        async with self._turn:  # Tasks that wait for space keep their order.
-            while (delivery := core.try_append(topic, partition, record, size)) is None:
-                await core.monitor.wait_async(partial(core.has_space, size))
+        core, span = self._core, _tracing.begin_send(topic)
+        try:
+            record, size = prepare(value, key, headers, timestamp_ms, delay, span)
+            async with self._turn:  # Tasks that wait for space keep their order.
+                while (delivery := core.try_append(topic, partition, record, size, span)) is None:
+                    await core.monitor.wait_async(partial(core.has_space, size))
+        except BaseException as error:
+            _tracing.end_send(span, error)
+            raise
         self._sent += 1
         if self._sent % _YIELD_EVERY == 0:
             await asyncio.sleep(0)
@@ -91,19 +97,13 @@ class Producer:
 
     async def close(self, timeout: float | None = None) -> None:
         """Flushes, and rejects further records. After the timeout, the remaining records fail."""
-        self._core.stop_accepting()
-        if not await self._core.monitor.wait_async(self._core.flushed(), timeout):
-            raise self._core.abort()
-        self._core.raise_unobserved()
+        await self._core.close_async(timeout)
 
     async def __aenter__(self) -> Producer:
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
-
-    def _is_settled(self) -> bool:
-        return self._core.is_settled()
 
 
 class Consumer(ConsumerBase):
@@ -115,20 +115,58 @@ class Consumer(ConsumerBase):
     _polled = 0
 
     async def __aiter__(self) -> AsyncIterator[Record]:
-        self._check_open()
-        self._iterated_by = asyncio.current_task()
-        try:
-            with on_sigterm(self._on_sigterm):
-                while (record := await self.poll()) is not None:
+        source = self._source
+        async with _Loop(self):
+            while (record := await self._take(None)) is not None:
+                self._is_unfinished = True
+                with _tracing.in_loop(record, source.group, current=False):
                     yield record
-        finally:
-            self._iterated_by = None
-            self._source.monitor.notify()
-            if not self._entered:
-                await self.close()
+                self._is_unfinished = False
+                source.confirm()
+
+    async def batches(self, max_records: int = 500, max_wait: float = 1) -> AsyncIterator[list[Record]]:
+        """Iterates over lists of records. See barnabas.Consumer.batches."""
+        Collector.check(max_records, max_wait)
+        source = self._source
+        async with _Loop(self):
+            while batch := await self._collect(Collector(source, max_records, max_wait)):
+                with _tracing.in_loop(batch, source.group, current=False):
+                    yield list(batch)
+                self._is_unfinished = False
+                source.confirm(commit=True)
 
     async def poll(self, timeout: float | None = None) -> Record | None:
         """Returns the next record, or None after the timeout or when the consumer has ended."""
+        self._settle()
+        return await self._take(timeout)
+
+    async def commit(self, timeout: float = 30, *, records: Record | Iterable[Record] | None = None) -> None:
+        """Commits all records returned so far, or the given ones. See barnabas.Consumer.commit."""
+        member, partitions = self._begin_commit(timeout, records)
+        await member.monitor.wait_async(partial(member.is_settled, partitions), timeout)
+        member.check_commit(partitions)
+
+    async def seek(self, partition: TopicPartition, to: Start) -> None:
+        """Continues an assigned partition at an offset, a datetime, "earliest" or "latest"."""
+        await asyncio.to_thread(self._seek, partition, to)
+
+    async def close(self, timeout: float = 10) -> None:
+        """Commits what was processed and leaves the group. First waits for a loop in another task to end."""
+        source = self._source
+        if source.is_inherited():
+            return
+        source.stop()
+        try:
+            await source.monitor.wait_async(lambda: self._iterated_by in (None, asyncio.current_task()), timeout)
+            async with AsyncExitStack() as stack:  # Calls every callback, even if one raises.
+                for event in reversed(self._final_events()):
+                    stack.push_async_callback(self._await_callback, event)
+        finally:
+            self._leave()
+            if not await source.monitor.wait_async(source.is_finished, timeout):
+                source.abort()
+
+    async def _take(self, timeout: float | None) -> Record | None:
         source, now = self._source, asyncio.get_running_loop().time
         deadline = None if timeout is None else now() + timeout
         self._polled += 1
@@ -138,35 +176,42 @@ class Consumer(ConsumerBase):
             item = source.poll()
             if isinstance(item, Record):
                 return item
-            if isinstance(item, Rebalance):
-                await self._await_callback(item)
-                self._member("Rebalancing").release(item)
+            if item is not None:
+                await self._report(item)
+                source.confirm()
             elif source.is_over():
-                if source.error is not None:
-                    raise source.error
+                source.raise_error()
                 return None
             elif not await source.monitor.wait_async(source.is_ready, deadline and deadline - now()):
                 return None
 
-    async def commit(self, timeout: float = 30) -> None:
-        """Commits all records returned so far, including the current one, and waits for the confirmation."""
-        member = self._member("commit()")
-        partitions = member.begin_commit()
-        await member.monitor.wait_async(partial(member.is_settled, partitions), timeout)
-        member.check_commit(partitions)
-
-    async def close(self, timeout: float = 10) -> None:
-        """Commits what was processed and leaves the group. First waits for a loop in another task to end."""
+    async def _collect(self, collector: Collector) -> list[Record]:
+        """Returns an empty list when the consumer has ended."""
         source = self._source
-        source.stop()
+        await asyncio.sleep(0)
+        while (outcome := collector.step()) is not True:
+            self._is_unfinished = bool(collector.records)
+            if outcome is False:
+                await source.monitor.wait_async(source.is_ready, collector.time_left())
+            else:
+                await self._report(outcome)
+                if not collector.records:
+                    source.confirm()
+        self._is_unfinished = bool(collector.records)
+        if not collector.records:
+            source.raise_error()
+        return collector.records
+
+    async def _report(self, item: Rebalance | Oversized) -> None:
+        if isinstance(item, Oversized):
+            was_unfinished, self._is_unfinished = self._is_unfinished, True
+            await finish_async(self._report_oversized(item))
+            self._is_unfinished = was_unfinished
+            return
         try:
-            await source.monitor.wait_async(lambda: self._iterated_by in (None, asyncio.current_task()), timeout)
-            for event in self._final_events():
-                await self._await_callback(event)
-        finally:
-            self._leave()
-        if not await source.monitor.wait_async(source.is_finished, timeout):
-            source.abort()
+            await self._await_callback(item)
+        finally:  # The rebalance completes even if the callback fails or is cancelled.
+            self._member("Rebalancing").release(item)
 
     async def __aenter__(self) -> Consumer:
         self._entered = True
@@ -176,8 +221,23 @@ class Consumer(ConsumerBase):
         await self.close()
 
     async def _await_callback(self, event: Rebalance) -> None:
-        if inspect.isawaitable(result := self._call_back(event)):
-            await result
+        await finish_async(self._call_back(event))
+
+
+class _Loop:
+    """The scope of one loop over a consumer. Not a generator, which the event loop would finalize on its own."""
+
+    def __init__(self, consumer: Consumer) -> None:
+        self._consumer = consumer
+        self._scope = consumer._looping(asyncio.current_task())
+
+    async def __aenter__(self) -> None:
+        self._scope.__enter__()
+
+    async def __aexit__(self, *_: object) -> None:
+        self._scope.__exit__(None, None, None)
+        if not self._consumer._entered:
+            await self._consumer.close()
 
 
 class Task(TaskBase):
@@ -185,6 +245,7 @@ class Task(TaskBase):
 
     async def wait(self, timeout: float | None = None) -> bool:
         """Waits until it has ended, and raises the error that ended it, if any. Returns False on a timeout."""
+        self._session.check_process()
         with on_sigterm(self._on_sigterm):
             ended = await self._session.monitor.wait_async(self._session.is_finished, timeout)
         self._raise_error()
@@ -192,6 +253,8 @@ class Task(TaskBase):
 
     async def close(self, timeout: float = 30) -> None:
         """Stops, and waits for the records in progress. Raises an error that `wait` has not reported yet."""
+        if self._session.is_inherited():
+            return
         self.stop()
         if not await self._session.monitor.wait_async(self._session.is_finished, timeout):
             self._session.abort()
@@ -203,6 +266,21 @@ class Task(TaskBase):
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
+
+
+class Serde(Generic[T]):
+    """See barnabas.Serde. Only the first use of a schema waits for the registry."""
+
+    def __init__(self, inner: serde.Serde[T]) -> None:
+        self._inner = inner
+
+    async def encode(self, value: T) -> bytes:
+        inner = self._inner
+        return inner.encode(value) if inner._header is not None else await asyncio.to_thread(inner.encode, value)
+
+    async def decode(self, record: Record) -> T:
+        inner = self._inner
+        return await asyncio.to_thread(inner.decode, record) if inner._must_fetch(record) else inner.decode(record)
 
 
 class Admin:
@@ -247,7 +325,7 @@ class Admin:
 class Client(ClientBase):
     """The entry point. Create one for each event loop, and use it in an `async with` statement."""
 
-    _children: Sequence[Producer | Consumer | Task] = ()
+    _children: Sequence[Consumer | Task] = ()
 
     @cached_property
     def admin(self) -> Admin:
@@ -257,10 +335,23 @@ class Client(ClientBase):
         self, *, batch_bytes: int = BATCH_BYTES, buffer_bytes: int = BUFFER_BYTES, delivery_timeout: float = 120
     ) -> Producer:
         """Creates a producer. See barnabas.Client.producer."""
-        self._check_open()
-        producer = Producer(ProducerCore(self._connection, batch_bytes, buffer_bytes, delivery_timeout))
-        self._adopt(producer)
+        producer = Producer(self._producer_core(batch_bytes, buffer_bytes, delivery_timeout))
+        if not self._has_exit_handler:
+            self._has_exit_handler = True
+            atexit.register(self._flush_at_exit)
         return producer
+
+    def serde(
+        self,
+        topic: str,
+        type: type[T],
+        *,
+        avro: str | Mapping[str, Any] | None = None,
+        key: bool = False,
+        register: bool = True,
+    ) -> Serde[T]:
+        """Converts between objects and a topic's values. See barnabas.Client.serde."""
+        return Serde(serde.Serde(self._connection, topic, type, avro, key, register))
 
     def consume(
         self,
@@ -277,6 +368,9 @@ class Client(ClientBase):
         on_assigned: RebalanceCallback | None = None,
         on_revoked: RebalanceCallback | None = None,
         on_lost: RebalanceCallback | None = None,
+        auto_commit: bool = True,
+        filter: Filter | None = None,
+        on_oversized: Callable[[RecordMetadata], object] | None = None,
     ) -> Consumer:
         """Reads a topic, alone or in a group. See barnabas.Client.consume."""
         callbacks = {"assigned": on_assigned, "revoked": on_revoked, "lost": on_lost}
@@ -291,8 +385,10 @@ class Client(ClientBase):
             commit_interval,
             max_processing_time,
             any(callbacks.values()),
+            auto_commit,
+            filter,
         )
-        consumer = Consumer(source, self._on_sigterm, callbacks)
+        consumer = Consumer(source, self._on_sigterm, callbacks, on_oversized)
         self._adopt(consumer)
         return consumer
 
@@ -311,13 +407,13 @@ class Client(ClientBase):
         ordered: bool = True,
     ) -> Task:
         """Starts a queue worker whose handlers are tasks of the running loop. See barnabas.Client.work."""
+        require_function(handler, blocking=False)
         loop = asyncio.get_running_loop()
         running: set[asyncio.Task[None]] = set()
 
         async def handle(record: Record) -> None:
-            with _tracing.activate(record.headers):
-                if inspect.isawaitable(result := handler(record)):
-                    await result
+            with _tracing.in_handler(record, start.group_id):
+                await finish_async(handler(record))
 
         def finish(done: Done, task: asyncio.Task[None]) -> None:
             running.discard(task)
@@ -362,7 +458,7 @@ class Client(ClientBase):
         loop = asyncio.get_running_loop()
 
         async def apply(record: Record) -> Encoded:
-            with _tracing.activate(record.headers):
+            with _tracing.in_handler(record, group):
                 result = function(record)
                 return encode_outputs(await result if inspect.isawaitable(result) else result)
 
@@ -384,35 +480,33 @@ class Client(ClientBase):
 
     async def close(self, timeout: float = 30) -> None:
         """Closes consumers, workers and transforms, then flushes producers. `timeout` applies to each of them."""
-        if self._closing:
-            return
-        self.stop()
-        async with AsyncExitStack() as stack:  # Runs every step, last first, even if one raises.
-            stack.callback(self._connection.close)
-            stack.push_async_callback(self._close_children, Producer, timeout)
-            stack.callback(setattr, self, "_closing", True)
-            stack.push_async_callback(self._close_children, (Consumer, Task), timeout)
-            atexit.unregister(self._flush_at_exit)
+        await self._close(timeout)
 
     async def __aenter__(self) -> Client:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self.close()
+        await self._close(None)
 
-    def _adopt(self, child: Producer | Consumer | Task) -> None:
-        atexit.unregister(self._flush_at_exit)
-        atexit.register(self._flush_at_exit)
+    async def _close(self, timeout: float | None) -> None:
+        if self._closing or self._connection.is_inherited():
+            return
+        self.stop()
+        async with AsyncExitStack() as stack:  # Runs every step, last first, even if one raises.
+            stack.callback(self._connection.close)
+            stack.callback(_process.forget, self._flush_at_exit)
+            stack.push_async_callback(self._close_producers_async, timeout)
+            stack.callback(setattr, self, "_closing", True)
+            for child in self._children:
+                stack.push_async_callback(child.close, CLOSE_TIMEOUT if timeout is None else timeout)
+            atexit.unregister(self._flush_at_exit)
+
+    def _adopt(self, child: Consumer | Task) -> None:
         self._children = [*(one for one in self._children if not one._is_settled()), child]
 
-    async def _close_children(self, kinds: type | tuple[type, ...], timeout: float) -> None:
+    async def _close_producers_async(self, timeout: float | None) -> None:
         async with AsyncExitStack() as stack:
-            for child in self._children:
-                if isinstance(child, kinds):
-                    stack.push_async_callback(child.close, timeout)
-
-    def _flush_at_exit(self) -> None:
-        if os.getpid() == self._pid:
-            for child in self._children:
-                if isinstance(child, Producer):
-                    blocking.Producer(child._core).close(30)
+            for core in self._producers.unsettled():
+                stack.push_async_callback(
+                    core.close_async, core.close_timeout(CLOSE_TIMEOUT) if timeout is None else timeout
+                )

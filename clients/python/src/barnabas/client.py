@@ -3,28 +3,30 @@
 from __future__ import annotations
 
 import atexit
-import inspect
-import os
 import queue
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack
+import weakref
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from functools import cached_property, partial
-from typing import Literal, TypeAlias
+from typing import Any, Literal, TypeAlias, TypeVar
 
-from . import _tracing
-from ._base import BATCH_BYTES, BUFFER_BYTES, ClientBase, ConsumerBase, TaskBase
+from . import _process, _tracing
+from ._base import BATCH_BYTES, BUFFER_BYTES, CLOSE_TIMEOUT, ClientBase, Collector, ConsumerBase, TaskBase
+from ._handlers import finish, require_blocking, require_function
 from ._member import Rebalance
 from ._monitor import start_thread
 from ._producer import Delivery, ProducerCore, prepare
 from ._queue import Done, QueueSession, share_start
-from ._session import topic_list
+from ._session import Oversized, topic_list
 from ._signals import on_sigterm
 from ._transform import Outputs, apply
 from .admin import Admin
-from .records import Data, Headers, Record, Start, TopicPartition
+from .records import Data, Filter, Headers, Record, RecordMetadata, Start, TopicPartition
+from .serde import Serde
 
+T = TypeVar("T")
 RebalanceCallback: TypeAlias = Callable[[list[TopicPartition]], object]
 
 
@@ -33,6 +35,7 @@ class Producer:
 
     def __init__(self, core: ProducerCore) -> None:
         self._core = core
+        weakref.finalize(self, core.drop).atexit = False
 
     def send(
         self,
@@ -46,10 +49,14 @@ class Producer:
         delay: float | None = None,
     ) -> Delivery:
         """Queues a record. Blocks only while the buffer is full. `delay` holds it back from queue workers (seconds)."""
-        core = self._core
-        record, size = prepare(value, key, headers, timestamp_ms, delay)
-        while (delivery := core.try_append(topic, partition, record, size)) is None:
-            core.monitor.wait(partial(core.has_space, size))
+        core, span = self._core, _tracing.begin_send(topic)
+        try:
+            record, size = prepare(value, key, headers, timestamp_ms, delay, span)
+            while (delivery := core.try_append(topic, partition, record, size, span)) is None:
+                core.monitor.wait(partial(core.has_space, size))
+        except BaseException as error:
+            _tracing.end_send(span, error)
+            raise
         return delivery
 
     def flush(self, timeout: float | None = None) -> None:
@@ -60,19 +67,13 @@ class Producer:
 
     def close(self, timeout: float | None = None) -> None:
         """Flushes, and rejects further records. After the timeout, the remaining records fail."""
-        self._core.stop_accepting()
-        if not self._core.monitor.wait(self._core.flushed(), timeout):
-            raise self._core.abort()
-        self._core.raise_unobserved()
+        self._core.close(timeout)
 
     def __enter__(self) -> Producer:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-    def _is_settled(self) -> bool:
-        return self._core.is_settled()
 
 
 class Consumer(ConsumerBase):
@@ -82,55 +83,119 @@ class Consumer(ConsumerBase):
     """
 
     def __iter__(self) -> Iterator[Record]:
-        self._check_open()
-        self._iterated_by = threading.current_thread()
-        try:
-            with on_sigterm(self._on_sigterm):
-                while (record := self.poll()) is not None:
+        source = self._source
+        with self._loop_then_close():
+            while (record := self._take(None)) is not None:
+                self._is_unfinished = True
+                with _tracing.in_loop(record, source.group, current=True):
                     yield record
-        finally:
-            self._iterated_by = None
-            self._source.monitor.notify()
-            if not self._entered:
-                self.close()
+                self._is_unfinished = False
+                source.confirm()
+
+    def batches(self, max_records: int = 500, max_wait: float = 1) -> Iterator[list[Record]]:
+        """Iterates over lists of up to `max_records` records, at most `max_wait` seconds after their first record.
+
+        A batch is committed when the loop asks for the next one. After a break or an exception it is delivered again.
+        """
+        Collector.check(max_records, max_wait)
+        source = self._source
+        with self._loop_then_close():
+            while batch := self._collect(Collector(source, max_records, max_wait)):
+                with _tracing.in_loop(batch, source.group, current=True):
+                    yield list(batch)
+                self._is_unfinished = False
+                source.confirm(commit=True)
 
     def poll(self, timeout: float | None = None) -> Record | None:
         """Returns the next record, or None after the timeout or when the consumer has ended."""
+        if self._iterated_by is threading.current_thread():  # Inside a loop, this continues after its record.
+            self._is_unfinished = False
+        self._settle()
+        return self._take(timeout)
+
+    def commit(self, timeout: float = 30, *, records: Record | Iterable[Record] | None = None) -> None:
+        """Commits all records returned so far, including the current one, and waits for the confirmation.
+
+        With `records`, commits only those and the earlier records of their partitions.
+        """
+        member, partitions = self._begin_commit(timeout, records)
+        member.monitor.wait(partial(member.is_settled, partitions), timeout)
+        member.check_commit(partitions)
+
+    def seek(self, partition: TopicPartition, to: Start) -> None:
+        """Continues an assigned partition at an offset, a datetime, "earliest" or "latest"."""
+        self._seek(partition, to)
+
+    def close(self, timeout: float = 10) -> None:
+        """Commits what was processed and leaves the group. First waits for a loop on another thread to end."""
+        source = self._source
+        if source.is_inherited():
+            return
+        source.stop()
+        try:
+            source.monitor.wait(lambda: self._iterated_by in (None, threading.current_thread()), timeout)
+            with ExitStack() as stack:  # Calls every callback, even if one raises.
+                for event in reversed(self._final_events()):
+                    stack.callback(self._run_callback, event)
+        finally:
+            self._leave()
+            if not source.monitor.wait(source.is_finished, timeout):
+                source.abort()
+
+    @contextmanager
+    def _loop_then_close(self) -> Iterator[None]:
+        try:
+            with self._looping(threading.current_thread()):
+                yield
+        finally:
+            if not self._entered:
+                self.close()
+
+    def _take(self, timeout: float | None) -> Record | None:
         source = self._source
         deadline = None if timeout is None else time.monotonic() + timeout
         while True:
             item = source.poll()
             if isinstance(item, Record):
                 return item
-            if isinstance(item, Rebalance):
-                self._call_back(item)
-                self._member("Rebalancing").release(item)
+            if item is not None:
+                self._report(item)
+                source.confirm()
             elif source.is_over():
-                if source.error is not None:
-                    raise source.error
+                source.raise_error()
                 return None
             elif not source.monitor.wait(source.is_ready, deadline and deadline - time.monotonic()):
                 return None
 
-    def commit(self, timeout: float = 30) -> None:
-        """Commits all records returned so far, including the current one, and waits for the confirmation."""
-        member = self._member("commit()")
-        partitions = member.begin_commit()
-        member.monitor.wait(partial(member.is_settled, partitions), timeout)
-        member.check_commit(partitions)
-
-    def close(self, timeout: float = 10) -> None:
-        """Commits what was processed and leaves the group. First waits for a loop on another thread to end."""
+    def _collect(self, collector: Collector) -> list[Record]:
+        """Returns an empty list when the consumer has ended."""
         source = self._source
-        source.stop()
-        source.monitor.wait(lambda: self._iterated_by in (None, threading.current_thread()), timeout)
+        while (outcome := collector.step()) is not True:
+            self._is_unfinished = bool(collector.records)
+            if outcome is False:
+                source.monitor.wait(source.is_ready, collector.time_left())
+            else:
+                self._report(outcome)
+                if not collector.records:
+                    source.confirm()
+        self._is_unfinished = bool(collector.records)
+        if not collector.records:
+            source.raise_error()
+        return collector.records
+
+    def _report(self, item: Rebalance | Oversized) -> None:
+        if isinstance(item, Oversized):
+            was_unfinished, self._is_unfinished = self._is_unfinished, True
+            finish(self._report_oversized(item))
+            self._is_unfinished = was_unfinished
+            return
         try:
-            for event in self._final_events():
-                self._call_back(event)
-        finally:
-            self._leave()
-            if not source.monitor.wait(source.is_finished, timeout):
-                source.abort()
+            self._run_callback(item)
+        finally:  # As in Kafka, the rebalance completes even if the callback fails.
+            self._member("Rebalancing").release(item)
+
+    def _run_callback(self, event: Rebalance) -> None:
+        finish(self._call_back(event))
 
     def __enter__(self) -> Consumer:
         self._entered = True
@@ -145,6 +210,7 @@ class Task(TaskBase):
 
     def wait(self, timeout: float | None = None) -> bool:
         """Waits until it has ended, and raises the error that ended it, if any. Returns False on a timeout."""
+        self._session.check_process()
         with on_sigterm(self._on_sigterm):
             ended = self._session.monitor.wait(self._session.is_finished, timeout)
         self._raise_error()
@@ -152,6 +218,8 @@ class Task(TaskBase):
 
     def close(self, timeout: float = 30) -> None:
         """Stops, and waits for the records in progress. Raises an error that `wait` has not reported yet."""
+        if self._session.is_inherited():
+            return
         self.stop()
         if not self._session.monitor.wait(self._session.is_finished, timeout):
             self._session.abort()
@@ -168,8 +236,9 @@ class Task(TaskBase):
 class _HandlerThreads:
     """Runs a queue's handlers. Threads start on demand and end when they are idle."""
 
-    def __init__(self, handler: Callable[[Record], object]) -> None:
+    def __init__(self, handler: Callable[[Record], object], group: str) -> None:
         self._handler = handler
+        self._group = group
         self._jobs: queue.SimpleQueue[tuple[Record, Done]] = queue.SimpleQueue()
         self._idle = threading.Semaphore(0)
 
@@ -188,23 +257,18 @@ class _HandlerThreads:
                 continue
             failure = None
             try:
-                with _tracing.activate(record.headers):
-                    self._handler(record)
+                with _tracing.in_handler(record, self._group):
+                    finish(self._handler(record))
             except BaseException as error:
                 failure = error
             self._idle.release()
             done(failure)
 
 
-def _require_blocking(function: object) -> None:
-    if not callable(function) or inspect.iscoroutinefunction(function):
-        raise TypeError(f"Expected an ordinary function, not {function!r}. For coroutines, use barnabas.aio.Client.")
-
-
 class Client(ClientBase):
     """The entry point. Create one for each process, and use it in a `with` statement."""
 
-    _children: Sequence[Producer | Consumer | Task] = ()
+    _children: Sequence[Consumer | Task] = ()
 
     @cached_property
     def admin(self) -> Admin:
@@ -220,10 +284,28 @@ class Client(ClientBase):
             buffer_bytes: The size limit of all unacknowledged records. `send` waits while it is reached.
             delivery_timeout: Seconds after which a record fails, including all retries. At most 540.
         """
-        self._check_open()
-        producer = Producer(ProducerCore(self._connection, batch_bytes, buffer_bytes, delivery_timeout))
-        self._adopt(producer)
+        producer = Producer(self._producer_core(batch_bytes, buffer_bytes, delivery_timeout))
+        self._close_on_exit()
         return producer
+
+    def serde(
+        self,
+        topic: str,
+        type: type[T],
+        *,
+        avro: str | Mapping[str, Any] | None = None,
+        key: bool = False,
+        register: bool = True,
+    ) -> Serde[T]:
+        """Converts between objects and a topic's values, in the wire format of the schema registry.
+
+        Args:
+            type: A Protobuf message class; or a dataclass, pydantic model or TypedDict, for JSON with a schema.
+            avro: Use Avro with this schema. `type` may then also be dict.
+            key: Convert keys instead of values.
+            register: With False, encoding fails unless the schema is registered already.
+        """
+        return Serde(self._connection, topic, type, avro, key, register)
 
     def consume(
         self,
@@ -240,6 +322,9 @@ class Client(ClientBase):
         on_assigned: RebalanceCallback | None = None,
         on_revoked: RebalanceCallback | None = None,
         on_lost: RebalanceCallback | None = None,
+        auto_commit: bool = True,
+        filter: Filter | None = None,
+        on_oversized: Callable[[RecordMetadata], object] | None = None,
     ) -> Consumer:
         """Reads a topic, or shares the partitions of topics with the other members of a group.
 
@@ -256,10 +341,14 @@ class Client(ClientBase):
             on_assigned: Called before the first records of new partitions. All callbacks run inside the loop.
             on_revoked: Called before partitions are committed and handed over, also on close.
             on_lost: Called when partitions may already belong to another member.
+            auto_commit: With False, only `commit` commits processed records.
+            filter: Receive only matching records. Commits advance past the others, so all members need the same one.
+            on_oversized: Called instead of logging an error when a record above 60 MiB is skipped. Raise to stop there.
         """
         callbacks = {"assigned": on_assigned, "revoked": on_revoked, "lost": on_lost}
-        for callback in filter(None, callbacks.values()):
-            _require_blocking(callback)
+        for callback in (*callbacks.values(), on_oversized):
+            if callback is not None:
+                require_function(callback, blocking=True)
         source = self._source(
             topics,
             group,
@@ -271,8 +360,10 @@ class Client(ClientBase):
             commit_interval,
             max_processing_time,
             any(callbacks.values()),
+            auto_commit,
+            filter,
         )
-        consumer = Consumer(source, self._on_sigterm, callbacks)
+        consumer = Consumer(source, self._on_sigterm, callbacks, on_oversized)
         self._adopt(consumer)
         return consumer
 
@@ -304,7 +395,7 @@ class Client(ClientBase):
             dead_letter_topic: Default: the first topic's name plus ".dead". With "", failed records are dropped.
             ordered: Process records with the same key one at a time, in order.
         """
-        _require_blocking(handler)
+        require_function(handler, blocking=True)
         start = share_start(
             topic_list(topics),
             group,
@@ -316,7 +407,7 @@ class Client(ClientBase):
             dead_letter_topic,
             ordered,
         )
-        session = QueueSession(self._connection, start, _HandlerThreads(handler).dispatch)
+        session = QueueSession(self._connection, start, _HandlerThreads(handler, start.group_id).dispatch)
         self._start(session)
         task = Task(session, self._on_sigterm)
         self._adopt(task)
@@ -340,14 +431,17 @@ class Client(ClientBase):
         Args:
             transactional_id: Must differ between running instances. Default: the group plus a random suffix.
         """
-        _require_blocking(function)
-        session = self._transform(topics, partial(apply, function), group, start, transactional_id, max_processing_time)
+        require_blocking(function)
+        session = self._transform(
+            topics, partial(apply, function, group), group, start, transactional_id, max_processing_time
+        )
         task = Task(session, self._on_sigterm)
         self._adopt(task)
         return task
 
     def wait(self) -> None:
         """Waits until all workers and transforms have ended. Raises as soon as one of them fails."""
+        self._connection.check_process()
         with on_sigterm(self._on_sigterm):
             while tasks := [one for one in self._children if isinstance(one, Task) and not one._is_settled()]:
                 for task in tasks:
@@ -356,34 +450,34 @@ class Client(ClientBase):
 
     def close(self, timeout: float = 30) -> None:
         """Closes consumers, workers and transforms, then flushes producers. `timeout` applies to each of them."""
-        if self._closing:
-            return
-        self.stop()
-        with ExitStack() as stack:  # Runs every step, last first, even if one raises.
-            stack.callback(self._connection.close)
-            stack.callback(self._close_children, Producer, timeout)
-            stack.callback(setattr, self, "_closing", True)
-            stack.callback(self._close_children, (Consumer, Task), timeout)
-            atexit.unregister(self._close_at_exit)
+        self._close(timeout)
 
     def __enter__(self) -> Client:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
+        self._close(None)
 
-    def _adopt(self, child: Producer | Consumer | Task) -> None:
+    def _close(self, timeout: float | None = None) -> None:
+        if self._closing or self._connection.is_inherited():
+            return
+        self.stop()
+        with ExitStack() as stack:  # Runs every step, last first, even if one raises.
+            stack.callback(self._connection.close)
+            stack.callback(_process.forget, self._flush_at_exit)
+            stack.callback(self._close_producers, timeout)
+            stack.callback(setattr, self, "_closing", True)
+            for child in self._children:
+                stack.callback(child.close, CLOSE_TIMEOUT if timeout is None else timeout)
+            atexit.unregister(self._close)
+
+    def _adopt(self, child: Consumer | Task) -> None:
+        self._close_on_exit()
         with self._lock:
-            atexit.unregister(self._close_at_exit)
-            atexit.register(self._close_at_exit)
             self._children = [*(one for one in self._children if not one._is_settled()), child]
 
-    def _close_children(self, kinds: type | tuple[type, ...], timeout: float) -> None:
-        with ExitStack() as stack:
-            for child in self._children:
-                if isinstance(child, kinds):
-                    stack.callback(child.close, timeout)
-
-    def _close_at_exit(self) -> None:
-        if os.getpid() == self._pid:
-            self.close()
+    def _close_on_exit(self) -> None:
+        with self._lock:
+            if not self._has_exit_handler:
+                self._has_exit_handler = True
+                atexit.register(self._close)

@@ -46,6 +46,18 @@ class RecordTooLargeError(InvalidRequestError):
     """A record exceeds a limit of the topic, the producer or a proxy."""
 
 
+class SerializationError(BarnabasError, ValueError):
+    """A key or value does not match its schema or type. Retrying does not help."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__("INVALID_RECORD", message)
+        self.args = (message,)
+
+
+class IncompleteReadError(BarnabasError):
+    """A read with `stop_at_end` was stopped, for example by SIGTERM, before it reached the end."""
+
+
 class UnavailableError(BarnabasError):
     """A transient failure lasted longer than the timeout. A write may or may not have been applied."""
 

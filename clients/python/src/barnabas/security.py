@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import hmac
+import ipaddress
 import json
 import math
 import os
@@ -151,7 +152,9 @@ class OAuthClientCredentials(Credentials):
         request = urllib.request.Request(self.token_url, urllib.parse.urlencode(form).encode())
         request.add_unredirected_header("Authorization", "Basic " + _base64(login.encode()))
         try:
-            with urllib.request.urlopen(request, timeout=10) as response:
+            is_local = _is_loopback(urllib.parse.urlsplit(self.token_url).hostname or "")
+            opener = urllib.request.build_opener(urllib.request.ProxyHandler({} if is_local else None))
+            with opener.open(request, timeout=10) as response:
                 body = json.load(response)
             return f"Bearer {body['access_token']}", float(body.get("expires_in", 60))
         except urllib.error.HTTPError as error:
@@ -162,3 +165,13 @@ class OAuthClientCredentials(Credentials):
         except (OSError, ValueError, KeyError, TypeError) as error:
             problem = f"Cannot get a token from {self.token_url}: {error!r}"
         raise UnavailableError("NETWORK_EXCEPTION", problem, True)
+
+
+def _is_loopback(host: str) -> bool:
+    """Whether the host is this machine, which a proxy from the environment could not reach."""
+    name = host.strip("[]").rstrip(".").lower()
+    try:
+        address = ipaddress.ip_address(name.removeprefix("::ffff:"))
+    except ValueError:
+        return name == "localhost" or name.endswith(".localhost")
+    return address.is_loopback or address.is_unspecified
