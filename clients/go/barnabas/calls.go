@@ -11,8 +11,9 @@ import (
 	mathrand "math/rand/v2"
 	"time"
 
-	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	pb "barnabas.example/client/barnabas/v1"
@@ -101,13 +102,15 @@ func (c *Client) invoke(ctx context.Context, g *gateway, started time.Time, time
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer time.AfterFunc(warnAfter, func() { c.warnSilent(what, g) }).Stop()
-	var trailer metadata.MD
-	err := g.conn.Invoke(limited, method, request, response, grpc.Trailer(&trailer))
+	trailer, err := c.hedging.invoke(limited, g.conn, method, request, response)
 	if err == nil {
 		return nil
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
+	}
+	if status.Code(err) == codes.DeadlineExceeded && ctx.Err() == nil && timeout >= c.requestTimeout {
+		c.hedging.activate()
 	}
 	return c.translate(err, trailer, g, started, false)
 }
@@ -139,6 +142,16 @@ func (c *Client) retry(ctx context.Context, what string, again func(error) bool,
 	}
 }
 
+// request retries an operation until ctx ends, or for 30 seconds if it has no deadline.
+func (c *Client) request(ctx context.Context, what string, operation func(context.Context) error) error {
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, adminTimeout)
+		defer cancel()
+	}
+	return c.retry(ctx, what, isRetriable, func() error { return operation(ctx) })
+}
+
 // warn logs at most once a minute for each message and error code.
 func (c *Client) warn(message string, err error) {
 	key := message + details(err).Code
@@ -164,9 +177,10 @@ type backoff struct {
 	what         string
 	delay        time.Duration
 	failingSince time.Time
+	failures     int
 }
 
-func (b *backoff) reset() { b.delay = 0 }
+func (b *backoff) reset() { b.delay, b.failures = 0, 0 }
 
 // wait reports false if ctx has ended.
 func (b *backoff) wait(ctx context.Context, err error) bool {
@@ -180,6 +194,7 @@ func (b *backoff) wait(ctx context.Context, err error) bool {
 	if time.Since(b.failingSince) >= warnAfter {
 		b.client.warn("waiting to "+b.what, err)
 	}
+	b.failures++
 	b.delay = min(max(20*time.Millisecond, 2*b.delay), time.Second)
 	select {
 	case <-time.After(b.delay*4/5 + mathrand.N(b.delay*2/5)):
@@ -188,6 +203,8 @@ func (b *backoff) wait(ctx context.Context, err error) bool {
 		return false
 	}
 }
+
+func ptr[T any](value T) *T { return &value }
 
 func newID() string { return rand.Text() }
 

@@ -27,7 +27,12 @@ import (
 
 const (
 	maxMessageBytes = 16 << 20
-	closeTimeout    = 30 * time.Second
+	// A compressed record can be much larger than any request. The server replaces those above maxReceivedRecordBytes.
+	maxReceivedRecordBytes = 60 << 20
+	maxResponseBytes       = 64 << 20
+	closeTimeout           = 30 * time.Second
+	// Close reports the failures of this many idle producers. Those of others are only logged.
+	maxFailedProducers = 1000
 )
 
 // Client is a connection to a cluster. Create one for each process. It is safe for concurrent use.
@@ -35,6 +40,7 @@ type Client struct {
 	settings
 	gateways []*gateway
 	current  atomic.Int64
+	hedging  hedging
 	// metadataOffset is that of the last topic change, so that later reads see the change at any gateway.
 	metadataOffset atomic.Int64
 
@@ -47,8 +53,11 @@ type Client struct {
 	mu                sync.Mutex
 	authorization     string
 	issuedAt, renewAt time.Time
-	producers         map[*Producer]struct{}
-	warnedAt          map[string]time.Time
+	// producers has only those with pending records or unreported failures, so that the others can be collected.
+	producers map[*Producer]struct{}
+	// graces has the time that each running session may take to stop.
+	graces   map[*time.Duration]struct{}
+	warnedAt map[string]time.Time
 }
 
 type gateway struct {
@@ -63,6 +72,7 @@ func Connect(addresses string, options ...Option) (*Client, error) {
 		settings:       settings{clientID: "barnabas-go", requestTimeout: 10 * time.Second, logger: slog.Default(), renewAfterBytes: renewAfterBytes},
 		authenticating: make(chan struct{}, 1),
 		producers:      map[*Producer]struct{}{},
+		graces:         map[*time.Duration]struct{}{},
 		warnedAt:       map[string]time.Time{},
 	}
 	if err := c.apply(options); err != nil {
@@ -74,7 +84,7 @@ func Connect(addresses string, options ...Option) (*Client, error) {
 	}
 	dialOptions := append([]grpc.DialOption{
 		grpc.WithTransportCredentials(transport),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           grpcbackoff.Config{BaseDelay: 200 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
@@ -99,9 +109,12 @@ func Connect(addresses string, options ...Option) (*Client, error) {
 }
 
 func openGateway(address string, options []grpc.DialOption) (*gateway, error) {
-	_, port, _ := net.SplitHostPort(address)
+	host, port, _ := net.SplitHostPort(address)
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
 		return nil, invalid("an address must have the form host:port, not %q", address)
+	}
+	if isLoopback(host) {
+		options = append(slices.Clip(options), grpc.WithNoProxy())
 	}
 	conn, err := grpc.NewClient("dns:///"+address, options...)
 	if err != nil {
@@ -110,12 +123,23 @@ func openGateway(address string, options []grpc.DialOption) (*gateway, error) {
 	return &gateway{address, conn}, nil
 }
 
-// Close stops consumers, workers and transforms, flushes producers, and closes the connections. It waits at most
-// 30 seconds for each of the first two steps, and returns the errors of [Producer.Close].
+// isLoopback reports whether the host is this machine, which a proxy from the environment could not reach.
+func isLoopback(host string) bool {
+	name, ip := strings.TrimSuffix(strings.ToLower(host), "."), net.ParseIP(host)
+	return name == "localhost" || strings.HasSuffix(name, ".localhost") || ip.IsLoopback() || ip.IsUnspecified()
+}
+
+// Close stops consumers, workers and transforms, flushes producers, and closes the connections. It waits 30 seconds
+// for each of the first two steps, or as long as a ShutdownTimeout or DeliveryTimeout that the program has set. It
+// returns the errors of [Producer.Close].
 func (c *Client) Close() error {
 	c.mu.Lock()
 	first := c.stopping.Err() == nil
 	c.stop()
+	grace := closeTimeout
+	for one := range c.graces {
+		grace = max(grace, *one)
+	}
 	c.mu.Unlock()
 	if !first {
 		<-c.closed.Done()
@@ -128,7 +152,7 @@ func (c *Client) Close() error {
 	}()
 	select {
 	case <-stopped:
-	case <-time.After(closeTimeout):
+	case <-time.After(grace + time.Second):
 		c.logger.Warn("barnabas: closing the client while a consumer or worker is still busy")
 	}
 
@@ -136,11 +160,12 @@ func (c *Client) Close() error {
 	producers := slices.Collect(maps.Keys(c.producers))
 	c.producers = nil
 	c.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-	defer cancel()
+	began := time.Now()
 	var errs []error
 	for _, producer := range producers {
+		ctx, cancel := context.WithDeadline(context.Background(), began.Add(producer.closeTimeout))
 		errs = append(errs, producer.Close(ctx))
+		cancel()
 	}
 	c.markClosed()
 	return errors.Join(append(errs, c.closeConnections())...)
@@ -155,18 +180,22 @@ func (c *Client) closeConnections() error {
 }
 
 // beginSession registers a consumer, worker or transform. The returned context ends when it should stop.
-func (c *Client) beginSession(ctx context.Context) (stop context.Context, end func(), err error) {
+func (c *Client) beginSession(ctx context.Context, grace time.Duration) (stop context.Context, end func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopping.Err() != nil {
 		return nil, nil, ErrClosed
 	}
 	c.sessions.Add(1)
+	c.graces[&grace] = struct{}{}
 	stop, cancel := context.WithCancel(ctx)
 	detach := context.AfterFunc(c.stopping, cancel)
 	return stop, func() {
 		detach()
 		cancel()
+		c.mu.Lock()
+		delete(c.graces, &grace)
+		c.mu.Unlock()
 		c.sessions.Done()
 	}, nil
 }

@@ -58,7 +58,7 @@ func TestAdmin(t *testing.T) {
 func TestRecordsArriveUnchanged(t *testing.T) {
 	client, topic := setUp(t)
 	headers := []barnabas.Header{{Key: "a", Value: []byte("1")}, {Key: "a"}}
-	sent := barnabas.Message{Topic: topic, Key: []byte{}, Partition: new(int32(1)), Headers: headers, Timestamp: time.UnixMilli(180e9)}
+	sent := barnabas.Message{Topic: topic, Key: []byte{}, Partition: ptr(int32(1)), Headers: headers, Timestamp: time.UnixMilli(180e9)}
 	written := must(must(client.NewProducer(barnabas.ProducerConfig{})).SendSync(t.Context(), sent))
 	equal(t, written, barnabas.RecordMetadata{Topic: topic, Partition: 1})
 	equal(t, read(t, client, topic), []*barnabas.Record{{Topic: topic, Partition: 1, Key: []byte{}, Headers: headers, Timestamp: sent.Timestamp}})

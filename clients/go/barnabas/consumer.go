@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	pb "barnabas.example/client/barnabas/v1"
@@ -23,9 +24,13 @@ type GroupConfig struct {
 	Start Start
 	// InstanceID makes the member static, so that a quick restart moves no partition.
 	InstanceID string
+	// DisableAutoCommit leaves it to [Record.Commit] and [Consumer.Commit] to commit processed records.
+	DisableAutoCommit bool
+	// Filter makes the server send only matching records. Commits advance past the others, so all members need the same.
+	Filter Filter
 	// CommitInterval defaults to 1 second.
 	CommitInterval time.Duration
-	// MaxProcessingTime is how long one record may take before the member gives up its partitions. Default 5 minutes.
+	// MaxProcessingTime is how long one record or batch may take before the member gives up its partitions. Default 5 minutes.
 	MaxProcessingTime time.Duration
 	// ReadUncommitted also returns the records of open and aborted transactions.
 	ReadUncommitted bool
@@ -36,6 +41,9 @@ type GroupConfig struct {
 	OnRevoked func([]TopicPartition)
 	// OnLost is called when partitions may already belong to another member.
 	OnLost func([]TopicPartition)
+	// OnOversized is called instead of logging an error when a record above 60 MiB is skipped. If it returns an error,
+	// the loop ends with it before that record.
+	OnOversized func(RecordMetadata) error
 }
 
 // Consume joins a group and iterates over the records of the partitions that it is assigned.
@@ -44,27 +52,75 @@ type GroupConfig struct {
 // is delivered again unless the program calls [Record.Commit]. When ctx ends, the loop ends without an error. In every
 // case the member commits what was processed and leaves the group. An error is the last item.
 func (c *Client) Consume(ctx context.Context, config GroupConfig) iter.Seq2[*Record, error] {
+	return func(yield func(*Record, error) bool) { c.NewConsumer(config).Records(ctx)(yield) }
+}
+
+// BatchConfig bounds the batches of [Consumer.Batches]. Zero values select the defaults.
+type BatchConfig struct {
+	// MaxRecords defaults to 500.
+	MaxRecords int
+	// MaxWait is how long to wait for more records after a batch's first one. Default 1 second.
+	MaxWait time.Duration
+}
+
+// Consumer is a member of a group while one of its loops runs. Its other methods work only during that time, from the
+// loop, a callback or another goroutine.
+type Consumer struct {
+	client    *Client
+	config    GroupConfig
+	isRunning atomic.Bool
+	member    atomic.Pointer[member]
+}
+
+// NewConsumer is for programs that need batches, pauses or seeks. Others can use [Client.Consume].
+func (c *Client) NewConsumer(config GroupConfig) *Consumer {
+	return &Consumer{client: c, config: config}
+}
+
+// Records joins the group and iterates over records, like [Client.Consume].
+func (c *Consumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
-		if err := c.consume(ctx, config, yield); err != nil {
+		if err := c.run(ctx, BatchConfig{MaxRecords: 1}, false, func(batch []*Record) bool { return yield(batch[0], nil) }); err != nil {
 			yield(nil, err)
 		}
 	}
 }
 
-func (c *Client) consume(ctx context.Context, config GroupConfig, yield func(*Record, error) bool) error {
-	ctx, end, err := c.beginSession(ctx)
+// Batches joins the group and iterates over batches of records from any of its partitions. A batch is committed when
+// the loop continues after it. After a break, a return or a panic, the whole batch is delivered again.
+func (c *Consumer) Batches(ctx context.Context, config BatchConfig) iter.Seq2[[]*Record, error] {
+	return func(yield func([]*Record, error) bool) {
+		err := nonNegative("BatchConfig", map[string]int64{"MaxRecords": int64(config.MaxRecords), "MaxWait": int64(config.MaxWait)})
+		if err == nil {
+			limits := BatchConfig{cmp.Or(config.MaxRecords, 500), cmp.Or(config.MaxWait, time.Second)}
+			err = c.run(ctx, limits, true, func(batch []*Record) bool { return yield(slices.Clone(batch), nil) })
+		}
+		if err != nil {
+			yield(nil, err)
+		}
+	}
+}
+
+func (c *Consumer) run(ctx context.Context, limits BatchConfig, commitsEach bool, body func([]*Record) bool) error {
+	if !c.isRunning.CompareAndSwap(false, true) {
+		return invalid("the consumer is already in a loop; create one for each goroutine")
+	}
+	defer c.isRunning.Store(false)
+	ctx, end, err := c.client.beginSession(ctx, 0)
 	if err != nil {
 		return err
 	}
 	defer end()
-	m, err := c.join(config, false)
+	m, err := c.client.join(c.config, false)
 	if err != nil {
 		return err
 	}
+	c.member.Store(m)
+	defer c.member.Store(nil)
 	defer m.leave()
 	defer func() {
 		for _, event := range m.finalEvents() {
-			config.report(event)
+			c.config.report(event)
 		}
 	}()
 	for ctx.Err() == nil {
@@ -73,18 +129,51 @@ func (c *Client) consume(ctx context.Context, config GroupConfig, yield func(*Re
 		case err != nil:
 			return err
 		case record != nil:
-			if !yield(record, nil) {
+			batch, oversized := m.collect(ctx, record, limits)
+			if len(batch) > 0 && !inProcessSpan(ctx, c.config.Group, func() bool { return body(batch) }, batch...) {
 				return nil
 			}
-			m.processed(record)
+			m.processed(batch...)
+			if oversized != nil {
+				if err := c.client.skipOversized(oversized, c.config.OnOversized); err != nil {
+					return err
+				}
+				m.processed(oversized)
+			}
+			if commitsEach && !c.config.DisableAutoCommit {
+				m.mu.Lock()
+				m.commitSoon()
+				m.mu.Unlock()
+			}
 		case event != nil:
-			config.report(event)
+			c.config.report(event)
 			m.release(event)
 		default:
 			_ = await(ctx, changed)
 		}
 	}
 	return nil
+}
+
+// collect completes a batch, which ends before an oversized record. It returns nothing if ctx ends first.
+func (m *member) collect(ctx context.Context, first *Record, limits BatchConfig) (batch []*Record, oversized *Record) {
+	batch = []*Record{first}
+	if limits.MaxRecords > 1 {
+		limited, cancel := context.WithTimeout(ctx, limits.MaxWait)
+		defer cancel()
+		for isDue := false; !isDue; {
+			var changed <-chan struct{}
+			batch, isDue, changed = m.fill(batch, limits.MaxRecords)
+			isDue = isDue || await(limited, changed) != nil || limited.Err() != nil
+		}
+		if batch = m.closeBatch(batch); ctx.Err() != nil {
+			return nil, nil
+		}
+	}
+	if n := len(batch); n > 0 && batch[n-1].oversized != nil {
+		return batch[:n-1], batch[n-1]
+	}
+	return batch, nil
 }
 
 func (config *GroupConfig) report(event *rebalance) {
@@ -105,13 +194,12 @@ func (a TopicPartition) compare(b TopicPartition) int {
 }
 
 // Commit commits this record and all that the loop returned before it, and waits for the confirmation. It is for
-// records of [Client.Consume], while their loop runs.
+// records of a group, while their loop runs.
 func (r *Record) Commit(ctx context.Context) error {
 	if r.member == nil || r.member.transactional {
 		return invalid("Commit is only for records from Consume")
 	}
-	r.member.processed(r)
-	if err := r.member.commit(ctx, r.source); err != nil {
+	if err := r.member.commit(ctx, r.member.markThrough(r)...); err != nil {
 		return cannot(fmt.Sprintf("commit offset %d of topic %q, partition %d", r.Offset, r.Topic, r.Partition), err)
 	}
 	return nil
@@ -147,119 +235,4 @@ func (c *Client) join(config GroupConfig, transactional bool) (*member, error) {
 	ctx, m.abort = context.WithCancel(c.closed)
 	go m.run(ctx)
 	return m, nil
-}
-
-// poll returns a record, an event, or else a channel that is closed when there may be one.
-func (m *member) poll() (*Record, *rebalance, <-chan struct{}, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.stalled {
-		m.stalled = false
-		m.changes.notify()
-	}
-	m.busySince = time.Now()
-	if m.err != nil {
-		return nil, nil, nil, m.err
-	}
-	if len(m.events) > 0 {
-		event := m.events[0]
-		m.events = m.events[1:]
-		return nil, event, nil, nil
-	}
-	for len(m.batches) > 0 {
-		b := m.batches[0]
-		for len(b.records) > 0 {
-			next := b.records[0]
-			b.records = b.records[1:]
-			// A resumed stream repeats the record that was being processed when the last one broke.
-			if next.Offset >= b.source.offset {
-				record := decode(b.source.Topic, b.source.Partition, next)
-				record.member, record.source = m, b.source
-				return record, nil, nil, nil
-			}
-		}
-		m.batches[0], m.batches = nil, m.batches[1:]
-		if b.isJump || b.end.Offset >= b.source.offset {
-			b.source.offset, b.source.leaderEpoch = b.end.Offset, b.end.LeaderEpoch
-		}
-		if m.stream != nil && !b.isJump {
-			m.stream.send(&pb.SubscribeRequest{Request: &pb.SubscribeRequest_Ack{Ack: &pb.SubscribeAck{Positions: []*pb.SubscribePosition{b.end}}}})
-		}
-	}
-	m.busySince = time.Time{}
-	return nil, nil, m.changes.changed(), nil
-}
-
-func (m *member) processed(r *Record) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if r.Offset >= r.source.offset {
-		r.source.offset, r.source.leaderEpoch = r.Offset+1, nil
-	}
-}
-
-// release says that the program is done with the partitions of a revocation.
-func (m *member) release(event *rebalance) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, p := range event.partitions {
-		p.releasing = p.releasing || p.revocation == event
-	}
-	m.commitSoon()
-}
-
-// commit waits until the current offsets of all owned partitions, and of the given ones, are committed.
-func (m *member) commit(ctx context.Context, also ...*partition) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	targets := map[*partition]int64{}
-	for _, p := range append(m.ownedWhere(nil), also...) {
-		targets[p] = p.offset
-	}
-	m.commitSoon()
-	for p, offset := range targets {
-		for m.isDirty(p) && p.committed < offset {
-			if p.commitErr != nil {
-				return p.commitErr
-			}
-			if !m.owns(p) {
-				return final("STALE_MEMBER_EPOCH", "partition %d of topic %q no longer belongs to this member", p.Partition, p.Topic)
-			}
-			changed := m.changes.changed()
-			m.mu.Unlock()
-			err := await(ctx, changed)
-			m.mu.Lock()
-			if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// finalEvents returns the events that tell the program that it owns nothing any more.
-func (m *member) finalEvents() []*rebalance {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	events := m.events
-	m.events = nil
-	if kept := m.ownedWhere(func(p *partition) bool { return p.revocation == nil }); len(kept) > 0 {
-		events = append(events, &rebalance{revoked, kept})
-	}
-	return events
-}
-
-// leave commits what was processed and leaves the group.
-func (m *member) leave() {
-	m.mu.Lock()
-	m.leaving = true
-	m.commitSoon()
-	m.changes.notify()
-	m.mu.Unlock()
-	defer m.abort()
-	select {
-	case <-m.done:
-	case <-time.After(leaveTimeout):
-		m.client.logger.Warn("barnabas: timed out while leaving the group; uncommitted records will be delivered again", "group", m.config.Group)
-	}
 }

@@ -84,7 +84,7 @@ func cannot(what string, err error) error { return fmt.Errorf("barnabas: cannot 
 
 // details returns the Error in err, or an empty one.
 func details(err error) *Error {
-	if found, ok := errors.AsType[*Error](err); ok {
+	if found := (*Error)(nil); errors.As(err, &found) {
 		return found
 	}
 	return &Error{}

@@ -7,3 +7,10 @@ func WithRenewalAfter(bytes int) Option {
 		return nil
 	}
 }
+
+// RegisteredProducers returns how many producers the client refers to.
+func RegisteredProducers(c *Client) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.producers)
+}

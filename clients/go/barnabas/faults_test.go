@@ -93,7 +93,7 @@ func TestRetriesKeepTheRequestIDAndTheOrder(t *testing.T) {
 	equal(t, second == first, false)
 	producer.Send(ctx, message("later"))
 	gateway.answer(
-		&pb.ProduceResult{RecordIndexes: []int32{0, 2}, Error: &pb.Error{Code: pb.ErrorCode_ERROR_CODE_NOT_ENOUGH_REPLICAS, Retriable: new(true)}},
+		&pb.ProduceResult{RecordIndexes: []int32{0, 2}, Error: &pb.Error{Code: pb.ErrorCode_ERROR_CODE_NOT_ENOUGH_REPLICAS, Retriable: ptr(true)}},
 		&pb.ProduceResult{RecordIndexes: []int32{1}, Partition: 1, BaseOffset: 7},
 	)
 	equal(t, gateway.expect(t, "a c"), second)

@@ -86,7 +86,7 @@ func fill(t *testing.T, client *barnabas.Client, topic string, values ...string)
 	t.Helper()
 	producer := must(client.NewProducer(barnabas.ProducerConfig{}))
 	for _, value := range values {
-		producer.Send(t.Context(), barnabas.Message{Topic: topic, Partition: new(int32(0)), Value: []byte(value)})
+		producer.Send(t.Context(), barnabas.Message{Topic: topic, Partition: ptr(int32(0)), Value: []byte(value)})
 	}
 	check(t, producer.Close(t.Context()))
 }
@@ -113,3 +113,5 @@ func texts(records []*barnabas.Record) (values []string) {
 }
 
 func sorted(values []string) []string { return slices.Sorted(slices.Values(values)) }
+
+func ptr[T any](value T) *T { return &value }

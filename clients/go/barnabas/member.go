@@ -22,19 +22,38 @@ const commitRetryInterval = 200 * time.Millisecond
 type partition struct {
 	TopicPartition
 	topicID     string
-	offset      int64 // the next one to process
-	leaderEpoch *int32
-	firstOffset int64
-	committed   int64
-	transacted  int64 // the offset that the last transaction committed
-	commitErr   error
-	confirmed   bool // by the current stream
-	revocation  *rebalance
-	releasing   bool
+	next        int64  // the next offset to deliver
+	leaderEpoch *int32 // of the record before next
+	delivered   int64  // the offset after the last record delivered; only skipped offsets follow it until next
+	offset      int64  // the first one that is not processed
+	target      int64  // the offset to commit
+	// seeks counts the program's seeks. Records from before the last one no longer move the offsets.
+	seeks int
+	// mayRewind lets the next commit go backward, after a seek.
+	mayRewind bool
+	// While isStale, the stream's records are obsolete. seekID is 0 until the seek that ends this has been sent.
+	isStale                bool
+	seekID                 uint64
+	paused, pausedOnServer bool
+	firstOffset            int64
+	committed              int64
+	transacted             int64 // the offset that the last transaction committed
+	commitErr              error
+	confirmed              bool // by the current stream
+	revocation             *rebalance
+	releasing              bool
 }
 
-func (p *partition) position() *pb.SubscribePosition {
-	return &pb.SubscribePosition{Topic: p.Topic, TopicId: p.topicID, Partition: p.Partition, Offset: p.offset, LeaderEpoch: p.leaderEpoch}
+func (p *partition) position(offset int64) *pb.SubscribePosition {
+	position := &pb.SubscribePosition{Topic: p.Topic, TopicId: p.topicID, Partition: p.Partition, Offset: offset}
+	if offset == p.next {
+		position.LeaderEpoch = p.leaderEpoch
+	}
+	return position
+}
+
+func (p *partition) message() *pb.GroupPartition {
+	return &pb.GroupPartition{Topic: p.Topic, TopicId: p.topicID, Partition: p.Partition}
 }
 
 type rebalanceKind int
@@ -85,6 +104,11 @@ type member struct {
 	leaving            bool
 	rewinding          bool
 	stalled            bool
+	hasChanges         bool  // a seek or a pause may have to be sent
+	failure            error // reported after leaving the group
+	// runs has the deliveries that Record.Commit may have to cover. The first one has the index firstRun.
+	runs     []run
+	firstRun int
 }
 
 func isMembershipError(err error) bool {
@@ -106,7 +130,7 @@ func (m *member) isDirty(p *partition) bool {
 	if m.transactional { // Only the starting position is committed outside a transaction.
 		return p.committed < 0 && p.offset >= 0 && p.offset == p.firstOffset
 	}
-	return p.offset >= 0 && p.offset != p.committed
+	return p.target >= 0 && p.target != p.committed
 }
 
 func (m *member) needsCommit(p *partition) bool { return m.isDirty(p) && p.commitErr == nil }
@@ -166,7 +190,7 @@ func (m *member) stayInGroup(ctx context.Context) error {
 		m.mu.Unlock()
 		switch {
 		case over:
-			return nil
+			return m.failure
 		case err == nil || hasLeft:
 			continue
 		case isMembershipError(err):
@@ -187,17 +211,20 @@ func (m *member) startRequest() *pb.SubscribeRequest {
 		m.loseAll()
 	}
 	m.rewinding = false
+	for _, p := range m.owned {
+		p.isStale, p.seekID, p.pausedOnServer = false, 0, false
+	}
 	m.incarnation++
 	start := &pb.SubscribeStart{
 		GroupId: m.config.Group, Topics: m.config.Topics, InstanceId: m.config.InstanceID, ClientId: m.client.clientID,
 		AutoOffsetReset: m.reset, AutoCommitIntervalMs: -1, MaxPollIntervalMs: millis(m.config.MaxProcessingTime),
-		IsolationLevel: isolation(m.config.ReadUncommitted), MemberId: new(m.id), Incarnation: new(m.incarnation),
-		AcceptsMore: new(true),
+		IsolationLevel: isolation(m.config.ReadUncommitted), MemberId: ptr(m.id), Incarnation: ptr(m.incarnation),
+		AcceptsMore: ptr(true), Filter: m.config.Filter.message(), MaxRecordBytes: ptr[int32](maxReceivedRecordBytes),
 	}
 	if m.hasJoined {
 		start.Resume = &pb.SubscribeResume{MemberId: m.id, MemberEpoch: m.epoch, Incarnation: m.incarnation}
 		for _, p := range m.owned {
-			start.Resume.Owned = append(start.Resume.Owned, p.position())
+			start.Resume.Owned = append(start.Resume.Owned, p.position(p.next))
 		}
 	}
 	return &pb.SubscribeRequest{Request: &pb.SubscribeRequest_Start{Start: start}}
@@ -205,8 +232,8 @@ func (m *member) startRequest() *pb.SubscribeRequest {
 
 // subscribe runs one stream. It returns nil to have it renewed, and io.EOF after leaving the group.
 func (m *member) subscribe(ctx context.Context) error {
-	heartbeat := &pb.SubscribeRequest{Heartbeat: new(true)}
-	s, err := openStream[pb.SubscribeResponse](ctx, m.client, m.pauses.what, pb.GroupService_Subscribe_FullMethodName, m.startRequest(), heartbeat)
+	heartbeat := &pb.SubscribeRequest{Heartbeat: ptr(true)}
+	s, err := openStream[pb.SubscribeResponse](ctx, &m.pauses, pb.GroupService_Subscribe_FullMethodName, m.startRequest(), heartbeat)
 	if err != nil {
 		return err
 	}
@@ -247,6 +274,9 @@ func (m *member) subscribe(ctx context.Context) error {
 // tick sends what is due. It reports whether the member leaves the group now.
 func (m *member) tick() bool {
 	now := time.Now()
+	if m.hasChanges {
+		m.sendChanges()
+	}
 	if m.committing == nil && !now.Before(m.commitAt) {
 		m.sendCommit(now)
 	}
@@ -264,6 +294,33 @@ func (m *member) tick() bool {
 	return m.stalled || (m.leaving && len(m.ownedWhere(m.needsCommit)) == 0)
 }
 
+// sendChanges sends pauses and seeks. Those of unconfirmed partitions follow when they are confirmed.
+func (m *member) sendChanges() {
+	m.hasChanges = false
+	m.correlationID++
+	pause, seek := &pb.SubscribePause{}, &pb.SubscribeSeek{CorrelationId: m.correlationID}
+	for _, p := range m.ownedWhere(func(p *partition) bool { return p.confirmed && p.revocation == nil }) {
+		if p.paused != p.pausedOnServer {
+			if p.paused {
+				pause.Paused = append(pause.Paused, p.message())
+			} else {
+				pause.Resumed = append(pause.Resumed, p.message())
+			}
+			// A new stream may have pushed records before the pause.
+			p.pausedOnServer, p.isStale, p.seekID = p.paused, true, 0
+		}
+		if p.isStale && p.seekID == 0 {
+			p.seekID, seek.Positions = seek.CorrelationId, append(seek.Positions, p.position(p.next))
+		}
+	}
+	if len(pause.Paused)+len(pause.Resumed) > 0 {
+		m.stream.send(&pb.SubscribeRequest{Request: &pb.SubscribeRequest_Pause{Pause: pause}})
+	}
+	if len(seek.Positions) > 0 {
+		m.stream.send(&pb.SubscribeRequest{Request: &pb.SubscribeRequest_Seek{Seek: seek}})
+	}
+}
+
 // sendCommit releases the revoked partitions that are committed, and commits the rest.
 func (m *member) sendCommit(now time.Time) {
 	released, commit := &pb.SubscribeReleased{}, &pb.SubscribeCommit{}
@@ -271,10 +328,10 @@ func (m *member) sendCommit(now time.Time) {
 	for name, p := range m.owned {
 		switch {
 		case m.needsCommit(p) && p.confirmed:
-			offsets[p], unfinished = p.offset, true
-			commit.Positions = append(commit.Positions, p.position())
+			offsets[p], unfinished = p.target, true
+			commit.Positions = append(commit.Positions, p.position(p.target))
 		case p.releasing && p.confirmed:
-			released.Partitions = append(released.Partitions, &pb.GroupPartition{Topic: p.Topic, TopicId: p.topicID, Partition: p.Partition})
+			released.Partitions = append(released.Partitions, p.message())
 			delete(m.owned, name)
 		case m.needsCommit(p) || p.releasing:
 			unfinished = true
@@ -295,14 +352,20 @@ func (m *member) sendCommit(now time.Time) {
 }
 
 func (m *member) handle(response *pb.SubscribeResponse) (err error) {
+	if m.failure != nil {
+		return nil
+	}
 	switch r := response.GetResponse().(type) {
 	case *pb.SubscribeResponse_Records:
-		if p := m.owned[TopicPartition{r.Records.Topic, r.Records.Partition}]; p != nil && p.revocation == nil {
+		if p := m.owned[TopicPartition{r.Records.Topic, r.Records.Partition}]; p != nil && p.revocation == nil && !p.paused && !p.isStale {
 			m.batches = append(m.batches, &pushedBatch{source: p, records: r.Records.Records, end: r.Records.Position})
 		}
 	case *pb.SubscribeResponse_Joined:
 		m.id, m.epoch, m.incarnation, m.hasJoined = r.Joined.MemberId, r.Joined.MemberEpoch, r.Joined.Incarnation, true
 		m.pauses.reset()
+		if m.config.Filter.isSet() && !r.Joined.GetFiltered() {
+			m.failure, m.leaving = errUnfiltered, true
+		}
 	case *pb.SubscribeResponse_Assigned:
 		m.onAssigned(r.Assigned)
 	case *pb.SubscribeResponse_Revoked:
@@ -334,14 +397,14 @@ func (m *member) onAssigned(message *pb.SubscribeAssigned) {
 		p := m.owned[name]
 		if p == nil || p.confirmed || p.topicID != at.TopicId {
 			p = &partition{
-				TopicPartition: name, topicID: at.TopicId, offset: at.Offset, leaderEpoch: at.LeaderEpoch,
+				TopicPartition: name, topicID: at.TopicId, next: at.Offset, offset: at.Offset, target: at.Offset, leaderEpoch: at.LeaderEpoch,
 				firstOffset: at.Offset, transacted: at.Offset, committed: -1,
 			}
 			m.owned[name], added = p, append(added, p)
 		} else if p.revocation != nil { // If the revocation still applies, this stream repeats it.
 			p.revocation, p.releasing, added = nil, false, append(added, p)
 		}
-		p.confirmed = true
+		p.confirmed, m.hasChanges = true, true
 	}
 	if len(added) > 0 {
 		m.events = append(m.events, &rebalance{assigned, added})
@@ -400,8 +463,14 @@ func (m *member) onCommitted(message *pb.SubscribeCommitted) error {
 }
 
 func (m *member) onSought(message *pb.SubscribeSought) {
+	if message.CorrelationId != 0 {
+		for _, p := range m.ownedWhere(func(p *partition) bool { return p.seekID == message.CorrelationId }) {
+			p.isStale, p.seekID = false, 0
+		}
+		return
+	}
 	for _, at := range message.Positions {
-		if p := m.owned[TopicPartition{at.Topic, at.Partition}]; p != nil {
+		if p := m.owned[TopicPartition{at.Topic, at.Partition}]; p != nil && !p.isStale {
 			m.client.logger.Warn("barnabas: the group's next records no longer exist; continuing at another offset",
 				"topic", at.Topic, "partition", at.Partition, "offset", at.Offset)
 			m.batches = append(m.batches, &pushedBatch{source: p, end: at, isJump: true})

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.opentelemetry.io/otel/trace"
+
 	pb "barnabas.example/client/barnabas/v1"
 )
 
@@ -39,10 +41,11 @@ type ProducerConfig struct {
 
 // Producer batches records and writes each once, in the order of Send. It is safe for concurrent use.
 type Producer struct {
-	client *Client
-	config ProducerConfig
-	ctx    context.Context
-	abort  context.CancelFunc
+	client       *Client
+	config       ProducerConfig
+	ctx          context.Context
+	abort        context.CancelFunc
+	closeTimeout time.Duration // for Client.Close
 
 	mu       sync.Mutex
 	lanes    map[destination][]*batch // An entry exists while its goroutine runs.
@@ -75,6 +78,7 @@ type Delivery struct {
 	done     chan struct{}
 	record   *pb.Record
 	metadata RecordMetadata
+	span     trace.Span
 	err      error
 	observed atomic.Bool
 }
@@ -105,7 +109,7 @@ func await(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// NewProducer returns a producer. [Client.Close] closes it too.
+// NewProducer returns a producer. [Client.Close] closes it too. One that is no longer used needs no Close to be freed.
 func (c *Client) NewProducer(config ProducerConfig) (*Producer, error) {
 	if err := nonNegative("ProducerConfig", map[string]int64{
 		"BatchBytes": int64(config.BatchBytes), "BufferBytes": int64(config.BufferBytes), "DeliveryTimeout": int64(config.DeliveryTimeout),
@@ -115,6 +119,7 @@ func (c *Client) NewProducer(config ProducerConfig) (*Producer, error) {
 	if config.DeliveryTimeout > maxDeliveryTimeout {
 		return nil, invalid("ProducerConfig.DeliveryTimeout must be at most %v, not %v", maxDeliveryTimeout, config.DeliveryTimeout)
 	}
+	wait := max(closeTimeout, config.DeliveryTimeout+time.Second)
 	config.BatchBytes = cmp.Or(config.BatchBytes, maxBatchBytes)
 	config.BufferBytes = cmp.Or(config.BufferBytes, 32<<20)
 	config.DeliveryTimeout = cmp.Or(config.DeliveryTimeout, 2*time.Minute)
@@ -123,16 +128,16 @@ func (c *Client) NewProducer(config ProducerConfig) (*Producer, error) {
 	if c.producers == nil {
 		return nil, ErrClosed
 	}
-	p := &Producer{client: c, config: config, lanes: map[destination][]*batch{}, pending: map[*batch]struct{}{}}
-	p.ctx, p.abort = context.WithCancel(c.closed)
-	c.producers[p] = struct{}{}
+	p := &Producer{client: c, config: config, closeTimeout: wait, lanes: map[destination][]*batch{}, pending: map[*batch]struct{}{}}
+	p.ctx, p.abort = context.WithCancel(context.Background())
 	return p, nil
 }
 
 // Send queues a copy of the message. It blocks only while the buffer is full; ctx limits that wait and supplies the
 // trace context. An error is reported by the delivery's Wait, or else by the next Flush or Close.
 func (p *Producer) Send(ctx context.Context, message Message) *Delivery {
-	to, record, size, err := message.encode(ctx)
+	traced, span := startSend(ctx, message.Topic)
+	to, record, size, err := message.encode(traced)
 	if limit := min(p.config.BufferBytes, maxRecordBytes); err == nil && size > limit {
 		err = final("MESSAGE_TOO_LARGE", "a record of %d bytes exceeds the producer's limit of %d", size, limit)
 	}
@@ -144,13 +149,16 @@ func (p *Producer) Send(ctx context.Context, message Message) *Delivery {
 		err = await(ctx, space)
 		p.mu.Lock()
 	}
-	if p.closed {
+	if p.closed || (p.isIdle() && !p.register()) {
 		err = ErrClosed
 	}
 	if err != nil {
+		endSpan(span, err)
+		p.client.warn("failed to "+producing(to), err)
 		delivery := &Delivery{done: make(chan struct{}), err: cannot(producing(to), err)}
 		close(delivery.done)
 		p.noteFailure(delivery)
+		p.unregisterIfIdle()
 		return delivery
 	}
 
@@ -161,7 +169,7 @@ func (p *Producer) Send(ctx context.Context, message Message) *Delivery {
 		p.pending[lane[n]] = struct{}{}
 	}
 	open := lane[len(lane)-1]
-	delivery := &Delivery{done: open.done, record: record}
+	delivery := &Delivery{done: open.done, record: record, span: span}
 	open.deliveries = append(open.deliveries, delivery)
 	open.size += size
 	p.buffered += size
@@ -195,6 +203,7 @@ func (p *Producer) Flush(ctx context.Context) error {
 		}
 	}
 	p.failed, p.alsoFailed = nil, 0
+	p.unregisterIfIdle()
 	if count > 0 {
 		return fmt.Errorf("%d of the records sent failed: %w", count, example)
 	}
@@ -209,11 +218,29 @@ func (p *Producer) Close(ctx context.Context) error {
 	p.mu.Unlock()
 	defer p.abort()
 	defer context.AfterFunc(ctx, p.abort)()
-	err := p.Flush(context.WithoutCancel(ctx))
-	p.client.mu.Lock()
-	defer p.client.mu.Unlock()
-	delete(p.client.producers, p)
-	return err
+	return p.Flush(context.WithoutCancel(ctx))
+}
+
+func (p *Producer) isIdle() bool { return len(p.lanes) == 0 }
+
+// register makes the client flush the producer when it closes. It reports false if that is too late.
+func (p *Producer) register() bool {
+	c := p.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.producers != nil {
+		c.producers[p] = struct{}{}
+	}
+	return c.producers != nil
+}
+
+func (p *Producer) unregisterIfIdle() {
+	c := p.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p.isIdle() && (len(p.failed) == 0 || len(c.producers) > maxFailedProducers) {
+		delete(c.producers, p)
+	}
 }
 
 func (p *Producer) noteFailure(delivery *Delivery) {
@@ -238,7 +265,8 @@ func (p *Producer) run(to destination) {
 		cancel()
 		p.mu.Lock()
 		for _, delivery := range b.deliveries {
-			delivery.record = nil
+			endSend(delivery.span, delivery.metadata, delivery.err)
+			delivery.record, delivery.span = nil, nil
 			if delivery.err != nil {
 				p.noteFailure(delivery)
 			}
@@ -249,6 +277,7 @@ func (p *Producer) run(to destination) {
 		p.space.notify()
 	}
 	delete(p.lanes, to)
+	p.unregisterIfIdle()
 }
 
 // deliver gives each of these records an outcome.

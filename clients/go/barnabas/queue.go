@@ -64,14 +64,15 @@ func (c *Client) Work(ctx context.Context, config QueueConfig, handler func(cont
 	if err != nil {
 		return err
 	}
-	stop, end, err := c.beginSession(ctx)
+	grace := cmp.Or(config.ShutdownTimeout, closeTimeout)
+	stop, end, err := c.beginSession(ctx, grace)
 	if err != nil {
 		return err
 	}
 	defer end()
 	stop, halt := context.WithCancel(stop)
 	defer halt()
-	ctx, cancel := c.withGrace(stop, cmp.Or(config.ShutdownTimeout, closeTimeout))
+	ctx, cancel := c.withGrace(stop, grace)
 	defer cancel()
 	w := &worker{
 		client: c, start: start, handler: handler, stop: stop, ctx: ctx,
@@ -110,7 +111,7 @@ func (q QueueConfig) start() (*pb.ShareStart, error) {
 	settings := &pb.ShareGroupSettings{
 		DeliveryCountLimit:   int32(cmp.Or(q.MaxDeliveries, 5)),
 		RecordLockDurationMs: millis(cmp.Or(q.LockDuration, 30*time.Second)),
-		RetryBackoffMs:       new(millis(cmp.Or(q.RetryBackoff, time.Second))),
+		RetryBackoffMs:       ptr(millis(cmp.Or(q.RetryBackoff, time.Second))),
 		RetryBackoffMaxMs:    millis(cmp.Or(q.MaxRetryBackoff, time.Minute)),
 	}
 	if !q.DropFailed {
@@ -182,7 +183,6 @@ func (w *worker) run() error {
 		if err == nil {
 			err = w.consume()
 		}
-		// A retry must be a single call. Otherwise a round-robin proxy can send every stream to a frozen gateway.
 		topicsExist = topicsExist && !errors.Is(err, ErrNotFound)
 		if err != nil && w.ctx.Err() == nil {
 			if !isRetriable(err) {
@@ -215,8 +215,8 @@ func (w *worker) consume() error {
 		ReplacesMemberId: w.lastMemberID,
 	}
 	w.mu.Unlock()
-	s, err := openStream[pb.ShareConsumeResponse](w.ctx, w.client, w.what, pb.ShareService_ShareConsume_FullMethodName,
-		&pb.ShareConsumeRequest{Request: &pb.ShareConsumeRequest_Start{Start: start}}, &pb.ShareConsumeRequest{Heartbeat: new(true)})
+	s, err := openStream[pb.ShareConsumeResponse](w.ctx, &w.pauses, pb.ShareService_ShareConsume_FullMethodName,
+		&pb.ShareConsumeRequest{Request: &pb.ShareConsumeRequest_Start{Start: start}}, &pb.ShareConsumeRequest{Heartbeat: ptr(true)})
 	if err != nil {
 		return err
 	}
@@ -382,15 +382,17 @@ func (w *worker) startHandlers() {
 
 func (w *worker) runHandler(j *job) {
 	err := errors.New("the handler exited its goroutine")
+	ctx, span := startProcess(w.ctx, w.start.GroupId, j.record)
 	defer func() {
 		attributes := []any{"topic", j.key.Topic, "partition", j.key.Partition, "offset", j.key.Offset, "delivery", j.record.DeliveryCount}
 		if recovered := recover(); recovered != nil {
 			err, attributes = fmt.Errorf("panic: %v", recovered), append(attributes, "stack", string(debug.Stack()))
 		}
+		endSpan(span, err)
 		outcome, reason := accept, ""
 		if err != nil {
 			outcome, reason = pb.AcknowledgeType_ACKNOWLEDGE_TYPE_REJECT, err.Error()
-			if _, isRejection := errors.AsType[rejection](err); !isRejection {
+			if !errors.As(err, new(rejection)) {
 				outcome = pb.AcknowledgeType_ACKNOWLEDGE_TYPE_RELEASE
 				w.client.logger.Warn("barnabas: the handler failed", append(attributes, "error", err)...)
 			}
@@ -402,7 +404,7 @@ func (w *worker) runHandler(j *job) {
 		w.acknowledge(j)
 		w.startHandlers()
 	}()
-	err = w.handler(j.record.Context(w.ctx), j.record)
+	err = w.handler(ctx, j.record)
 }
 
 func (w *worker) acknowledge(j *job) {

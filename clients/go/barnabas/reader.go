@@ -46,13 +46,18 @@ type ReadConfig struct {
 	StopAtEnd bool
 	// ReadUncommitted also returns the records of open and aborted transactions.
 	ReadUncommitted bool
+	// Filter makes the server send only matching records.
+	Filter Filter
+	// OnOversized is called instead of logging an error when a record above 60 MiB is skipped. If it returns an error,
+	// the loop ends with it before that record.
+	OnOversized func(RecordMetadata) error
 }
 
 // Read iterates over the records of a topic without a group. The loop ends without an error when ctx does, except
 // with StopAtEnd, where that leaves the result incomplete. An error is the last item.
 func (c *Client) Read(ctx context.Context, config ReadConfig) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
-		ctx, end, err := c.beginSession(ctx)
+		ctx, end, err := c.beginSession(ctx, 0)
 		if err != nil {
 			yield(nil, err)
 			return
@@ -120,6 +125,7 @@ func (r *reader) request() *pb.ConsumeRequest {
 	request := &pb.ConsumeRequest{
 		Topic: r.config.Topic, Partitions: r.config.Partitions, Start: r.start.position,
 		StopAtEnd: r.config.StopAtEnd, IsolationLevel: isolation(r.config.ReadUncommitted),
+		Filter: r.config.Filter.message(), MaxRecordBytes: ptr[int32](maxReceivedRecordBytes),
 	}
 	if r.reported != nil || len(r.positions) > 0 {
 		request.Positions = &pb.ConsumePositions{TopicId: r.reported.GetTopicId(), DefaultStart: r.reported.GetDefaultStart()}
@@ -132,7 +138,7 @@ func (r *reader) request() *pb.ConsumeRequest {
 
 // read runs one stream. It returns nil if the loop is over.
 func (r *reader) read(ctx context.Context, yield func(*Record, error) bool) error {
-	s, err := openStream[pb.ConsumeResponse](ctx, r.client, r.pauses.what, pb.LogService_Consume_FullMethodName, r.request(), nil)
+	s, err := openStream[pb.ConsumeResponse](ctx, &r.pauses, pb.LogService_Consume_FullMethodName, r.request(), nil)
 	if err != nil {
 		return err
 	}
@@ -147,9 +153,15 @@ func (r *reader) read(ctx context.Context, yield func(*Record, error) bool) erro
 			continue
 		}
 		r.pauses.reset()
+		if len(response.Records) > 0 && r.config.Filter.isSet() && !response.GetFiltered() {
+			return errUnfiltered
+		}
 		if response.Positions != nil {
 			r.reported = response.Positions
 			for _, position := range response.Positions.Partitions {
+				if known, ok := r.positions[position.Partition]; ok && position.Offset > known {
+					r.failingSince = time.Time{}
+				}
 				r.positions[position.Partition] = position.Offset
 			}
 		}
@@ -163,7 +175,13 @@ func (r *reader) read(ctx context.Context, yield func(*Record, error) bool) erro
 				return ctx.Err()
 			}
 			r.positions[record.Partition], r.failingSince = record.Offset+1, time.Time{}
-			if !yield(decode(r.config.Topic, record.Partition, record), nil) {
+			decoded := decode(r.config.Topic, record.Partition, record)
+			if decoded.oversized != nil {
+				if err := r.client.skipOversized(decoded, r.config.OnOversized); err != nil {
+					yield(nil, err)
+					return nil
+				}
+			} else if !inProcessSpan(ctx, "", func() bool { return yield(decoded, nil) }, decoded) {
 				return nil
 			}
 		}

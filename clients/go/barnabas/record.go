@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/protobuf/proto"
 
 	pb "barnabas.example/client/barnabas/v1"
@@ -30,7 +31,7 @@ type Message struct {
 	// Value is nil for a tombstone.
 	Value   []byte
 	Headers []Header
-	// Partition overrides the choice by key, as in new(int32(2)).
+	// Partition overrides the choice by key.
 	Partition *int32
 	// Timestamp defaults to the time at which the cluster receives the record.
 	Timestamp time.Time
@@ -53,6 +54,12 @@ type Record struct {
 
 	member *member
 	source *partition
+	// run is the index of the member's run of deliveries that has this record.
+	run   int
+	seeks int // of its partition, at the time of delivery
+	span  trace.Span
+	// oversized is set if this is only a placeholder.
+	oversized error
 }
 
 // TopicPartition names a partition.
@@ -71,9 +78,16 @@ func (r *Record) Header(key string) []byte {
 	return nil
 }
 
-// Context returns parent with the producer's trace context, as OpenTelemetry's global propagator extracts it.
+// Context returns parent with the record's process span or, if that is not recorded, the producer's trace context.
 // Handlers of [Client.Work] and [Client.Transform] receive such a context already.
 func (r *Record) Context(parent context.Context) context.Context {
+	if r.span != nil {
+		return trace.ContextWithSpan(r.extract(parent), r.span)
+	}
+	return r.extract(parent)
+}
+
+func (r *Record) extract(parent context.Context) context.Context {
 	if len(r.Headers) == 0 {
 		return parent
 	}
@@ -129,7 +143,7 @@ func (m *Message) encode(ctx context.Context) (to destination, record *pb.Record
 	}
 	record = &pb.Record{Key: bytes.Clone(m.Key), Value: bytes.Clone(m.Value)}
 	if !m.Timestamp.IsZero() {
-		record.TimestampMs = new(m.Timestamp.UnixMilli())
+		record.TimestampMs = ptr(m.Timestamp.UnixMilli())
 	}
 	for _, header := range m.Headers {
 		if !utf8.ValidString(header.Key) {
@@ -148,10 +162,19 @@ func (m *Message) encode(ctx context.Context) (to destination, record *pb.Record
 func decode(topic string, partition int32, r *pb.ConsumedRecord) *Record {
 	record := &Record{
 		Topic: topic, Partition: partition, Offset: r.Offset,
-		Timestamp: time.UnixMilli(r.TimestampMs), Key: r.Key, Value: r.Value,
+		Timestamp: time.UnixMilli(r.TimestampMs), Key: r.Key, Value: r.Value, oversized: fromProto(r.Error),
 	}
 	for _, header := range r.Headers {
 		record.Headers = append(record.Headers, Header{header.Key, header.Value})
 	}
 	return record
+}
+
+// skipOversized reports a record that is too large to receive. An error means that reading must stop before it.
+func (c *Client) skipOversized(r *Record, callback func(RecordMetadata) error) error {
+	if callback != nil {
+		return callback(RecordMetadata{r.Topic, r.Partition, r.Offset})
+	}
+	c.logger.Error("barnabas: skipping a record", "topic", r.Topic, "partition", r.Partition, "error", r.oversized)
+	return nil
 }

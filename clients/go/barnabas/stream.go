@@ -39,6 +39,7 @@ type stream[Response any] struct {
 	woken     chan struct{}
 	ticker    *time.Ticker
 	lastHeard time.Time
+	failures  int // of the attempts before this one
 
 	hasHeaders, hasHeartbeats atomic.Bool
 
@@ -51,14 +52,15 @@ type stream[Response any] struct {
 }
 
 // openStream starts the call in the background. Its errors, including those of connecting, come from receive.
-func openStream[Response any](ctx context.Context, c *Client, what, method string, first, heartbeat proto.Message) (*stream[Response], error) {
+func openStream[Response any](ctx context.Context, pauses *backoff, method string, first, heartbeat proto.Message) (*stream[Response], error) {
+	c := pauses.client
 	g, started := c.gateway(), time.Now()
 	ctx, err := c.withHeaders(ctx, g)
 	if err != nil {
 		return nil, err
 	}
 	s := &stream[Response]{
-		client: c, gateway: g, what: what, heartbeat: heartbeat,
+		client: c, gateway: g, what: pauses.what, heartbeat: heartbeat, failures: pauses.failures,
 		interval:  min(max(500*time.Millisecond, c.requestTimeout*3/10), 3*time.Second),
 		inbox:     make(chan *Response, 2),
 		woken:     make(chan struct{}, 1),
@@ -84,6 +86,7 @@ func openStream[Response any](ctx context.Context, c *Client, what, method strin
 }
 
 func (s *stream[Response]) read(method string) (metadata.MD, error) {
+	began := time.Now()
 	call, err := s.gateway.conn.NewStream(s.ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
 	if err != nil {
 		return nil, err
@@ -92,6 +95,9 @@ func (s *stream[Response]) read(method string) (metadata.MD, error) {
 	header, _ := call.Header() // RecvMsg returns the same error.
 	s.hasHeartbeats.Store(len(header.Get(intervalHeader)) > 0)
 	s.hasHeaders.Store(true)
+	if s.hasHeartbeats.Load() {
+		s.client.hedging.noteLatency(time.Since(began))
+	}
 	for {
 		response := new(Response)
 		if err := call.RecvMsg(response); err != nil {
@@ -196,9 +202,14 @@ func (s *stream[Response]) checkLiveness() error {
 		s.client.warnSilent(s.what, s.gateway)
 	}
 	if silence < missedHeartbeats*s.interval {
-		return nil
+		if s.hasHeaders.Load() || silence < s.client.hedging.shortTimeout(0, s.failures) || !s.client.hedging.isActive() {
+			return nil
+		}
+		s.client.avoid(s.gateway)
+		return transient("REQUEST_TIMED_OUT", "%s has not responded for %v", s.gateway.address, silence.Round(tickInterval))
 	}
 	s.client.avoid(s.gateway)
+	s.client.hedging.activate()
 	err := transient("REQUEST_TIMED_OUT", "%s has sent nothing for %v", s.gateway.address, silence.Round(time.Second))
 	s.client.warn("reconnecting to "+s.what, err)
 	return err

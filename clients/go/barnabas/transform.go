@@ -45,7 +45,7 @@ type TransformConfig struct {
 // After a failure f may run again for a record, but the results of only one run are committed. Transform returns nil
 // after ctx has ended and the last transaction is committed. An error from f ends it, and is returned.
 func (c *Client) Transform(ctx context.Context, config TransformConfig, f func(context.Context, *Record) ([]Message, error)) error {
-	stop, end, err := c.beginSession(ctx)
+	stop, end, err := c.beginSession(ctx, closeTimeout)
 	if err != nil {
 		return err
 	}
@@ -66,6 +66,9 @@ func (c *Client) Transform(ctx context.Context, config TransformConfig, f func(c
 		switch {
 		case failure != nil:
 			return failure
+		case record != nil && record.oversized != nil:
+			err = c.skipOversized(record, nil)
+			m.processed(record)
 		case record != nil:
 			err = t.process(ctx, record)
 		case event != nil:
@@ -88,6 +91,7 @@ type transform struct {
 	f      func(context.Context, *Record) ([]Message, error)
 	pauses backoff
 	open   transaction
+	usual  time.Duration // how long the last transaction took
 }
 
 type transaction struct {
@@ -98,8 +102,9 @@ type transaction struct {
 }
 
 func (t *transform) process(ctx context.Context, record *Record) error {
-	traced := record.Context(ctx)
+	traced, span := startProcess(ctx, t.member.config.Group, record)
 	messages, err := t.f(traced, record)
+	endSpan(span, err)
 	destinations, records, total := make([]destination, len(messages)), make([]*pb.Record, len(messages)), 0
 	for i := 0; i < len(messages) && err == nil; i++ {
 		var size int
@@ -138,7 +143,7 @@ func (t *transform) commit(ctx context.Context) error {
 		return nil
 	}
 	request := &pb.TransactRequest{
-		TransactionalId: t.id, TransactionTimeoutMs: millis(transactionTimeout), RequestId: new(newID()),
+		TransactionalId: t.id, TransactionTimeoutMs: millis(transactionTimeout), RequestId: ptr(newID()),
 		Offsets: []*pb.TransactOffsets{offsets},
 	}
 	for to, records := range open.outputs {
@@ -146,10 +151,16 @@ func (t *transform) commit(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	timeout := c.requestTimeout
+	timeout, failures := c.requestTimeout, 0
 	err := c.retry(limited, t.pauses.what, isRetriable, func() error {
-		err := c.attemptWithin(limited, timeout, t.pauses.what, pb.TransactionService_Transact_FullMethodName, request, &pb.TransactResponse{})
-		if details(err).Code == "REQUEST_TIMED_OUT" {
+		started, limit := time.Now(), timeout
+		if c.hedging.isActive() {
+			limit = min(timeout, c.hedging.shortTimeout(t.usual, failures))
+		}
+		err := c.attemptWithin(limited, limit, t.pauses.what, pb.TransactionService_Transact_FullMethodName, request, &pb.TransactResponse{})
+		if failures++; err == nil {
+			t.usual = time.Since(started)
+		} else if details(err).Code == "REQUEST_TIMED_OUT" && limit == timeout {
 			// Each attempt aborts the one before it, so a slow cluster needs more time to finish any.
 			timeout = max(timeout, min(2*timeout, transactionTimeout))
 		}
@@ -185,10 +196,10 @@ func (m *member) takeOffsets(sources map[*partition]struct{}) *pb.TransactOffset
 			return nil
 		}
 	}
-	offsets := &pb.TransactOffsets{GroupId: m.config.Group, MemberId: m.id, MemberEpoch: new(m.epoch), Incarnation: m.incarnation}
+	offsets := &pb.TransactOffsets{GroupId: m.config.Group, MemberId: m.id, MemberEpoch: ptr(m.epoch), Incarnation: m.incarnation}
 	for _, p := range advanced {
 		p.transacted = p.offset
-		offsets.Positions = append(offsets.Positions, p.position())
+		offsets.Positions = append(offsets.Positions, p.position(p.offset))
 	}
 	return offsets
 }

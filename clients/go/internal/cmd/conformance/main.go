@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -27,7 +28,10 @@ type command struct {
 	First, Count, Keys, Padding                   int
 	Concurrency, DeliveryLimit                    int
 	RequestTimeoutMs, IntervalMs, DelayMs, LockMs time.Duration
-	FailOn, RejectOn                              *int
+	MaxRecords                                    int
+	MaxWaitMs                                     time.Duration
+	KeyPrefix                                     string
+	FailOn, RejectOn, CommitOn                    *int
 }
 
 type fields map[string]any
@@ -86,7 +90,7 @@ func main() {
 func (c command) report(err error) {
 	if err == nil {
 		c.emit("done", fields{})
-	} else if known, ok := errors.AsType[*barnabas.Error](err); ok {
+	} else if known := (*barnabas.Error)(nil); errors.As(err, &known) {
 		c.emit("failed", fields{"code": known.Code, "message": err.Error()})
 	} else {
 		c.emit("failed", fields{"code": "UNKNOWN", "message": err.Error()})
@@ -111,6 +115,8 @@ func (c command) run(ctx context.Context) (err error) {
 		return c.produce(ctx)
 	case "consume":
 		return c.consume(ctx)
+	case "batches":
+		return c.batches(ctx)
 	case "work":
 		return c.work(ctx)
 	case "transform":
@@ -163,10 +169,14 @@ func (c command) consume(ctx context.Context) error {
 			c.emit(event, fields{"partitions": partitions})
 		}
 	}
-	records := client.Read(ctx, barnabas.ReadConfig{Topic: c.Topic, Start: barnabas.Earliest})
+	var filter barnabas.Filter
+	if c.KeyPrefix != "" {
+		filter.KeyPrefix = []byte(c.KeyPrefix)
+	}
+	records := client.Read(ctx, barnabas.ReadConfig{Topic: c.Topic, Start: barnabas.Earliest, Filter: filter})
 	if c.Group != "" {
 		records = client.Consume(ctx, barnabas.GroupConfig{
-			Group: c.Group, Topics: []string{c.Topic}, Start: barnabas.Earliest,
+			Group: c.Group, Topics: []string{c.Topic}, Start: barnabas.Earliest, Filter: filter, DisableAutoCommit: c.CommitOn != nil,
 			OnAssigned: report("assigned"), OnRevoked: report("revoked"), OnLost: report("lost"),
 		})
 	}
@@ -176,6 +186,29 @@ func (c command) consume(ctx context.Context) error {
 		}
 		time.Sleep(c.DelayMs * time.Millisecond)
 		c.emit("record", fields{"partition": record.Partition, "offset": record.Offset, "n": number(record)})
+		if c.CommitOn != nil && number(record) == *c.CommitOn {
+			if err := record.Commit(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c command) batches(ctx context.Context) error {
+	consumer := client.NewConsumer(barnabas.GroupConfig{Group: c.Group, Topics: []string{c.Topic}, Start: barnabas.Earliest})
+	fails := func(record *barnabas.Record) bool { return c.FailOn != nil && number(record) == *c.FailOn }
+	for batch, err := range consumer.Batches(ctx, barnabas.BatchConfig{MaxRecords: c.MaxRecords, MaxWait: c.MaxWaitMs * time.Millisecond}) {
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(batch, fails) {
+			return errors.New("failed as requested")
+		}
+		for _, record := range batch {
+			c.emit("record", fields{"n": number(record)})
+		}
+		c.emit("batch", fields{"total": len(batch)})
 	}
 	return nil
 }

@@ -1,0 +1,174 @@
+// Typed keys and values in Confluent's wire format: a zero byte, the id of a registered schema, and the payload.
+
+package barnabas
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	pb "barnabas.example/client/barnabas/v1"
+)
+
+const schemaHeaderBytes = 5
+
+// Schema is a schema in the form that the registry takes.
+type Schema struct {
+	// Type is "AVRO", "JSON" or "PROTOBUF".
+	Type string
+	// Text is JSON, or for Protobuf a FileDescriptorProto in base64.
+	Text string
+	// Imports has the schemas that this one refers to. Each is registered with its name as the subject.
+	Imports []Import
+}
+
+// Import is a schema that another one refers to by name.
+type Import struct {
+	Name   string
+	Schema Schema
+}
+
+// A Codec converts payloads. The packages avrocodec, jsoncodec and protocodec provide one each.
+type Codec[T any] interface {
+	Schema() Schema
+	Encode(T) ([]byte, error)
+	// Decoder returns the function for payloads that were written with this schema.
+	Decoder(writer string) (func([]byte) (T, error), error)
+}
+
+// SerdeConfig configures a [Serde]. Topic is required.
+type SerdeConfig struct {
+	Topic string
+	// Key converts keys instead of values.
+	Key bool
+	// LookUpOnly makes encoding fail unless the schema is registered already.
+	LookUpOnly bool
+}
+
+// Serde converts the values or keys of one topic. It is safe for concurrent use. A value or record that does not match
+// gives [ErrInvalid]; other errors come from the registry.
+type Serde[T any] struct {
+	client   *Client
+	config   SerdeConfig
+	codec    Codec[T]
+	schema   Schema
+	id       atomic.Pointer[uint32]
+	decoders sync.Map // schema id -> func([]byte) (T, error)
+}
+
+// NewSerde returns a Serde. Nothing is sent until its first use.
+func NewSerde[T any](client *Client, config SerdeConfig, codec Codec[T]) *Serde[T] {
+	return &Serde[T]{client: client, config: config, codec: codec, schema: codec.Schema()}
+}
+
+func (s *Serde[T]) part() string {
+	if s.config.Key {
+		return "key"
+	}
+	return "value"
+}
+
+// Encode returns the bytes for a [Message]. The first call registers the schema.
+func (s *Serde[T]) Encode(ctx context.Context, value T) ([]byte, error) {
+	if s.config.Topic == "" {
+		return nil, invalid("SerdeConfig.Topic is required")
+	}
+	subject := s.config.Topic + "-" + s.part()
+	payload, err := s.codec.Encode(value)
+	if err != nil {
+		return nil, cannot(fmt.Sprintf("encode a %s for subject %q", s.part(), subject), mismatch(err))
+	}
+	if s.id.Load() == nil {
+		version, err := s.publish(ctx, subject, s.schema)
+		if err != nil {
+			return nil, err
+		}
+		s.id.Store(ptr(uint32(version.GetId())))
+	}
+	return append(binary.BigEndian.AppendUint32(make([]byte, 1, schemaHeaderBytes+len(payload)), *s.id.Load()), payload...), nil
+}
+
+// Decode returns the record's value or key. A tombstone is an error, so check for a nil Value first.
+func (s *Serde[T]) Decode(ctx context.Context, record *Record) (T, error) {
+	data := record.Value
+	if s.config.Key {
+		data = record.Key
+	}
+	value, err := s.decode(ctx, data)
+	if err != nil {
+		err = cannot(fmt.Sprintf("decode the %s at offset %d of topic %q, partition %d", s.part(), record.Offset, record.Topic, record.Partition), err)
+	}
+	return value, err
+}
+
+func (s *Serde[T]) decode(ctx context.Context, data []byte) (value T, err error) {
+	if len(data) < schemaHeaderBytes || data[0] != 0 {
+		return value, final("INVALID_RECORD", "it does not start with a schema id")
+	}
+	id := int32(binary.BigEndian.Uint32(data[1:]))
+	decoder, ok := s.decoders.Load(id)
+	if !ok {
+		if decoder, err = s.fetchDecoder(ctx, id); err != nil {
+			return value, err
+		}
+		s.decoders.Store(id, decoder)
+	}
+	if value, err = decoder.(func([]byte) (T, error))(data[schemaHeaderBytes:]); err != nil {
+		return value, mismatch(err)
+	}
+	return value, nil
+}
+
+func mismatch(err error) error { return final("INVALID_RECORD", "%v", err) }
+
+func schemaType(name string) pb.SchemaType {
+	return pb.SchemaType(pb.SchemaType_value["SCHEMA_TYPE_"+name])
+}
+
+func (s *Serde[T]) fetchDecoder(ctx context.Context, id int32) (func([]byte) (T, error), error) {
+	what, response := fmt.Sprintf("fetch schema %d", id), &pb.GetSchemaResponse{}
+	err := s.client.request(ctx, what, func(ctx context.Context) error {
+		request := &pb.GetSchemaRequest{Id: id, Serialized: true, Resolved: ptr(true)}
+		return s.client.attempt(ctx, what, pb.SchemaService_GetSchema_FullMethodName, request, response)
+	})
+	if details(err).Code == "RESOURCE_NOT_FOUND" {
+		return nil, mismatch(err)
+	} else if err != nil {
+		return nil, err
+	}
+	if found := cmp.Or(response.Schema.GetType(), pb.SchemaType_SCHEMA_TYPE_AVRO); found != schemaType(s.schema.Type) {
+		return nil, final("INVALID_RECORD", "its schema %d is a %v", id, found)
+	}
+	decoder, err := s.codec.Decoder(response.Schema.GetText())
+	if err != nil {
+		return nil, mismatch(err)
+	}
+	return decoder, nil
+}
+
+func (s *Serde[T]) publish(ctx context.Context, subject string, schema Schema) (version *pb.SchemaVersion, err error) {
+	message := &pb.Schema{Type: schemaType(schema.Type), Text: schema.Text}
+	for _, imported := range schema.Imports {
+		if version, err = s.publish(ctx, imported.Name, imported.Schema); err != nil {
+			return nil, err
+		}
+		message.References = append(message.References, &pb.SchemaReference{Name: imported.Name, Subject: imported.Name, Version: version.GetVersion()})
+	}
+	what := fmt.Sprintf("get a schema id for subject %q", subject)
+	err = s.client.request(ctx, what, func(ctx context.Context) (err error) {
+		if s.config.LookUpOnly {
+			response := &pb.LookupSchemaResponse{}
+			err = s.client.attempt(ctx, what, pb.SchemaService_LookupSchema_FullMethodName, &pb.LookupSchemaRequest{Subject: subject, Schema: message}, response)
+			version = response.Version
+		} else {
+			response := &pb.RegisterSchemaResponse{}
+			err = s.client.attempt(ctx, what, pb.SchemaService_RegisterSchema_FullMethodName, &pb.RegisterSchemaRequest{Subject: subject, Schema: message}, response)
+			version = response.Version
+		}
+		return err
+	})
+	return version, err
+}
