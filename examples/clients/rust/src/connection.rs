@@ -1,9 +1,9 @@
-//! How this program connects: plainly, or with TLS and a login, as variables say (../../README.md#tls-and-authentication).
+//! Opens channels, with the TLS settings and credentials from the environment, and decides which errors to retry.
 
-use std::{env, error::Error, fs::read};
+use std::{env, error::Error, fs::read, time::Duration};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use tonic::{Request, Status, transport::{Certificate, ClientTlsConfig, Endpoint, Identity}};
+use tonic::{Code, Request, Status, transport::{Certificate, ClientTlsConfig, Endpoint, Identity}};
 
 pub fn endpoint(address: &str) -> Result<Endpoint, Box<dyn Error>> {
     let Ok(ca) = env::var("BARNABAS_CA") else {
@@ -17,7 +17,7 @@ pub fn endpoint(address: &str) -> Result<Endpoint, Box<dyn Error>> {
     Ok(Endpoint::from_shared(format!("https://{address}"))?.tls_config(tls)?)
 }
 
-/// What every call sends as `authorization`.
+/// Adds the `authorization` header to every call.
 pub fn login(mut request: Request<()>) -> Result<Request<()>, Status> {
     let value = match (env::var("BARNABAS_TOKEN"), env::var("BARNABAS_LOGIN")) {
         (Ok(token), _) => format!("Bearer {token}"),
@@ -27,4 +27,19 @@ pub fn login(mut request: Request<()>) -> Result<Request<()>, Status> {
     let value = value.parse().map_err(|_| Status::invalid_argument("BARNABAS_TOKEN is not a valid token"))?;
     request.metadata_mut().insert("authorization", value);
     Ok(request)
+}
+
+/// An error without Barnabas's trailers comes from a proxy or the network.
+pub fn is_retriable(status: &Status) -> bool {
+    if status.metadata().contains_key("barnabas-error-code") {
+        return status.metadata().get("barnabas-retriable").is_some_and(|value| value == "true");
+    }
+    use Code::*;
+    matches!(status.code(), Unavailable | Cancelled | Aborted | Internal | Unknown | DeadlineExceeded)
+}
+
+/// Waits 100 ms after the first failure, and up to 1 s after later ones.
+pub async fn back_off(failures: u32) {
+    let delay = Duration::from_millis((100 << failures.min(4)).min(1000));
+    tokio::time::sleep(delay.mul_f64(0.8 + 0.4 * fastrand::f64())).await;
 }

@@ -1,12 +1,36 @@
 import io.grpc.*;
 import java.io.*;
-import java.util.Base64;
+import java.util.*;
 import java.util.concurrent.Executor;
 
-/** How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-authentication). */
+/** Opens channels, with the TLS settings and credentials from the environment, and decides which errors to retry. */
 class Connection {
+  /** Larger records arrive as placeholders. The receive limit leaves space for the rest of a message. */
+  static final int MAX_RECORD_BYTES = 60 << 20;
+  private static final Set<Status.Code> TRANSIENT = Set.of(Status.Code.UNAVAILABLE, Status.Code.CANCELLED,
+      Status.Code.ABORTED, Status.Code.INTERNAL, Status.Code.UNKNOWN, Status.Code.DEADLINE_EXCEEDED);
+
   static ManagedChannelBuilder<?> to(String address) throws IOException {
-    return Grpc.newChannelBuilder(address, credentials());
+    return Grpc.newChannelBuilder(address, credentials()).maxInboundMessageSize(64 << 20);
+  }
+
+  static Metadata.Key<String> key(String name) {
+    return Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER);
+  }
+
+  /** Returns an empty string if the error has no such trailer, because it comes from a proxy or the network. */
+  static String trailer(StatusRuntimeException error, String name) {
+    return error.getTrailers() == null ? "" : Objects.toString(error.getTrailers().get(key(name)), "");
+  }
+
+  static boolean isRetriable(StatusRuntimeException error) {
+    if (trailer(error, "barnabas-error-code").isEmpty()) return TRANSIENT.contains(error.getStatus().getCode());
+    return trailer(error, "barnabas-retriable").equals("true");
+  }
+
+  /** Waits 100 ms after the first failure, and up to 1 s after later ones. */
+  static void backOff(int failures) throws InterruptedException {
+    Thread.sleep((long) (Math.min(1_000, 100 << Math.min(failures, 4)) * (0.8 + 0.4 * Math.random())));
   }
 
   private static ChannelCredentials credentials() throws IOException {
@@ -21,10 +45,10 @@ class Connection {
     return CompositeChannelCredentials.create(tls.build(), header(basic));
   }
 
-  /** What every call sends as `authorization`. */
+  /** Adds the `authorization` header to every call. */
   private static CallCredentials header(String value) {
     var headers = new Metadata();
-    headers.put(Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER), value);
+    headers.put(key("authorization"), value);
     return new CallCredentials() {
       public void applyRequestMetadata(RequestInfo call, Executor executor, MetadataApplier applier) {
         applier.apply(headers);

@@ -1,6 +1,5 @@
 import io.barnabas.v1.*;
 import io.grpc.*;
-import io.grpc.stub.StreamObserver;
 import java.util.*;
 import java.util.concurrent.*;
 import java.util.stream.Collectors;
@@ -11,137 +10,132 @@ import java.util.stream.Collectors;
  * <pre>java -jar target/group.jar HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]</pre>
  */
 public class Group {
-  private static final Set<Status.Code> FINAL =
-      Set.of(Status.Code.INVALID_ARGUMENT, Status.Code.FAILED_PRECONDITION, Status.Code.UNIMPLEMENTED,
-          Status.Code.PERMISSION_DENIED, Status.Code.UNAUTHENTICATED);
+  private static final SubscribeRequest HEARTBEAT = SubscribeRequest.newBuilder().setHeartbeat(true).build();
+  private static final SubscribeRequest ALIVE =
+      SubscribeRequest.newBuilder().setAlive(SubscribeAlive.getDefaultInstance()).build();
+  private static final Set<String> MEMBERSHIP_ERRORS =
+      Set.of("UNKNOWN_MEMBER_ID", "FENCED_MEMBER_EPOCH", "STALE_MEMBER_EPOCH");
 
-  private final String group, topic, instance;
-  /** Of the partitions that are ours: where we are, as the node says it. */
+  private final SubscribeStart.Builder start;
+  /** The next offset to process in each assigned partition. */
   private final Map<Integer, SubscribePosition> positions = new TreeMap<>();
-  /** Who we are, to go on with when a stream breaks. */
-  private final SubscribeResume.Builder member = SubscribeResume.newBuilder();
-  private StreamObserver<SubscribeRequest> requests;
-  private boolean isStopping;
+  /** The member epoch; 0 until the member has joined. */
+  private int epoch;
+  private int failures;
+  private volatile boolean isProcessing;
 
   Group(String group, String topic, String instance) {
-    this.group = group;
-    this.topic = topic;
-    this.instance = instance;
+    start = SubscribeStart.newBuilder().setGroupId(group).addTopics(topic).setInstanceId(instance).setClientId("java")
+        .setAutoOffsetReset(AutoOffsetReset.AUTO_OFFSET_RESET_EARLIEST).setAutoCommitIntervalMs(1_000)
+        .setMaxRecordBytes(Connection.MAX_RECORD_BYTES).setMemberId(UUID.randomUUID().toString());
   }
 
-  public static void main(String[] arguments) throws Exception {
+  /** Your code goes here. An exception ends the program, and the record is delivered again. */
+  private static void process(int partition, ConsumedRecord record) {
+    System.out.println(partition + " " + record.getOffset() + " " + record.getValue().toStringUtf8());
+  }
+
+  public static void main(String[] arguments) {
     var group = new Group(arguments[1], arguments[2], arguments.length > 3 ? arguments[3] : "");
-    var left = new CountDownLatch(1);
-    Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-      group.stop();
-      try {
-        left.await(20, TimeUnit.SECONDS);
-      } catch (InterruptedException interrupted) {
-        // The process ends.
-      }
-      Runtime.getRuntime().halt(0);
-    }));
-    var addresses = arguments[0].split(",");
-    for (int next = 0; !group.isStopping(); next++) {
+    Shutdown.around(() -> group.run(arguments[0].split(",")));
+  }
+
+  private Void run(String[] addresses) throws Exception {
+    for (int next = 0; !Shutdown.isRequested; ) {
       var address = addresses[next % addresses.length];
-      var status = group.subscribe(address);
-      if (FINAL.contains(status.getCode())) {
-        System.err.println("refused: " + status.getDescription());
-        Runtime.getRuntime().halt(1);
+      try {
+        subscribe(address);
+      } catch (StatusRuntimeException error) {
+        if (MEMBERSHIP_ERRORS.contains(Connection.trailer(error, "barnabas-error-code"))) becomeNewMember();
+        else if (!Connection.isRetriable(error)) throw error;
+        if (Shutdown.isRequested) break;
+        System.err.println(address + ": " + error.getMessage());
+        Connection.backOff(failures++);
+        next++;
       }
-      if (!status.isOk()) System.err.println(address + ": " + status.getDescription());
-      Thread.sleep(100);
     }
-    left.countDown();
+    return null;
   }
 
-  /** One stream, until we have left or it breaks. Returns why. */
-  private Status subscribe(String address) throws Exception {
-    var channel = Connection.to(address)
-        // A node that is gone without a word is noticed.
-        .keepAliveTime(10, TimeUnit.SECONDS).keepAliveTimeout(5, TimeUnit.SECONDS).build();
-    var over = new CompletableFuture<Status>();
-    synchronized (this) {
-      requests = GroupServiceGrpc.newStub(channel).subscribe(new StreamObserver<>() {
-        public void onNext(SubscribeResponse response) {
-          handle(response, address);
-        }
-
-        public void onError(Throwable error) {
-          over.complete(Status.fromThrowable(error));
-        }
-
-        public void onCompleted() {
-          over.complete(Status.OK);
-        }
-      });
-      requests.onNext(SubscribeRequest.newBuilder().setStart(start()).build());
-      if (isStopping) requests.onCompleted();
-    }
-    var status = over.join();
-    channel.shutdownNow().awaitTermination(1, TimeUnit.SECONDS);
-    return status;
+  private void becomeNewMember() {
+    print("lost", List.copyOf(positions.keySet()));
+    positions.clear();
+    epoch = 0;
+    start.setMemberId(UUID.randomUUID().toString()).setIncarnation(0).clearResume();
   }
 
-  private SubscribeStart start() {
-    var start = SubscribeStart.newBuilder().setGroupId(group).addTopics(topic).setInstanceId(instance)
-        .setClientId("java").setAutoOffsetReset(AutoOffsetReset.AUTO_OFFSET_RESET_EARLIEST)
-        .setAutoCommitIntervalMs(1_000);
-    if (!member.getMemberId().isEmpty()) {
-      member.setIncarnation(member.getIncarnation() + 1).clearOwned().addAllOwned(positions.values());
-      start.setResume(member);
+  /** Runs one stream. Returns to have it renewed. */
+  private void subscribe(String address) throws Exception {
+    start.setIncarnation(start.getIncarnation() + 1);
+    if (epoch > 0) {
+      start.setResume(SubscribeResume.newBuilder().setMemberId(start.getMemberId()).setMemberEpoch(epoch)
+          .setIncarnation(start.getIncarnation()).addAllOwned(positions.values()));
     }
-    return start.build();
+    var first = SubscribeRequest.newBuilder().setStart(start).build();
+    try (var link = new Link<SubscribeRequest, SubscribeResponse>(
+        address, (channel, responses) -> GroupServiceGrpc.newStub(channel).subscribe(responses), first, HEARTBEAT)) {
+      // Heartbeats do not count for max_poll_interval_ms.
+      link.timer.scheduleWithFixedDelay(() -> {
+        if (isProcessing) link.send(ALIVE);
+      }, 5, 5, TimeUnit.SECONDS);
+      while (!Shutdown.isRequested) {
+        if (link.needsRenewal()) return;
+        var response = link.receive();
+        if (response != null) handle(link, response, address);
+      }
+      // A half-close commits what is acknowledged and leaves the group. Later records go to another member.
+      link.halfClose();
+      while (true) link.receive();
+    }
   }
 
-  private synchronized void handle(SubscribeResponse response, String address) {
-    if (isStopping) return; // what comes now goes to another member
+  private void handle(Link<SubscribeRequest, SubscribeResponse> link, SubscribeResponse response, String address) {
     switch (response.getResponseCase()) {
       case JOINED -> {
         var joined = response.getJoined();
-        member.setMemberId(joined.getMemberId()).setMemberEpoch(joined.getMemberEpoch());
-        member.setIncarnation(joined.getIncarnation());
+        start.setMemberId(joined.getMemberId()).setIncarnation(joined.getIncarnation());
+        epoch = joined.getMemberEpoch();
+        failures = 0;
         System.out.println("joined " + joined.getMemberId() + " " + address);
       }
       case ASSIGNED -> {
-        member.setMemberEpoch(response.getAssigned().getMemberEpoch());
+        epoch = response.getAssigned().getMemberEpoch();
         var assigned = response.getAssigned().getPositionsList();
         for (var one : assigned) positions.put(one.getPartition(), one);
         print("assigned", assigned.stream().map(one -> one.getPartition() + "@" + one.getOffset()).toList());
       }
-      // What we acknowledged is committed; others go on from there.
-      case REVOKED -> gone("revoked", response.getRevoked().getPartitionsList());
-      case LOST -> gone("lost", response.getLost().getPartitionsList());
+      // The gateway commits and releases a revoked partition once all its records are acknowledged.
+      case REVOKED -> remove("revoked", response.getRevoked().getPartitionsList());
+      case LOST -> remove("lost", response.getLost().getPartitionsList());
+      case SOUGHT -> response.getSought().getPositionsList().forEach(one -> positions.put(one.getPartition(), one));
       case RECORDS -> {
         var batch = response.getRecords();
+        isProcessing = true;
         for (var record : batch.getRecordsList()) {
-          System.out.println(batch.getPartition() + " " + record.getOffset() + " " + record.getValue().toStringUtf8());
+          if (record.hasError()) System.err.println("skipped: " + record.getError().getMessage());
+          else process(batch.getPartition(), record);
         }
+        isProcessing = false;
         positions.put(batch.getPartition(), batch.getPosition());
-        var ack = SubscribeAck.newBuilder().addPositions(batch.getPosition());
-        requests.onNext(SubscribeRequest.newBuilder().setAck(ack).build());
+        link.send(SubscribeRequest.newBuilder().setAck(SubscribeAck.newBuilder().addPositions(batch.getPosition())).build());
       }
-      case PARTITION_ERROR -> System.err.println(response.getPartitionError().getError().getMessage());
-      default -> {}
+      case PARTITION_ERROR -> {
+        var report = response.getPartitionError();
+        var error = report.getError();
+        // Otherwise the member would keep a partition that it no longer reads.
+        if (report.hasPartition() && !error.getRetriable()) throw new IllegalStateException(error.getMessage());
+        System.err.println(error.getMessage());
+      }
+      default -> {} // Includes heartbeats.
     }
   }
 
-  private void gone(String how, List<GroupPartition> partitions) {
+  private void remove(String how, List<GroupPartition> partitions) {
     for (var one : partitions) positions.remove(one.getPartition());
     print(how, partitions.stream().map(GroupPartition::getPartition).toList());
   }
 
   private static void print(String what, List<?> partitions) {
     System.out.println(what + partitions.stream().map(one -> " " + one).collect(Collectors.joining()));
-  }
-
-  /** Closing our half in good order commits what is acknowledged, and leaves the group. */
-  private synchronized void stop() {
-    isStopping = true;
-    if (requests != null) requests.onCompleted();
-  }
-
-  private synchronized boolean isStopping() {
-    return isStopping;
   }
 }
