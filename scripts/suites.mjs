@@ -46,6 +46,7 @@ export const suites = {
   Compatibility: {
     libraries: ['linters, type checks and tests of the Python and Go libraries', program('conformance/libraries')],
     conformance: ['all client libraries under the same faults, also through nginx', program('conformance/main')],
+    loader: ['a Python program loads PostgreSQL while both are killed', program('conformance/loader')],
     pipeline: ['a Python pipeline behind HAProxy while its gateways restart', program('conformance/pipeline')],
     interop: ['example clients in every installed language', ['scripts/interop.mjs']],
     'kafka-programs': ["Apache Kafka's tools and Java clients", program('compatibility/kafka-programs/main')],
@@ -65,6 +66,10 @@ export const suites = {
     'bench:kafka': ['Barnabas compared with Apache Kafka', program('bench/kafka/main')],
     'bench:queues': ['share groups compared with RabbitMQ', program('bench/queues/main')],
     'bench:streams': ['the streams library compared with Kafka Streams', program('bench/streams/main')],
+    'bench:client-costs': [
+      'what a filter saves, and the Python queue worker beside the TypeScript one',
+      program('conformance/costs'),
+    ],
     'bench:clients': ['throughput of the Go and Python libraries', program('conformance/throughput')],
     failover: ['time until writes resume after a broker is lost', program('faults/chaos/failover')],
     disks: ['sync rate of file systems', program('bench/disks')],

@@ -25,8 +25,13 @@ export type Command =
   | { op: 'createTopic'; topic: string; partitions: number; replicationFactor: number }
   /** Sends the records without waiting for each, and ends when all are acknowledged. */
   | { op: 'produce'; topic: string; first: number; count: number; keys: number; padding: number; intervalMs: number }
-  /** From the earliest offset. Prints `record` after the delay, and in a group `assigned`, `revoked` and `lost`. */
-  | { op: 'consume'; topic: string; group?: string; delayMs: number }
+  /**
+   * From the earliest offset. Prints `record` after the delay, and in a group `assigned`, `revoked` and `lost`. With
+   * `keyPrefix`, the server filters. With `commitOn`, automatic commits are off, and only that record is committed.
+   */
+  | { op: 'consume'; topic: string; group?: string; delayMs: number; keyPrefix?: string; commitOn?: number }
+  /** Prints `record` for each record of a batch, and then `batch`. A batch with record `failOn` fails the command. */
+  | { op: 'batches'; topic: string; group: string; maxRecords: number; maxWaitMs: number; failOn?: number }
   /** Prints `job` before the delay. The handler throws for record `failOn`, and rejects record `rejectOn`. */
   | {
       op: 'work';
@@ -48,7 +53,7 @@ export type Command =
 
 export interface DriverEvent {
   readonly id: number;
-  readonly event: 'done' | 'failed' | 'record' | 'job' | 'assigned' | 'revoked' | 'lost' | 'lag';
+  readonly event: 'done' | 'failed' | 'record' | 'batch' | 'job' | 'assigned' | 'revoked' | 'lost' | 'lag';
   readonly n?: number;
   readonly deliveryCount?: number;
   readonly partitions?: readonly number[];

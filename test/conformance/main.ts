@@ -67,16 +67,14 @@ async function main(directory: string): Promise<number> {
     },
     onUnexpectedExit: (node, how) => exits.push(`${node.name} ${how}`),
   });
-  // Each library gets its own nginx. Round robin has one cursor, so with a shared proxy the number of calls that reach
-  // a frozen gateway would depend on the timing of the other libraries' calls.
-  const proxies = await Promise.all(programs.map(() => startProxy('nginx', directory, cluster.bootstrap)));
+  const proxy = await startProxy('nginx', directory, cluster.bootstrap);
   const bootstrap = cluster.of('broker').map(({ address }) => address);
   const observer = new BarnabasClient({ bootstrap, environment: { logger: silentLogger } });
   const logs = path.join(directory, 'logs');
-  const lanes = programs.flatMap((one, index) => {
-    const addresses = { direct: cluster.bootstrap, nginx: [proxies[index]?.address ?? ''] };
-    return routes.map((route) => new Lane({ ...one, route, addresses: addresses[route], logs, observer }));
-  });
+  const addresses = { direct: cluster.bootstrap, nginx: [proxy.address] };
+  const lanes = programs.flatMap((one) =>
+    routes.map((route) => new Lane({ ...one, route, addresses: addresses[route], logs, observer })),
+  );
   const stage: Stage = { cluster, observer, lanes, directory, records: values.short ? 60 : 300 };
   console.log(`lanes: ${lanes.map(({ name }) => name).join(', ')}`);
   try {
@@ -96,7 +94,7 @@ async function main(directory: string): Promise<number> {
     return 1;
   } finally {
     for (const lane of lanes) lane.kill();
-    for (const proxy of proxies) proxy.stop();
+    proxy.stop();
     await observer.close(0);
     await cluster.close();
   }

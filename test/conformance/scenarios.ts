@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { ProcessCluster } from '../support/process-cluster.js';
 import { Server } from '../support/server.js';
+import { batches, filters, manualCommits, oversizedRecord } from './consuming.js';
 import { waitFor } from './driver.js';
 import type { Command } from './driver.js';
 import { follow, PARTITIONS, REQUEST_TIMEOUT_MS } from './lane.js';
@@ -240,6 +241,9 @@ export async function sigterm(stage: Stage): Promise<void> {
 
 export const SHORT_SCENARIOS = {
   rebalance,
+  batches: (stage: Stage) => inEach(stage, batches),
+  'manual-commits': (stage: Stage) => inEach(stage, manualCommits),
+  filters: (stage: Stage) => inEach(stage, filters),
   'slow-handler': slowHandler,
   'large-writes': largeWrites,
   'wrong-credentials': wrongCredentials,
@@ -248,4 +252,11 @@ export const SHORT_SCENARIOS = {
   'leader-change': leaderChange,
 };
 
-export const SCENARIOS = { 'many-records': manyRecords, idle, 'client-killed': clientKilled, ...SHORT_SCENARIOS };
+export const SCENARIOS = {
+  'oversized-record': (stage: Stage) =>
+    inEach(stage, (lane) => oversizedRecord(lane, stage.cluster.bootstrap[0] ?? '')),
+  'many-records': manyRecords,
+  idle,
+  'client-killed': clientKilled,
+  ...SHORT_SCENARIOS,
+};

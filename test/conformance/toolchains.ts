@@ -38,6 +38,35 @@ export function python(): Promise<string> {
   return installedPython;
 }
 
+/** Returns an interpreter that has the library as it is now, with the oldest dependencies that it supports. */
+export async function oldestPython(): Promise<string> {
+  await python();
+  return withBuildLock('python', async () => {
+    const environment = path.join(cache, 'python-oldest');
+    const interpreter = path.join(environment, 'bin', 'python');
+    const wheels = path.join(environment, 'wheels');
+    if (!fs.existsSync(interpreter)) await run('python3', ['-m', 'venv', environment]);
+    fs.rmSync(wheels, { recursive: true, force: true });
+    await run(await python(), [
+      '-m',
+      'pip',
+      'wheel',
+      '--quiet',
+      '--no-build-isolation',
+      '--no-deps',
+      '-w',
+      wheels,
+      PYTHON_CLIENT,
+    ]);
+    const wheel = path.join(wheels, fs.readdirSync(wheels)[0] ?? '');
+    const pip = (...args: string[]) => run(interpreter, ['-m', 'pip', '--quiet', ...args]);
+    await pip('uninstall', '--yes', 'barnabas-grpc');
+    // Installed together, so that pip fails if the package's bounds exclude these versions.
+    await pip('install', '--no-compile', '-r', path.join(PYTHON_CLIENT, 'requirements-oldest.txt'), wheel);
+    return interpreter;
+  });
+}
+
 /** Builds a program of clients/go/internal/cmd, and returns its path. */
 export async function goProgram(name: string): Promise<string> {
   const output = path.join(cache, `go-${name}`);

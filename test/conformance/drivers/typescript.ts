@@ -29,6 +29,10 @@ interface Command {
   readonly deliveryLimit: number;
   readonly failOn?: number;
   readonly rejectOn?: number;
+  readonly keyPrefix?: string;
+  readonly commitOn?: number;
+  readonly maxRecords: number;
+  readonly maxWaitMs: number;
   readonly to: string;
   readonly target: number;
 }
@@ -85,8 +89,14 @@ async function withConsumer(consumer: Consumer, stopped: AbortSignal, work: () =
   }
 }
 
-const consume: Operation = ({ id, topic, group, delayMs }, stopped) => {
-  const consumer = client().consumer({ ...FROM_EARLIEST, ...(group === undefined ? {} : { groupId: group }) });
+const consume: Operation = ({ id, topic, group, delayMs, keyPrefix, commitOn }, stopped) => {
+  const consumer = client().consumer({
+    ...FROM_EARLIEST,
+    groupId: group ?? '',
+    filter: keyPrefix === undefined ? {} : { keyPrefix },
+    enableAutoCommit: commitOn === undefined,
+    autoCommitIntervalMs: 1_000,
+  });
   const report = (event: string) => (partitions: readonly TopicPartition[]) =>
     emit(id, event, { partitions: partitions.map(({ partition }) => partition) });
   return withConsumer(consumer, stopped, async () => {
@@ -102,6 +112,19 @@ const consume: Operation = ({ id, topic, group, delayMs }, stopped) => {
     for await (const record of consumer) {
       if (delayMs > 0) await sleep(delayMs);
       emit(id, 'record', { partition: record.partition, offset: record.offset, n: numberOf(record) });
+      if (numberOf(record) === commitOn) await consumer.commitRecord(record);
+    }
+  });
+};
+
+const batches: Operation = ({ id, topic, group = topic, maxRecords, maxWaitMs, failOn }, stopped) => {
+  const consumer = client().consumer({ ...FROM_EARLIEST, groupId: group });
+  consumer.subscribe([topic]);
+  return withConsumer(consumer, stopped, async () => {
+    for await (const batch of consumer.recordBatches({ maxRecords, maxWaitMs })) {
+      if (batch.some((record) => numberOf(record) === failOn)) throw new Error('failed as requested');
+      for (const record of batch) emit(id, 'record', { n: numberOf(record) });
+      emit(id, 'batch', { total: batch.length });
     }
   });
 };
@@ -140,7 +163,9 @@ const transform: Operation = async ({ id, topic, to, group = topic }, stopped) =
         })
         .catch((error: unknown) => {
           // The transaction is aborted, and the consumer is back at its last commit.
-          if (!(error instanceof BarnabasError) || !(error.retriable || error.action === 'rejoin')) throw error;
+          if (!(error instanceof BarnabasError)) throw error;
+          // INVALID_TXN_STATE means that it timed out, which the Python and Go libraries also repeat.
+          if (!error.retriable && error.action !== 'rejoin' && error.errorName !== 'INVALID_TXN_STATE') throw error;
           console.error(`transform ${id} repeats a batch: ${error.message}`);
         });
     }
@@ -158,7 +183,7 @@ const lag: Operation = async ({ id, group = '' }) => {
   emit(id, 'lag', { total: found?.partitions.reduce((sum, partition) => sum + (partition.lag ?? 0), 0) });
 };
 
-const OPERATIONS = { connect, createTopic, produce, consume, work, transform, stop, lag };
+const OPERATIONS = { connect, createTopic, produce, consume, batches, work, transform, stop, lag };
 
 async function execute(command: Command, stopped: AbortSignal): Promise<void> {
   try {
