@@ -17,6 +17,7 @@ import { addDoctorCommand } from './commands/doctor.js';
 import { addExplainCommand } from './commands/explain.js';
 import { addFindCommand } from './commands/find.js';
 import { addFeaturesCommands } from './commands/features.js';
+import { addHealingCommands } from './commands/healing.js';
 import { addGroupsCommands } from './commands/groups.js';
 import { addLeaderElectionCommand } from './commands/leader-election.js';
 import { addLogCommands } from './commands/log.js';
@@ -108,6 +109,7 @@ export function createProgram({ version, run, writeOut, writeError, json }: Prog
   addRebalanceCommand(program, run);
   addLeaderElectionCommand(program, run);
   addQuorumCommands(program, run);
+  addHealingCommands(program, run);
   addFeaturesCommands(program, run);
   addStorageCommands(program, run);
   addConfigsCommands(program, run);

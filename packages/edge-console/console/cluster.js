@@ -43,6 +43,8 @@ export async function overviewPage(_, { signal, reload }) {
         }),
       ],
     ),
+    element('h2', {}, 'Self-healing'),
+    partOr(all.healing, healing),
     element('h2', {}, 'Controllers'),
     partOr(quorum, ({ leaderId, voters, observers }) =>
       table(
@@ -67,6 +69,33 @@ export async function overviewPage(_, { signal, reload }) {
       ),
     ],
   ];
+}
+
+function healing({ mode, status, moves, recentMoves, problems, manualPartitions }) {
+  const rows = [...moves.map((move) => ({ ...move, isMoving: true })), ...recentMoves];
+  return element(
+    'div',
+    {},
+    element(
+      'p',
+      {},
+      badge(mode === 'on' ? 'good' : 'warn', mode),
+      ` ${status}`,
+      manualPartitions > 0 && ` Placed by hand, and never moved: ${many(manualPartitions, 'partition')}.`,
+    ),
+    problems.map((problem) => notice('warn', problem)),
+    rows.length > 0 &&
+      table(
+        [
+          ['Partition', ({ topic, partition }) => `${topic}-${partition}`, 'data'],
+          ['From', ({ from }) => from.join(', ')],
+          ['To', ({ to }) => to.join(', ')],
+          ['State', ({ isMoving }) => (isMoving ? badge('warn', 'moving') : 'done')],
+          ['Reason', ({ reason }) => reason, 'wide'],
+        ],
+        rows,
+      ),
+  );
 }
 
 function firstSteps() {

@@ -3,6 +3,7 @@ import { brokerScenario } from './broker/scenario.js';
 import { cleanupScenario } from './cleanup/scenario.js';
 import { clusterScenario } from './cluster/scenario.js';
 import { groupsScenario } from './groups/scenario.js';
+import { healingScenario } from './healing/scenario.js';
 import type { Scenario } from './kernel/report.js';
 import { queuesScenario } from './queues/scenario.js';
 import { raftScenario } from './raft/scenario.js';
@@ -16,4 +17,5 @@ export const SCENARIOS: readonly Scenario[] = [
   transactionsScenario,
   queuesScenario,
   cleanupScenario,
+  healingScenario,
 ];

@@ -28,7 +28,7 @@ import { makeSchemasTopic, schemaService, SchemaRegistry } from '@barnabas/schem
 import type { ObjectStore } from '@barnabas/store';
 import { RoutedShares, SubscribeMetrics, SubscribeService, TransactService } from '@barnabas/subscribe';
 import { NodeRouting } from '@barnabas/subscribe/cluster';
-import { brokerConfigEntries } from './config.js';
+import { brokerConfigEntries, logDirectories } from './config.js';
 import type { BrokerConfig } from './config.js';
 import type { Assignor } from './group/core/index.js';
 import { loadAssignors } from './group/assignor-modules.js';
@@ -46,6 +46,7 @@ import { brokerStreams } from './replication/broker-streams.js';
 import type { OpenKafkaLink } from './mirror/source-cluster.js';
 import { ReplicaNode } from './replica-node.js';
 import type { ChangeCoordinator, OpenLogs } from './replica-node.js';
+import { DiskReports } from './runtime/disk-reports.js';
 import { endpointsOf } from './runtime/endpoints.js';
 import { whenInSync } from './runtime/in-sync.js';
 import { BrokerLifecycle } from './runtime/lifecycle.js';
@@ -440,6 +441,7 @@ class Broker implements Role {
   #makeLifecycle(): BrokerLifecycle {
     const { config } = this.options;
     const { clock, timers, random, logger, probe } = this.#environment;
+    const disks = new DiskReports(logDirectories(config), clock);
     return new BrokerLifecycle({
       nodeId: config['node.id'],
       rack: config['broker.rack'] ?? '',
@@ -451,6 +453,7 @@ class Broker implements Role {
       tenants: this.#tenants,
       fullReplicas: () => this.#node?.fullReplicas() ?? [],
       haveAllDisksFailed: () => this.#node?.logs.identity?.haveAllFailed === true,
+      disks: () => this.#node && disks.next(this.#node.logs),
       heartbeatIntervalMs: config['broker.heartbeat.interval.ms'],
       registrationTimeoutMs: config['initial.broker.registration.timeout.ms'],
       clock,

@@ -92,6 +92,22 @@ export const controllerConfig = defineConfig(
       default: 10,
       doc: 'Leadership moves back to a broker when the percentage of its preferred partitions that it does not lead exceeds this value.',
     }),
+    'barnabas.healing.delay.ms': key(integer({ min: 1000 }), {
+      default: 900_000,
+      doc: 'How long a broker must be down before self-healing moves its replicas. A third of it, at most 5 minutes, must also have passed since any broker started or stopped (docs/self-healing.md).',
+    }),
+    'barnabas.healing.max.moves': key(integer({ min: 1, max: 100 }), {
+      default: 4,
+      doc: 'The maximum number of partitions that self-healing moves at a time.',
+    }),
+    'barnabas.healing.throttled.rate': key(integer({ min: 1024 }), {
+      default: 50_000_000,
+      doc: 'Bytes per second that each broker may send, and may receive, for the moves of self-healing. It must exceed the write rate of the moving partitions.',
+    }),
+    'barnabas.healing.disk.usage.percentage': key(integer({ min: 20, max: 100 }), {
+      default: 85,
+      doc: 'Self-healing moves replicas off a disk that is fuller than this, to disks that stay 10 percentage points below it.',
+    }),
     'min.insync.replicas': key(integer({ min: 1 }), {
       default: 1,
       doc: `${topicDefaultKeys['min.insync.replicas'].doc} The controller uses it in leader elections, so it should be the same on brokers and controllers.`,
@@ -135,6 +151,12 @@ export function settingsOf(config: ControllerConfig): ControllerSettings {
     autoLeaderRebalance: config['auto.leader.rebalance.enable'],
     leaderImbalanceCheckMs: config['leader.imbalance.check.interval.seconds'] * 1000,
     leaderImbalancePercentage: config['leader.imbalance.per.broker.percentage'],
+    healing: {
+      delayMs: config['barnabas.healing.delay.ms'],
+      maxMoves: config['barnabas.healing.max.moves'],
+      bytesPerSecond: config['barnabas.healing.throttled.rate'],
+      maxDiskUsage: config['barnabas.healing.disk.usage.percentage'] / 100,
+    },
     groupLimits: config,
     defaults: defaultsOf(config),
   };

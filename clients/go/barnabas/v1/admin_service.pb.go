@@ -476,6 +476,63 @@ func (MirrorState) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{6}
 }
 
+// Whether the controller starts moves by itself.
+type HealingMode int32
+
+const (
+	// In a request: leave the mode unchanged.
+	HealingMode_HEALING_MODE_UNSPECIFIED HealingMode = 0
+	// It does. This is the mode of a new cluster.
+	HealingMode_HEALING_MODE_ON HealingMode = 1
+	// It has been paused. Moves in progress finish.
+	HealingMode_HEALING_MODE_PAUSED HealingMode = 2
+	// It has not been enabled since the cluster was upgraded.
+	HealingMode_HEALING_MODE_OFF HealingMode = 3
+)
+
+// Enum value maps for HealingMode.
+var (
+	HealingMode_name = map[int32]string{
+		0: "HEALING_MODE_UNSPECIFIED",
+		1: "HEALING_MODE_ON",
+		2: "HEALING_MODE_PAUSED",
+		3: "HEALING_MODE_OFF",
+	}
+	HealingMode_value = map[string]int32{
+		"HEALING_MODE_UNSPECIFIED": 0,
+		"HEALING_MODE_ON":          1,
+		"HEALING_MODE_PAUSED":      2,
+		"HEALING_MODE_OFF":         3,
+	}
+)
+
+func (x HealingMode) Enum() *HealingMode {
+	p := new(HealingMode)
+	*p = x
+	return p
+}
+
+func (x HealingMode) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (HealingMode) Descriptor() protoreflect.EnumDescriptor {
+	return file_barnabas_v1_admin_service_proto_enumTypes[7].Descriptor()
+}
+
+func (HealingMode) Type() protoreflect.EnumType {
+	return &file_barnabas_v1_admin_service_proto_enumTypes[7]
+}
+
+func (x HealingMode) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use HealingMode.Descriptor instead.
+func (HealingMode) EnumDescriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{7}
+}
+
 // Requests the creation of topics.
 type CreateTopicsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2269,8 +2326,11 @@ type AlterPartitionReassignmentsRequest struct {
 	TimeoutMs int32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// Reject reassignments that would change a partition's replication factor, with INVALID_REPLICATION_FACTOR (KIP-860).
 	ForbidReplicationFactorChange bool `protobuf:"varint,3,opt,name=forbid_replication_factor_change,json=forbidReplicationFactorChange,proto3" json:"forbid_replication_factor_change,omitempty"`
-	unknownFields                 protoimpl.UnknownFields
-	sizeCache                     protoimpl.SizeCache
+	// The replicas were chosen by a planner, so self-healing may move them later. By default, the partitions count as
+	// placed by hand.
+	AllowHealing  *bool `protobuf:"varint,4,opt,name=allow_healing,json=allowHealing,proto3,oneof" json:"allow_healing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AlterPartitionReassignmentsRequest) Reset() {
@@ -2320,6 +2380,13 @@ func (x *AlterPartitionReassignmentsRequest) GetTimeoutMs() int32 {
 func (x *AlterPartitionReassignmentsRequest) GetForbidReplicationFactorChange() bool {
 	if x != nil {
 		return x.ForbidReplicationFactorChange
+	}
+	return false
+}
+
+func (x *AlterPartitionReassignmentsRequest) GetAllowHealing() bool {
+	if x != nil && x.AllowHealing != nil {
+		return *x.AllowHealing
 	}
 	return false
 }
@@ -6191,6 +6258,335 @@ func (x *AlterReplicaLogDirsResult) GetError() *Error {
 	return nil
 }
 
+// Requests the state of self-healing.
+type DescribeHealingRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeHealingRequest) Reset() {
+	*x = DescribeHealingRequest{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeHealingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeHealingRequest) ProtoMessage() {}
+
+func (x *DescribeHealingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeHealingRequest.ProtoReflect.Descriptor instead.
+func (*DescribeHealingRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{91}
+}
+
+// The state of self-healing.
+type DescribeHealingResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The mode.
+	Mode HealingMode `protobuf:"varint,1,opt,name=mode,proto3,enum=barnabas.v1.HealingMode" json:"mode,omitempty"`
+	// A sentence that says what the controller is doing or waiting for.
+	Status string `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	// The moves in progress.
+	Moves []*HealingMove `protobuf:"bytes,3,rep,name=moves,proto3" json:"moves,omitempty"`
+	// Up to 20 moves that have ended since the active controller's process started, the latest first.
+	RecentMoves []*HealingMove `protobuf:"bytes,4,rep,name=recent_moves,json=recentMoves,proto3" json:"recent_moves,omitempty"`
+	// Up to 20 problems that self-healing cannot solve, each with its remedy.
+	Problems []string `protobuf:"bytes,5,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The number of partitions that were placed by hand, and are never moved.
+	ManualPartitions int32 `protobuf:"varint,6,opt,name=manual_partitions,json=manualPartitions,proto3" json:"manual_partitions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *DescribeHealingResponse) Reset() {
+	*x = DescribeHealingResponse{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeHealingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeHealingResponse) ProtoMessage() {}
+
+func (x *DescribeHealingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeHealingResponse.ProtoReflect.Descriptor instead.
+func (*DescribeHealingResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{92}
+}
+
+func (x *DescribeHealingResponse) GetMode() HealingMode {
+	if x != nil {
+		return x.Mode
+	}
+	return HealingMode_HEALING_MODE_UNSPECIFIED
+}
+
+func (x *DescribeHealingResponse) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *DescribeHealingResponse) GetMoves() []*HealingMove {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *DescribeHealingResponse) GetRecentMoves() []*HealingMove {
+	if x != nil {
+		return x.RecentMoves
+	}
+	return nil
+}
+
+func (x *DescribeHealingResponse) GetProblems() []string {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *DescribeHealingResponse) GetManualPartitions() int32 {
+	if x != nil {
+		return x.ManualPartitions
+	}
+	return 0
+}
+
+// A reassignment that self-healing has started.
+type HealingMove struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The topic name.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The partition number.
+	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The brokers that lose their replica.
+	From []int32 `protobuf:"varint,3,rep,packed,name=from,proto3" json:"from,omitempty"`
+	// The brokers that get one.
+	To []int32 `protobuf:"varint,4,rep,packed,name=to,proto3" json:"to,omitempty"`
+	// Why the replicas move.
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Milliseconds since the move started or, for a recent move, since it ended.
+	AgeMs         int64 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HealingMove) Reset() {
+	*x = HealingMove{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HealingMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HealingMove) ProtoMessage() {}
+
+func (x *HealingMove) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HealingMove.ProtoReflect.Descriptor instead.
+func (*HealingMove) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{93}
+}
+
+func (x *HealingMove) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *HealingMove) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *HealingMove) GetFrom() []int32 {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *HealingMove) GetTo() []int32 {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *HealingMove) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *HealingMove) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+// Changes self-healing.
+type AlterHealingRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ON or PAUSED; unspecified leaves the mode unchanged.
+	Mode HealingMode `protobuf:"varint,1,opt,name=mode,proto3,enum=barnabas.v1.HealingMode" json:"mode,omitempty"`
+	// Topics whose partitions no longer count as placed by hand.
+	ReleaseTopics []string `protobuf:"bytes,2,rep,name=release_topics,json=releaseTopics,proto3" json:"release_topics,omitempty"`
+	// Timeout in milliseconds; 0 means 30,000.
+	TimeoutMs     int32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterHealingRequest) Reset() {
+	*x = AlterHealingRequest{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterHealingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterHealingRequest) ProtoMessage() {}
+
+func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterHealingRequest.ProtoReflect.Descriptor instead.
+func (*AlterHealingRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *AlterHealingRequest) GetMode() HealingMode {
+	if x != nil {
+		return x.Mode
+	}
+	return HealingMode_HEALING_MODE_UNSPECIFIED
+}
+
+func (x *AlterHealingRequest) GetReleaseTopics() []string {
+	if x != nil {
+		return x.ReleaseTopics
+	}
+	return nil
+}
+
+func (x *AlterHealingRequest) GetTimeoutMs() int32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+// The result of AlterHealing.
+type AlterHealingResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A metadata offset from which the change is visible.
+	MetadataOffset int64 `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *AlterHealingResponse) Reset() {
+	*x = AlterHealingResponse{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterHealingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterHealingResponse) ProtoMessage() {}
+
+func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterHealingResponse.ProtoReflect.Descriptor instead.
+func (*AlterHealingResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *AlterHealingResponse) GetMetadataOffset() int64 {
+	if x != nil {
+		return x.MetadataOffset
+	}
+	return 0
+}
+
 var File_barnabas_v1_admin_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_admin_service_proto_rawDesc = "" +
@@ -6331,14 +6727,16 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"\x82\x01\n" +
 	"\x1dIncrementalAlterConfigsResult\x127\n" +
 	"\bresource\x18\x01 \x01(\v2\x1b.barnabas.v1.ConfigResourceR\bresource\x12(\n" +
-	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xd0\x01\n" +
+	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x8c\x02\n" +
 	"\"AlterPartitionReassignmentsRequest\x12B\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\".barnabas.v1.PartitionReassignmentR\n" +
 	"partitions\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\x12G\n" +
-	" forbid_replication_factor_change\x18\x03 \x01(\bR\x1dforbidReplicationFactorChange\"g\n" +
+	" forbid_replication_factor_change\x18\x03 \x01(\bR\x1dforbidReplicationFactorChange\x12(\n" +
+	"\rallow_healing\x18\x04 \x01(\bH\x00R\fallowHealing\x88\x01\x01B\x10\n" +
+	"\x0e_allow_healing\"g\n" +
 	"\x15PartitionReassignment\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +
@@ -6614,7 +7012,29 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2&.barnabas.v1.AlterReplicaLogDirsResultR\aresults\"{\n" +
 	"\x19AlterReplicaLogDirsResult\x124\n" +
 	"\areplica\x18\x01 \x01(\v2\x1a.barnabas.v1.ReplicaLogDirR\areplica\x12(\n" +
-	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error*\xea\x02\n" +
+	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x18\n" +
+	"\x16DescribeHealingRequest\"\x95\x02\n" +
+	"\x17DescribeHealingResponse\x12,\n" +
+	"\x04mode\x18\x01 \x01(\x0e2\x18.barnabas.v1.HealingModeR\x04mode\x12\x16\n" +
+	"\x06status\x18\x02 \x01(\tR\x06status\x12.\n" +
+	"\x05moves\x18\x03 \x03(\v2\x18.barnabas.v1.HealingMoveR\x05moves\x12;\n" +
+	"\frecent_moves\x18\x04 \x03(\v2\x18.barnabas.v1.HealingMoveR\vrecentMoves\x12\x1a\n" +
+	"\bproblems\x18\x05 \x03(\tR\bproblems\x12+\n" +
+	"\x11manual_partitions\x18\x06 \x01(\x05R\x10manualPartitions\"\x94\x01\n" +
+	"\vHealingMove\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x12\n" +
+	"\x04from\x18\x03 \x03(\x05R\x04from\x12\x0e\n" +
+	"\x02to\x18\x04 \x03(\x05R\x02to\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x15\n" +
+	"\x06age_ms\x18\x06 \x01(\x03R\x05ageMs\"\x89\x01\n" +
+	"\x13AlterHealingRequest\x12,\n" +
+	"\x04mode\x18\x01 \x01(\x0e2\x18.barnabas.v1.HealingModeR\x04mode\x12%\n" +
+	"\x0erelease_topics\x18\x02 \x03(\tR\rreleaseTopics\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"?\n" +
+	"\x14AlterHealingResponse\x12'\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset*\xea\x02\n" +
 	"\x12ConfigResourceType\x12$\n" +
 	" CONFIG_RESOURCE_TYPE_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aCONFIG_RESOURCE_TYPE_TOPIC\x10\x01\x12\x1f\n" +
@@ -6660,7 +7080,12 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x18MIRROR_STATE_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16MIRROR_STATE_MIRRORING\x10\x01\x12\x17\n" +
 	"\x13MIRROR_STATE_PAUSED\x10\x02\x12\x19\n" +
-	"\x15MIRROR_STATE_PROMOTED\x10\x032\xb6\x12\n" +
+	"\x15MIRROR_STATE_PROMOTED\x10\x03*o\n" +
+	"\vHealingMode\x12\x1c\n" +
+	"\x18HEALING_MODE_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fHEALING_MODE_ON\x10\x01\x12\x17\n" +
+	"\x13HEALING_MODE_PAUSED\x10\x02\x12\x14\n" +
+	"\x10HEALING_MODE_OFF\x10\x032\xe9\x13\n" +
 	"\fAdminService\x12S\n" +
 	"\fCreateTopics\x12 .barnabas.v1.CreateTopicsRequest\x1a!.barnabas.v1.CreateTopicsResponse\x12S\n" +
 	"\fDeleteTopics\x12 .barnabas.v1.DeleteTopicsRequest\x1a!.barnabas.v1.DeleteTopicsResponse\x12_\n" +
@@ -6674,7 +7099,9 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\fElectLeaders\x12 .barnabas.v1.ElectLeadersRequest\x1a!.barnabas.v1.ElectLeadersResponse\x12_\n" +
 	"\x10DescribeReplicas\x12$.barnabas.v1.DescribeReplicasRequest\x1a%.barnabas.v1.DescribeReplicasResponse\x12e\n" +
 	"\x12DecommissionBroker\x12&.barnabas.v1.DecommissionBrokerRequest\x1a'.barnabas.v1.DecommissionBrokerResponse\x12_\n" +
-	"\x10UnregisterBroker\x12$.barnabas.v1.UnregisterBrokerRequest\x1a%.barnabas.v1.UnregisterBrokerResponse\x12Y\n" +
+	"\x10UnregisterBroker\x12$.barnabas.v1.UnregisterBrokerRequest\x1a%.barnabas.v1.UnregisterBrokerResponse\x12\\\n" +
+	"\x0fDescribeHealing\x12#.barnabas.v1.DescribeHealingRequest\x1a$.barnabas.v1.DescribeHealingResponse\x12S\n" +
+	"\fAlterHealing\x12 .barnabas.v1.AlterHealingRequest\x1a!.barnabas.v1.AlterHealingResponse\x12Y\n" +
 	"\x0eDescribeQuorum\x12\".barnabas.v1.DescribeQuorumRequest\x1a#.barnabas.v1.DescribeQuorumResponse\x12G\n" +
 	"\bAddVoter\x12\x1c.barnabas.v1.AddVoterRequest\x1a\x1d.barnabas.v1.AddVoterResponse\x12P\n" +
 	"\vRemoveVoter\x12\x1f.barnabas.v1.RemoveVoterRequest\x1a .barnabas.v1.RemoveVoterResponse\x12w\n" +
@@ -6700,8 +7127,8 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_admin_service_proto_rawDescData
 }
 
-var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
+var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
@@ -6710,235 +7137,249 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(NodeRole)(0),                               // 4: barnabas.v1.NodeRole
 	(MirrorAction)(0),                           // 5: barnabas.v1.MirrorAction
 	(MirrorState)(0),                            // 6: barnabas.v1.MirrorState
-	(*CreateTopicsRequest)(nil),                 // 7: barnabas.v1.CreateTopicsRequest
-	(*NewTopic)(nil),                            // 8: barnabas.v1.NewTopic
-	(*MirrorSource)(nil),                        // 9: barnabas.v1.MirrorSource
-	(*ReplicaAssignment)(nil),                   // 10: barnabas.v1.ReplicaAssignment
-	(*CreateTopicsResponse)(nil),                // 11: barnabas.v1.CreateTopicsResponse
-	(*CreateTopicsResult)(nil),                  // 12: barnabas.v1.CreateTopicsResult
-	(*DescribeTenantsRequest)(nil),              // 13: barnabas.v1.DescribeTenantsRequest
-	(*DescribeTenantsResponse)(nil),             // 14: barnabas.v1.DescribeTenantsResponse
-	(*Tenant)(nil),                              // 15: barnabas.v1.Tenant
-	(*DeleteTopicsRequest)(nil),                 // 16: barnabas.v1.DeleteTopicsRequest
-	(*DeleteTopicsResponse)(nil),                // 17: barnabas.v1.DeleteTopicsResponse
-	(*DeleteTopicsResult)(nil),                  // 18: barnabas.v1.DeleteTopicsResult
-	(*CreatePartitionsRequest)(nil),             // 19: barnabas.v1.CreatePartitionsRequest
-	(*NewPartitions)(nil),                       // 20: barnabas.v1.NewPartitions
-	(*CreatePartitionsResponse)(nil),            // 21: barnabas.v1.CreatePartitionsResponse
-	(*CreatePartitionsResult)(nil),              // 22: barnabas.v1.CreatePartitionsResult
-	(*ConfigResource)(nil),                      // 23: barnabas.v1.ConfigResource
-	(*DescribeConfigsRequest)(nil),              // 24: barnabas.v1.DescribeConfigsRequest
-	(*DescribeConfigsResponse)(nil),             // 25: barnabas.v1.DescribeConfigsResponse
-	(*DescribeConfigsResult)(nil),               // 26: barnabas.v1.DescribeConfigsResult
-	(*ConfigEntry)(nil),                         // 27: barnabas.v1.ConfigEntry
-	(*ConfigSynonyms)(nil),                      // 28: barnabas.v1.ConfigSynonyms
-	(*ConfigSynonym)(nil),                       // 29: barnabas.v1.ConfigSynonym
-	(*IncrementalAlterConfigsRequest)(nil),      // 30: barnabas.v1.IncrementalAlterConfigsRequest
-	(*AlterConfigsResource)(nil),                // 31: barnabas.v1.AlterConfigsResource
-	(*AlterConfigOp)(nil),                       // 32: barnabas.v1.AlterConfigOp
-	(*IncrementalAlterConfigsResponse)(nil),     // 33: barnabas.v1.IncrementalAlterConfigsResponse
-	(*IncrementalAlterConfigsResult)(nil),       // 34: barnabas.v1.IncrementalAlterConfigsResult
-	(*AlterPartitionReassignmentsRequest)(nil),  // 35: barnabas.v1.AlterPartitionReassignmentsRequest
-	(*PartitionReassignment)(nil),               // 36: barnabas.v1.PartitionReassignment
-	(*AlterPartitionReassignmentsResponse)(nil), // 37: barnabas.v1.AlterPartitionReassignmentsResponse
-	(*PartitionReassignmentResult)(nil),         // 38: barnabas.v1.PartitionReassignmentResult
-	(*TopicPartitions)(nil),                     // 39: barnabas.v1.TopicPartitions
-	(*ListPartitionReassignmentsRequest)(nil),   // 40: barnabas.v1.ListPartitionReassignmentsRequest
-	(*ListPartitionReassignmentsResponse)(nil),  // 41: barnabas.v1.ListPartitionReassignmentsResponse
-	(*OngoingReassignment)(nil),                 // 42: barnabas.v1.OngoingReassignment
-	(*ElectLeadersRequest)(nil),                 // 43: barnabas.v1.ElectLeadersRequest
-	(*ElectLeadersResponse)(nil),                // 44: barnabas.v1.ElectLeadersResponse
-	(*ElectLeadersResult)(nil),                  // 45: barnabas.v1.ElectLeadersResult
-	(*DescribeReplicasRequest)(nil),             // 46: barnabas.v1.DescribeReplicasRequest
-	(*DescribeReplicasResponse)(nil),            // 47: barnabas.v1.DescribeReplicasResponse
-	(*DescribeReplicasResult)(nil),              // 48: barnabas.v1.DescribeReplicasResult
-	(*MirrorProgress)(nil),                      // 49: barnabas.v1.MirrorProgress
-	(*ReplicaState)(nil),                        // 50: barnabas.v1.ReplicaState
-	(*DecommissionBrokerRequest)(nil),           // 51: barnabas.v1.DecommissionBrokerRequest
-	(*DecommissionBrokerResponse)(nil),          // 52: barnabas.v1.DecommissionBrokerResponse
-	(*UnregisterBrokerRequest)(nil),             // 53: barnabas.v1.UnregisterBrokerRequest
-	(*UnregisterBrokerResponse)(nil),            // 54: barnabas.v1.UnregisterBrokerResponse
-	(*DescribeQuorumRequest)(nil),               // 55: barnabas.v1.DescribeQuorumRequest
-	(*DescribeQuorumResponse)(nil),              // 56: barnabas.v1.DescribeQuorumResponse
-	(*QuorumReplica)(nil),                       // 57: barnabas.v1.QuorumReplica
-	(*AddVoterRequest)(nil),                     // 58: barnabas.v1.AddVoterRequest
-	(*AddVoterResponse)(nil),                    // 59: barnabas.v1.AddVoterResponse
-	(*RemoveVoterRequest)(nil),                  // 60: barnabas.v1.RemoveVoterRequest
-	(*RemoveVoterResponse)(nil),                 // 61: barnabas.v1.RemoveVoterResponse
-	(*TransferQuorumLeadershipRequest)(nil),     // 62: barnabas.v1.TransferQuorumLeadershipRequest
-	(*TransferQuorumLeadershipResponse)(nil),    // 63: barnabas.v1.TransferQuorumLeadershipResponse
-	(*DescribeNodesRequest)(nil),                // 64: barnabas.v1.DescribeNodesRequest
-	(*DescribeNodesResponse)(nil),               // 65: barnabas.v1.DescribeNodesResponse
-	(*NodeVersion)(nil),                         // 66: barnabas.v1.NodeVersion
-	(*DescribeFeaturesRequest)(nil),             // 67: barnabas.v1.DescribeFeaturesRequest
-	(*DescribeFeaturesResponse)(nil),            // 68: barnabas.v1.DescribeFeaturesResponse
-	(*Feature)(nil),                             // 69: barnabas.v1.Feature
-	(*UpdateFeaturesRequest)(nil),               // 70: barnabas.v1.UpdateFeaturesRequest
-	(*FeatureUpdate)(nil),                       // 71: barnabas.v1.FeatureUpdate
-	(*UpdateFeaturesResponse)(nil),              // 72: barnabas.v1.UpdateFeaturesResponse
-	(*AlterMirrorsRequest)(nil),                 // 73: barnabas.v1.AlterMirrorsRequest
-	(*AlterMirrorsResponse)(nil),                // 74: barnabas.v1.AlterMirrorsResponse
-	(*AlterMirrorsResult)(nil),                  // 75: barnabas.v1.AlterMirrorsResult
-	(*DescribeMirrorsRequest)(nil),              // 76: barnabas.v1.DescribeMirrorsRequest
-	(*DescribeMirrorsResponse)(nil),             // 77: barnabas.v1.DescribeMirrorsResponse
-	(*MirrorLink)(nil),                          // 78: barnabas.v1.MirrorLink
-	(*MirrorTopic)(nil),                         // 79: barnabas.v1.MirrorTopic
-	(*MirrorPartition)(nil),                     // 80: barnabas.v1.MirrorPartition
-	(*SourceEpoch)(nil),                         // 81: barnabas.v1.SourceEpoch
-	(*DescribeClientQuotasRequest)(nil),         // 82: barnabas.v1.DescribeClientQuotasRequest
-	(*ClientQuotaFilter)(nil),                   // 83: barnabas.v1.ClientQuotaFilter
-	(*DescribeClientQuotasResponse)(nil),        // 84: barnabas.v1.DescribeClientQuotasResponse
-	(*ClientQuota)(nil),                         // 85: barnabas.v1.ClientQuota
-	(*ClientQuotaEntityPart)(nil),               // 86: barnabas.v1.ClientQuotaEntityPart
-	(*DescribeLogDirsRequest)(nil),              // 87: barnabas.v1.DescribeLogDirsRequest
-	(*DescribeLogDirsResponse)(nil),             // 88: barnabas.v1.DescribeLogDirsResponse
-	(*BrokerLogDirs)(nil),                       // 89: barnabas.v1.BrokerLogDirs
-	(*CleanupStatus)(nil),                       // 90: barnabas.v1.CleanupStatus
-	(*StalledCleanup)(nil),                      // 91: barnabas.v1.StalledCleanup
-	(*LogDir)(nil),                              // 92: barnabas.v1.LogDir
-	(*LogDirReplica)(nil),                       // 93: barnabas.v1.LogDirReplica
-	(*AlterReplicaLogDirsRequest)(nil),          // 94: barnabas.v1.AlterReplicaLogDirsRequest
-	(*ReplicaLogDir)(nil),                       // 95: barnabas.v1.ReplicaLogDir
-	(*AlterReplicaLogDirsResponse)(nil),         // 96: barnabas.v1.AlterReplicaLogDirsResponse
-	(*AlterReplicaLogDirsResult)(nil),           // 97: barnabas.v1.AlterReplicaLogDirsResult
-	nil,                                         // 98: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 99: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 100: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 101: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 102: barnabas.v1.Error
+	(HealingMode)(0),                            // 7: barnabas.v1.HealingMode
+	(*CreateTopicsRequest)(nil),                 // 8: barnabas.v1.CreateTopicsRequest
+	(*NewTopic)(nil),                            // 9: barnabas.v1.NewTopic
+	(*MirrorSource)(nil),                        // 10: barnabas.v1.MirrorSource
+	(*ReplicaAssignment)(nil),                   // 11: barnabas.v1.ReplicaAssignment
+	(*CreateTopicsResponse)(nil),                // 12: barnabas.v1.CreateTopicsResponse
+	(*CreateTopicsResult)(nil),                  // 13: barnabas.v1.CreateTopicsResult
+	(*DescribeTenantsRequest)(nil),              // 14: barnabas.v1.DescribeTenantsRequest
+	(*DescribeTenantsResponse)(nil),             // 15: barnabas.v1.DescribeTenantsResponse
+	(*Tenant)(nil),                              // 16: barnabas.v1.Tenant
+	(*DeleteTopicsRequest)(nil),                 // 17: barnabas.v1.DeleteTopicsRequest
+	(*DeleteTopicsResponse)(nil),                // 18: barnabas.v1.DeleteTopicsResponse
+	(*DeleteTopicsResult)(nil),                  // 19: barnabas.v1.DeleteTopicsResult
+	(*CreatePartitionsRequest)(nil),             // 20: barnabas.v1.CreatePartitionsRequest
+	(*NewPartitions)(nil),                       // 21: barnabas.v1.NewPartitions
+	(*CreatePartitionsResponse)(nil),            // 22: barnabas.v1.CreatePartitionsResponse
+	(*CreatePartitionsResult)(nil),              // 23: barnabas.v1.CreatePartitionsResult
+	(*ConfigResource)(nil),                      // 24: barnabas.v1.ConfigResource
+	(*DescribeConfigsRequest)(nil),              // 25: barnabas.v1.DescribeConfigsRequest
+	(*DescribeConfigsResponse)(nil),             // 26: barnabas.v1.DescribeConfigsResponse
+	(*DescribeConfigsResult)(nil),               // 27: barnabas.v1.DescribeConfigsResult
+	(*ConfigEntry)(nil),                         // 28: barnabas.v1.ConfigEntry
+	(*ConfigSynonyms)(nil),                      // 29: barnabas.v1.ConfigSynonyms
+	(*ConfigSynonym)(nil),                       // 30: barnabas.v1.ConfigSynonym
+	(*IncrementalAlterConfigsRequest)(nil),      // 31: barnabas.v1.IncrementalAlterConfigsRequest
+	(*AlterConfigsResource)(nil),                // 32: barnabas.v1.AlterConfigsResource
+	(*AlterConfigOp)(nil),                       // 33: barnabas.v1.AlterConfigOp
+	(*IncrementalAlterConfigsResponse)(nil),     // 34: barnabas.v1.IncrementalAlterConfigsResponse
+	(*IncrementalAlterConfigsResult)(nil),       // 35: barnabas.v1.IncrementalAlterConfigsResult
+	(*AlterPartitionReassignmentsRequest)(nil),  // 36: barnabas.v1.AlterPartitionReassignmentsRequest
+	(*PartitionReassignment)(nil),               // 37: barnabas.v1.PartitionReassignment
+	(*AlterPartitionReassignmentsResponse)(nil), // 38: barnabas.v1.AlterPartitionReassignmentsResponse
+	(*PartitionReassignmentResult)(nil),         // 39: barnabas.v1.PartitionReassignmentResult
+	(*TopicPartitions)(nil),                     // 40: barnabas.v1.TopicPartitions
+	(*ListPartitionReassignmentsRequest)(nil),   // 41: barnabas.v1.ListPartitionReassignmentsRequest
+	(*ListPartitionReassignmentsResponse)(nil),  // 42: barnabas.v1.ListPartitionReassignmentsResponse
+	(*OngoingReassignment)(nil),                 // 43: barnabas.v1.OngoingReassignment
+	(*ElectLeadersRequest)(nil),                 // 44: barnabas.v1.ElectLeadersRequest
+	(*ElectLeadersResponse)(nil),                // 45: barnabas.v1.ElectLeadersResponse
+	(*ElectLeadersResult)(nil),                  // 46: barnabas.v1.ElectLeadersResult
+	(*DescribeReplicasRequest)(nil),             // 47: barnabas.v1.DescribeReplicasRequest
+	(*DescribeReplicasResponse)(nil),            // 48: barnabas.v1.DescribeReplicasResponse
+	(*DescribeReplicasResult)(nil),              // 49: barnabas.v1.DescribeReplicasResult
+	(*MirrorProgress)(nil),                      // 50: barnabas.v1.MirrorProgress
+	(*ReplicaState)(nil),                        // 51: barnabas.v1.ReplicaState
+	(*DecommissionBrokerRequest)(nil),           // 52: barnabas.v1.DecommissionBrokerRequest
+	(*DecommissionBrokerResponse)(nil),          // 53: barnabas.v1.DecommissionBrokerResponse
+	(*UnregisterBrokerRequest)(nil),             // 54: barnabas.v1.UnregisterBrokerRequest
+	(*UnregisterBrokerResponse)(nil),            // 55: barnabas.v1.UnregisterBrokerResponse
+	(*DescribeQuorumRequest)(nil),               // 56: barnabas.v1.DescribeQuorumRequest
+	(*DescribeQuorumResponse)(nil),              // 57: barnabas.v1.DescribeQuorumResponse
+	(*QuorumReplica)(nil),                       // 58: barnabas.v1.QuorumReplica
+	(*AddVoterRequest)(nil),                     // 59: barnabas.v1.AddVoterRequest
+	(*AddVoterResponse)(nil),                    // 60: barnabas.v1.AddVoterResponse
+	(*RemoveVoterRequest)(nil),                  // 61: barnabas.v1.RemoveVoterRequest
+	(*RemoveVoterResponse)(nil),                 // 62: barnabas.v1.RemoveVoterResponse
+	(*TransferQuorumLeadershipRequest)(nil),     // 63: barnabas.v1.TransferQuorumLeadershipRequest
+	(*TransferQuorumLeadershipResponse)(nil),    // 64: barnabas.v1.TransferQuorumLeadershipResponse
+	(*DescribeNodesRequest)(nil),                // 65: barnabas.v1.DescribeNodesRequest
+	(*DescribeNodesResponse)(nil),               // 66: barnabas.v1.DescribeNodesResponse
+	(*NodeVersion)(nil),                         // 67: barnabas.v1.NodeVersion
+	(*DescribeFeaturesRequest)(nil),             // 68: barnabas.v1.DescribeFeaturesRequest
+	(*DescribeFeaturesResponse)(nil),            // 69: barnabas.v1.DescribeFeaturesResponse
+	(*Feature)(nil),                             // 70: barnabas.v1.Feature
+	(*UpdateFeaturesRequest)(nil),               // 71: barnabas.v1.UpdateFeaturesRequest
+	(*FeatureUpdate)(nil),                       // 72: barnabas.v1.FeatureUpdate
+	(*UpdateFeaturesResponse)(nil),              // 73: barnabas.v1.UpdateFeaturesResponse
+	(*AlterMirrorsRequest)(nil),                 // 74: barnabas.v1.AlterMirrorsRequest
+	(*AlterMirrorsResponse)(nil),                // 75: barnabas.v1.AlterMirrorsResponse
+	(*AlterMirrorsResult)(nil),                  // 76: barnabas.v1.AlterMirrorsResult
+	(*DescribeMirrorsRequest)(nil),              // 77: barnabas.v1.DescribeMirrorsRequest
+	(*DescribeMirrorsResponse)(nil),             // 78: barnabas.v1.DescribeMirrorsResponse
+	(*MirrorLink)(nil),                          // 79: barnabas.v1.MirrorLink
+	(*MirrorTopic)(nil),                         // 80: barnabas.v1.MirrorTopic
+	(*MirrorPartition)(nil),                     // 81: barnabas.v1.MirrorPartition
+	(*SourceEpoch)(nil),                         // 82: barnabas.v1.SourceEpoch
+	(*DescribeClientQuotasRequest)(nil),         // 83: barnabas.v1.DescribeClientQuotasRequest
+	(*ClientQuotaFilter)(nil),                   // 84: barnabas.v1.ClientQuotaFilter
+	(*DescribeClientQuotasResponse)(nil),        // 85: barnabas.v1.DescribeClientQuotasResponse
+	(*ClientQuota)(nil),                         // 86: barnabas.v1.ClientQuota
+	(*ClientQuotaEntityPart)(nil),               // 87: barnabas.v1.ClientQuotaEntityPart
+	(*DescribeLogDirsRequest)(nil),              // 88: barnabas.v1.DescribeLogDirsRequest
+	(*DescribeLogDirsResponse)(nil),             // 89: barnabas.v1.DescribeLogDirsResponse
+	(*BrokerLogDirs)(nil),                       // 90: barnabas.v1.BrokerLogDirs
+	(*CleanupStatus)(nil),                       // 91: barnabas.v1.CleanupStatus
+	(*StalledCleanup)(nil),                      // 92: barnabas.v1.StalledCleanup
+	(*LogDir)(nil),                              // 93: barnabas.v1.LogDir
+	(*LogDirReplica)(nil),                       // 94: barnabas.v1.LogDirReplica
+	(*AlterReplicaLogDirsRequest)(nil),          // 95: barnabas.v1.AlterReplicaLogDirsRequest
+	(*ReplicaLogDir)(nil),                       // 96: barnabas.v1.ReplicaLogDir
+	(*AlterReplicaLogDirsResponse)(nil),         // 97: barnabas.v1.AlterReplicaLogDirsResponse
+	(*AlterReplicaLogDirsResult)(nil),           // 98: barnabas.v1.AlterReplicaLogDirsResult
+	(*DescribeHealingRequest)(nil),              // 99: barnabas.v1.DescribeHealingRequest
+	(*DescribeHealingResponse)(nil),             // 100: barnabas.v1.DescribeHealingResponse
+	(*HealingMove)(nil),                         // 101: barnabas.v1.HealingMove
+	(*AlterHealingRequest)(nil),                 // 102: barnabas.v1.AlterHealingRequest
+	(*AlterHealingResponse)(nil),                // 103: barnabas.v1.AlterHealingResponse
+	nil,                                         // 104: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 105: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 106: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 107: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 108: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
-	8,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
-	10,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	98,  // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
-	9,   // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
-	12,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	102, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
-	15,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	99,  // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
-	18,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	102, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
-	20,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
-	10,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	22,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	102, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	9,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
+	11,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
+	104, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	10,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
+	13,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
+	108, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	16,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
+	105, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	19,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
+	108, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	21,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
+	11,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
+	23,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
+	108, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
 	0,   // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
-	23,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
-	26,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
-	23,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	27,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	102, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	24,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
+	27,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
+	24,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
+	28,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
+	108, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
 	1,   // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
-	28,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
-	29,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
+	29,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
+	30,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
 	1,   // 23: barnabas.v1.ConfigSynonym.source:type_name -> barnabas.v1.ConfigSource
-	31,  // 24: barnabas.v1.IncrementalAlterConfigsRequest.resources:type_name -> barnabas.v1.AlterConfigsResource
-	23,  // 25: barnabas.v1.AlterConfigsResource.resource:type_name -> barnabas.v1.ConfigResource
-	32,  // 26: barnabas.v1.AlterConfigsResource.ops:type_name -> barnabas.v1.AlterConfigOp
+	32,  // 24: barnabas.v1.IncrementalAlterConfigsRequest.resources:type_name -> barnabas.v1.AlterConfigsResource
+	24,  // 25: barnabas.v1.AlterConfigsResource.resource:type_name -> barnabas.v1.ConfigResource
+	33,  // 26: barnabas.v1.AlterConfigsResource.ops:type_name -> barnabas.v1.AlterConfigOp
 	2,   // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
-	34,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
-	23,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	102, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
-	36,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
-	38,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	102, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
-	39,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	42,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
+	35,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
+	24,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
+	108, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	37,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
+	39,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
+	108, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	40,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	43,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
 	3,   // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
-	39,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	45,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	102, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
-	39,  // 40: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	48,  // 41: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
-	50,  // 42: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	102, // 43: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
-	49,  // 44: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	102, // 45: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	102, // 46: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
-	38,  // 47: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
-	57,  // 48: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
-	57,  // 49: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
-	66,  // 50: barnabas.v1.DescribeNodesResponse.nodes:type_name -> barnabas.v1.NodeVersion
+	40,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	46,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
+	108, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	40,  // 40: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	49,  // 41: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
+	51,  // 42: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
+	108, // 43: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	50,  // 44: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
+	108, // 45: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	108, // 46: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	39,  // 47: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
+	58,  // 48: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
+	58,  // 49: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
+	67,  // 50: barnabas.v1.DescribeNodesResponse.nodes:type_name -> barnabas.v1.NodeVersion
 	4,   // 51: barnabas.v1.NodeVersion.role:type_name -> barnabas.v1.NodeRole
-	69,  // 52: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
-	71,  // 53: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
+	70,  // 52: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
+	72,  // 53: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
 	5,   // 54: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
-	75,  // 55: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	102, // 56: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
-	78,  // 57: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
-	79,  // 58: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	100, // 59: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
-	9,   // 60: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
+	76,  // 55: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
+	108, // 56: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	79,  // 57: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
+	80,  // 58: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
+	106, // 59: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	10,  // 60: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
 	6,   // 61: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
-	80,  // 62: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
-	81,  // 63: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
-	83,  // 64: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
-	85,  // 65: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
-	86,  // 66: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	101, // 67: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
-	89,  // 68: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
-	92,  // 69: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	102, // 70: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
-	90,  // 71: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
-	91,  // 72: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
-	93,  // 73: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
-	95,  // 74: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
-	97,  // 75: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
-	95,  // 76: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	102, // 77: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
-	7,   // 78: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	16,  // 79: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	19,  // 80: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	24,  // 81: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	30,  // 82: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	82,  // 83: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	13,  // 84: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	35,  // 85: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	40,  // 86: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	43,  // 87: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	46,  // 88: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	51,  // 89: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	53,  // 90: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	55,  // 91: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	58,  // 92: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	60,  // 93: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	62,  // 94: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	64,  // 95: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
-	67,  // 96: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	70,  // 97: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	73,  // 98: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	76,  // 99: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	87,  // 100: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	94,  // 101: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	11,  // 102: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	17,  // 103: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	21,  // 104: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	25,  // 105: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	33,  // 106: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	84,  // 107: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	14,  // 108: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	37,  // 109: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	41,  // 110: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	44,  // 111: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	47,  // 112: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	52,  // 113: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	54,  // 114: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	56,  // 115: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	59,  // 116: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	61,  // 117: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	63,  // 118: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	65,  // 119: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
-	68,  // 120: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	72,  // 121: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	74,  // 122: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	77,  // 123: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	88,  // 124: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	96,  // 125: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	102, // [102:126] is the sub-list for method output_type
-	78,  // [78:102] is the sub-list for method input_type
-	78,  // [78:78] is the sub-list for extension type_name
-	78,  // [78:78] is the sub-list for extension extendee
-	0,   // [0:78] is the sub-list for field type_name
+	81,  // 62: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
+	82,  // 63: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
+	84,  // 64: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
+	86,  // 65: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
+	87,  // 66: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
+	107, // 67: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	90,  // 68: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
+	93,  // 69: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
+	108, // 70: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	91,  // 71: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
+	92,  // 72: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
+	94,  // 73: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
+	96,  // 74: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
+	98,  // 75: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
+	96,  // 76: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
+	108, // 77: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	7,   // 78: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
+	101, // 79: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
+	101, // 80: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
+	7,   // 81: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
+	8,   // 82: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	17,  // 83: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	20,  // 84: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	25,  // 85: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	31,  // 86: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	83,  // 87: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	14,  // 88: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	36,  // 89: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	41,  // 90: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	44,  // 91: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	47,  // 92: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	52,  // 93: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	54,  // 94: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	99,  // 95: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
+	102, // 96: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
+	56,  // 97: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	59,  // 98: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	61,  // 99: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	63,  // 100: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	65,  // 101: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
+	68,  // 102: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	71,  // 103: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	74,  // 104: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	77,  // 105: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	88,  // 106: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	95,  // 107: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	12,  // 108: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	18,  // 109: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	22,  // 110: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	26,  // 111: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	34,  // 112: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	85,  // 113: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	15,  // 114: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	38,  // 115: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	42,  // 116: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	45,  // 117: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	48,  // 118: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	53,  // 119: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	55,  // 120: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	100, // 121: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
+	103, // 122: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
+	57,  // 123: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	60,  // 124: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	62,  // 125: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	64,  // 126: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	66,  // 127: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
+	69,  // 128: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	73,  // 129: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	75,  // 130: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	78,  // 131: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	89,  // 132: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	97,  // 133: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	108, // [108:134] is the sub-list for method output_type
+	82,  // [82:108] is the sub-list for method input_type
+	82,  // [82:82] is the sub-list for extension type_name
+	82,  // [82:82] is the sub-list for extension extendee
+	0,   // [0:82] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -6952,6 +7393,7 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[10].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[14].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[20].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[28].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[41].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[71].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[73].OneofWrappers = []any{}
@@ -6968,8 +7410,8 @@ func file_barnabas_v1_admin_service_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
-			NumEnums:      7,
-			NumMessages:   95,
+			NumEnums:      8,
+			NumMessages:   100,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -32,6 +32,8 @@ const (
 	AdminService_DescribeReplicas_FullMethodName            = "/barnabas.v1.AdminService/DescribeReplicas"
 	AdminService_DecommissionBroker_FullMethodName          = "/barnabas.v1.AdminService/DecommissionBroker"
 	AdminService_UnregisterBroker_FullMethodName            = "/barnabas.v1.AdminService/UnregisterBroker"
+	AdminService_DescribeHealing_FullMethodName             = "/barnabas.v1.AdminService/DescribeHealing"
+	AdminService_AlterHealing_FullMethodName                = "/barnabas.v1.AdminService/AlterHealing"
 	AdminService_DescribeQuorum_FullMethodName              = "/barnabas.v1.AdminService/DescribeQuorum"
 	AdminService_AddVoter_FullMethodName                    = "/barnabas.v1.AdminService/AddVoter"
 	AdminService_RemoveVoter_FullMethodName                 = "/barnabas.v1.AdminService/RemoveVoter"
@@ -81,6 +83,11 @@ type AdminServiceClient interface {
 	DecommissionBroker(ctx context.Context, in *DecommissionBrokerRequest, opts ...grpc.CallOption) (*DecommissionBrokerResponse, error)
 	// Removes the registration of a stopped broker that hosts no replicas.
 	UnregisterBroker(ctx context.Context, in *UnregisterBrokerRequest, opts ...grpc.CallOption) (*UnregisterBrokerResponse, error)
+	// Reports what self-healing is doing, and why (docs/self-healing.md).
+	DescribeHealing(ctx context.Context, in *DescribeHealingRequest, opts ...grpc.CallOption) (*DescribeHealingResponse, error)
+	// Pauses or resumes self-healing, or lets it move partitions that were placed by hand. Fails with UNSUPPORTED_VERSION
+	// below metadata.version 8, and with RESOURCE_NOT_FOUND for an unknown topic.
+	AlterHealing(ctx context.Context, in *AlterHealingRequest, opts ...grpc.CallOption) (*AlterHealingResponse, error)
 	// Describes the controllers' Raft quorum, as seen by its leader (KIP-595).
 	DescribeQuorum(ctx context.Context, in *DescribeQuorumRequest, opts ...grpc.CallOption) (*DescribeQuorumResponse, error)
 	// Promotes a running observer controller to a voter (KIP-853). Responds once the change is committed. Only one change
@@ -246,6 +253,26 @@ func (c *adminServiceClient) UnregisterBroker(ctx context.Context, in *Unregiste
 	return out, nil
 }
 
+func (c *adminServiceClient) DescribeHealing(ctx context.Context, in *DescribeHealingRequest, opts ...grpc.CallOption) (*DescribeHealingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeHealingResponse)
+	err := c.cc.Invoke(ctx, AdminService_DescribeHealing_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminServiceClient) AlterHealing(ctx context.Context, in *AlterHealingRequest, opts ...grpc.CallOption) (*AlterHealingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AlterHealingResponse)
+	err := c.cc.Invoke(ctx, AdminService_AlterHealing_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminServiceClient) DescribeQuorum(ctx context.Context, in *DescribeQuorumRequest, opts ...grpc.CallOption) (*DescribeQuorumResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DescribeQuorumResponse)
@@ -392,6 +419,11 @@ type AdminServiceServer interface {
 	DecommissionBroker(context.Context, *DecommissionBrokerRequest) (*DecommissionBrokerResponse, error)
 	// Removes the registration of a stopped broker that hosts no replicas.
 	UnregisterBroker(context.Context, *UnregisterBrokerRequest) (*UnregisterBrokerResponse, error)
+	// Reports what self-healing is doing, and why (docs/self-healing.md).
+	DescribeHealing(context.Context, *DescribeHealingRequest) (*DescribeHealingResponse, error)
+	// Pauses or resumes self-healing, or lets it move partitions that were placed by hand. Fails with UNSUPPORTED_VERSION
+	// below metadata.version 8, and with RESOURCE_NOT_FOUND for an unknown topic.
+	AlterHealing(context.Context, *AlterHealingRequest) (*AlterHealingResponse, error)
 	// Describes the controllers' Raft quorum, as seen by its leader (KIP-595).
 	DescribeQuorum(context.Context, *DescribeQuorumRequest) (*DescribeQuorumResponse, error)
 	// Promotes a running observer controller to a voter (KIP-853). Responds once the change is committed. Only one change
@@ -465,6 +497,12 @@ func (UnimplementedAdminServiceServer) DecommissionBroker(context.Context, *Deco
 }
 func (UnimplementedAdminServiceServer) UnregisterBroker(context.Context, *UnregisterBrokerRequest) (*UnregisterBrokerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method UnregisterBroker not implemented")
+}
+func (UnimplementedAdminServiceServer) DescribeHealing(context.Context, *DescribeHealingRequest) (*DescribeHealingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeHealing not implemented")
+}
+func (UnimplementedAdminServiceServer) AlterHealing(context.Context, *AlterHealingRequest) (*AlterHealingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AlterHealing not implemented")
 }
 func (UnimplementedAdminServiceServer) DescribeQuorum(context.Context, *DescribeQuorumRequest) (*DescribeQuorumResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeQuorum not implemented")
@@ -754,6 +792,42 @@ func _AdminService_UnregisterBroker_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AdminService_DescribeHealing_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeHealingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).DescribeHealing(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_DescribeHealing_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).DescribeHealing(ctx, req.(*DescribeHealingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_AlterHealing_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AlterHealingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).AlterHealing(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_AlterHealing_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).AlterHealing(ctx, req.(*AlterHealingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AdminService_DescribeQuorum_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DescribeQuorumRequest)
 	if err := dec(in); err != nil {
@@ -1010,6 +1084,14 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "UnregisterBroker",
 			Handler:    _AdminService_UnregisterBroker_Handler,
+		},
+		{
+			MethodName: "DescribeHealing",
+			Handler:    _AdminService_DescribeHealing_Handler,
+		},
+		{
+			MethodName: "AlterHealing",
+			Handler:    _AdminService_AlterHealing_Handler,
 		},
 		{
 			MethodName: "DescribeQuorum",

@@ -124,7 +124,7 @@ async function carryOut(
   let done = 0;
   for (let at = 0; at < changes.length; at += atOnce) {
     const portion = changes.slice(at, at + atOnce);
-    await begin(admin, portion, { throttle });
+    await begin(admin, portion, { throttle, allowHealing: true });
     const look = async (): Promise<Looked<number>> => {
       const states = (await standings(admin, portion)).standings.map(({ state }) => state);
       const moving = states.filter((state) => state === 'under way').length;

@@ -17,12 +17,14 @@ export interface BeginOptions {
   /** Allows the plan to run alongside other reassignments. */
   readonly additional?: boolean;
   readonly forbidReplicationFactorChange?: boolean;
+  /** The plan comes from a planner, so its partitions do not count as placed by hand. */
+  readonly allowHealing?: boolean;
 }
 
 export async function begin(
   admin: Admin,
   plan: readonly PartitionReplicas[],
-  { throttle, additional = false, forbidReplicationFactorChange = false }: BeginOptions,
+  { throttle, additional = false, forbidReplicationFactorChange = false, allowHealing = false }: BeginOptions,
 ): Promise<void> {
   const before = await currentPlaces(admin, plan);
   const moves = plan.map((one) => ({ ...one, before: (before.get(nameOf(one)) ?? missing(one)).settled }));
@@ -36,7 +38,7 @@ export async function begin(
     await admin.incrementalAlterConfigs(throttlesFor(throttled, throttle));
   }
   try {
-    await admin.alterPartitionReassignments(plan, { forbidReplicationFactorChange });
+    await admin.alterPartitionReassignments(plan, { forbidReplicationFactorChange, allowHealing });
   } catch (error) {
     // The reassignment did not start, so remove the throttle.
     if (throttle !== undefined && !(error instanceof PartialFailureError)) await unthrottle(admin, plan);

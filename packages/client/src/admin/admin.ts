@@ -46,6 +46,7 @@ import type {
   ElectedLeader,
   ElectionType,
   Feature,
+  HealingDescription,
   FeatureUpdate,
   NewVoter,
   NodeDescription,
@@ -327,7 +328,11 @@ export class Admin {
    */
   async alterPartitionReassignments(
     partitions: readonly PartitionReassignment[],
-    options: AdminCallOptions & { readonly forbidReplicationFactorChange?: boolean } = {},
+    options: AdminCallOptions & {
+      readonly forbidReplicationFactorChange?: boolean;
+      /** Lets self-healing move these partitions later. By default they count as placed by hand. */
+      readonly allowHealing?: boolean;
+    } = {},
   ): Promise<void> {
     const request = {
       partitions: partitions.map(({ topic, partition, replicas }) => ({
@@ -337,6 +342,7 @@ export class Admin {
       })),
       timeoutMs: this.#timeoutMs(options),
       forbidReplicationFactorChange: options.forbidReplicationFactorChange ?? false,
+      ...(options.allowHealing === true && { allowHealing: true }),
     };
     const { results } = await this.#admin((stub, call) => stub.alterPartitionReassignments(request, call), options);
     mapResults(results, () => undefined);
@@ -423,6 +429,26 @@ export class Admin {
   /** Lists the controllers, brokers and gateways with the version that each runs. */
   async describeNodes(options: AdminCallOptions = {}): Promise<readonly NodeDescription[]> {
     return fromWireNodes(await this.#admin((stub, call) => stub.describeNodes({}, call), options));
+  }
+
+  /** Reports what self-healing is doing, and why. */
+  async describeHealing(options: AdminCallOptions = {}): Promise<HealingDescription> {
+    const { mode, ...rest } = await this.#admin((stub, call) => stub.describeHealing({}, call), options);
+    return { mode: mode === v1.HealingMode.ON ? 'on' : mode === v1.HealingMode.PAUSED ? 'paused' : 'off', ...rest };
+  }
+
+  /** Pauses or resumes self-healing, or lets it move the partitions of topics that were placed by hand. */
+  async alterHealing(
+    change: { readonly mode?: 'on' | 'paused'; readonly releaseTopics?: readonly string[] },
+    options: AdminCallOptions = {},
+  ): Promise<void> {
+    const modes = { on: v1.HealingMode.ON, paused: v1.HealingMode.PAUSED };
+    const request = {
+      mode: change.mode === undefined ? v1.HealingMode.UNSPECIFIED : modes[change.mode],
+      releaseTopics: [...(change.releaseTopics ?? [])],
+      timeoutMs: this.#timeoutMs(options),
+    };
+    await this.#admin((stub, call) => stub.alterHealing(request, call), options);
   }
 
   /** Describes the controllers' Raft quorum, as seen by its leader. */

@@ -187,3 +187,32 @@ export interface FeatureUpdate {
   /** Allow a level below the current one. Default false. */
   readonly allowDowngrade?: boolean;
 }
+
+/** A reassignment that self-healing has started. */
+export interface HealingMove {
+  readonly topic: string;
+  readonly partition: number;
+  /** The brokers that lose their replica. */
+  readonly from: readonly number[];
+  /** The brokers that get one. */
+  readonly to: readonly number[];
+  /** Why the replicas move. */
+  readonly reason: string;
+  /** Milliseconds since the move started or, for a recent move, since it ended. */
+  readonly ageMs: number;
+}
+
+/** The state of self-healing. */
+export interface HealingDescription {
+  /** `off`: it has not been enabled since the cluster was upgraded. */
+  readonly mode: 'on' | 'paused' | 'off';
+  /** A sentence that says what the controller is doing or waiting for. */
+  readonly status: string;
+  readonly moves: readonly HealingMove[];
+  /** The latest first. */
+  readonly recentMoves: readonly HealingMove[];
+  /** Problems that need an operator, each with its remedy. */
+  readonly problems: readonly string[];
+  /** The number of partitions that were placed by hand, and are never moved. */
+  readonly manualPartitions: number;
+}

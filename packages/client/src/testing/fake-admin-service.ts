@@ -104,6 +104,10 @@ function quorumHandlers(node: FakeNode, { quorum, clusterId, metadataOffset }: F
       node.unary('TransferQuorumLeadership', request, () => quorum.transfer(request)),
     describeNodes: (request: v1.DescribeNodesRequest) =>
       node.unary('DescribeNodes', request, () => quorum.describeNodes()),
+    describeHealing: (request: v1.DescribeHealingRequest) =>
+      node.unary('DescribeHealing', request, () => v1.DescribeHealingResponse.create({ mode: v1.HealingMode.OFF })),
+    alterHealing: (request: v1.AlterHealingRequest) =>
+      node.unary('AlterHealing', request, () => ({ metadataOffset: metadataOffset() })),
     describeFeatures: (request: v1.DescribeFeaturesRequest) =>
       node.unary('DescribeFeatures', request, () => quorum.describeFeatures()),
     updateFeatures: (request: v1.UpdateFeaturesRequest) =>

@@ -42,9 +42,10 @@ export const changes: Readonly<Record<string, Change>> = {
 };
 
 async function overview(admin: Admin) {
-  const [cluster, quorum, nodes, topics, offline] = await Promise.all([
+  const [cluster, quorum, healing, nodes, topics, offline] = await Promise.all([
     admin.describeCluster(),
     part(admin.describeQuorum()),
+    part(admin.describeHealing()),
     part(admin.describeNodes()),
     admin.listTopics({ internal: true }),
     offlineOf(admin),
@@ -72,6 +73,7 @@ async function overview(admin: Admin) {
     brokers: cluster.brokers.map((broker) => ({ ...broker, ...brokers.get(broker.id) })),
     controllers: cluster.controllers,
     quorum,
+    healing,
     nodes,
     topics: own.length,
     partitions: partitions.length,

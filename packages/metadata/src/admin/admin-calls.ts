@@ -85,6 +85,8 @@ const TABLE = {
   // Decommissioning a broker that is already being decommissioned has no effect.
   decommissionBroker: { by: 'controller', repeatable: true, needs: on('ALTER') },
   unregisterBroker: { by: 'controller', needs: on('ALTER') },
+  describeHealing: { by: 'controller', repeatable: true, needs: on('DESCRIBE') },
+  alterHealing: { by: 'controller', repeatable: true, needs: on('ALTER') },
   describeQuorum: { by: 'controller', repeatable: true, needs: on('DESCRIBE') },
   addVoter: { by: 'controller', needs: on('ALTER') },
   removeVoter: { by: 'controller', needs: on('ALTER') },

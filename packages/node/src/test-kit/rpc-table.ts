@@ -207,6 +207,8 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     describeReplicas: [{}, 'DESCRIBE CLUSTER'],
     decommissionBroker: [{ brokerId: NODE }, 'ALTER CLUSTER'],
     unregisterBroker: [{ brokerId: NODE }, 'ALTER CLUSTER'],
+    describeHealing: [{}, 'DESCRIBE CLUSTER'],
+    alterHealing: [{ releaseTopics: [GONE] }, 'ALTER CLUSTER'],
     describeQuorum: [{}, 'DESCRIBE CLUSTER'],
     addVoter: [{ id: -1 }, 'ALTER CLUSTER'],
     removeVoter: [{ id: NODE }, 'ALTER CLUSTER'],

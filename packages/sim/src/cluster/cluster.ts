@@ -142,9 +142,13 @@ export class Cluster extends Stage implements Surroundings {
    */
   whatIsMissing(): string[] {
     const { image } = this;
-    const down = this.nodes.filter(({ isServing }) => !isServing).map(({ name }) => `${name} does not serve`);
+    const down = this.nodes
+      .filter(({ isServing, isAbsent }) => !isServing && !isAbsent)
+      .map(({ name }) => `${name} does not serve`);
     if (down.length > 0 || image === undefined) return down;
-    const late = [...this.controllers, ...this.brokers].filter((node) => node.image?.offset !== image.offset);
+    const late = [...this.controllers, ...this.brokers].filter(
+      (node) => !node.isAbsent && node.image?.offset !== image.offset,
+    );
     if (late.length > 0) return late.map(({ name }) => `${name} has not heard the latest`);
     return [...image.topics.values()].flatMap((topic) =>
       topic.partitions.flatMap((partition, number) => this.#missingOf(topic, partition, number)),

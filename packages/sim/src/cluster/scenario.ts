@@ -72,7 +72,7 @@ function playOf(options: RunOptions): Play {
   return directed === undefined ? new ClusterRun(options, plant) : new DirectedRun(options.seed, plant, directed);
 }
 
-class ClusterRun implements Play {
+export class ClusterRun implements Play {
   readonly stage: Cluster;
   readonly #nemesis: ClusterNemesis;
   readonly #admin: ClusterAdmin;
@@ -82,8 +82,9 @@ class ClusterRun implements Play {
   constructor(
     private readonly options: RunOptions,
     plant: ClusterPlant,
+    planOf = planCluster,
   ) {
-    const cluster = new Cluster(options.seed, plant, planCluster);
+    const cluster = new Cluster(options.seed, plant, planOf);
     const { plan } = cluster;
     this.stage = cluster;
     this.#admin = new ClusterAdmin(cluster);
@@ -96,6 +97,10 @@ class ClusterRun implements Play {
     new Operator(cluster, this.#admin);
   }
 
+  get admin(): ClusterAdmin {
+    return this.#admin;
+  }
+
   check(): void {
     this.stage.look();
   }
@@ -105,7 +110,7 @@ class ClusterRun implements Play {
     await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
       'every topic is there and every node serves',
-      () => this.#admin.isDone && stage.nodes.every(({ isServing }) => isServing),
+      () => this.#admin.isDone && stage.nodes.every(({ isServing, isAbsent }) => isServing || isAbsent),
       () => this.stage.whatIsMissing().join('; '),
     );
     for (const producer of this.#producers) producer.finish(this.#partitions());

@@ -17,7 +17,7 @@ async function doStep({ client, connectors }: Target, step: Step): Promise<void>
     case 'addPartitions':
       return admin.createPartitions([{ name: step.topic, totalCount: step.totalCount }]);
     case 'moveReplicas':
-      return admin.alterPartitionReassignments(step.partitions);
+      return admin.alterPartitionReassignments(step.partitions, { allowHealing: true });
     case 'deleteTopic':
       await admin.deleteTopics([step.topic]);
       return;

@@ -51,6 +51,8 @@ export interface LifecycleOptions {
   /** Replicas that are rejecting writes because of a full disk, for heartbeats. */
   readonly fullReplicas?: () => internal.FullTopic[];
   readonly haveAllDisksFailed?: () => boolean;
+  /** The state of the disks, for the heartbeats in which it is due. */
+  readonly disks?: () => internal.DiskReports | undefined;
   readonly heartbeatIntervalMs: number;
   readonly registrationTimeoutMs: number;
   readonly clock: Clock;
@@ -257,6 +259,7 @@ export class BrokerLifecycle {
     const sentAtMs = clock.monotonic();
     const waiters = this.#confirmationWaiters.splice(0);
     const usages = tenants?.usage() ?? [];
+    const disks = this.options.disks?.();
     const full = this.options.fullReplicas?.() ?? [];
     const request = {
       brokerId: nodeId,
@@ -265,6 +268,7 @@ export class BrokerLifecycle {
       wantFence: false,
       wantShutDown: this.#leaving,
       ...(usages.length > 0 && { tenants: { usages } }),
+      ...(disks && { disks }),
       ...(full.length > 0 && { fullReplicas: { topics: full } }),
       ...(this.options.haveAllDisksFailed?.() === true && { haveAllDisksFailed: true }),
       ...(this.#restores && { diskGeneration: this.#restores.generation }),

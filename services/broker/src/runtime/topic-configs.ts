@@ -5,6 +5,7 @@ import {
   effectiveBrokerRate,
   effectiveTopicConfig,
   emptyImage,
+  healingMovesOf,
 } from '@barnabas/metadata';
 import type { ConfiguredBroker, ImageChanges, MetadataImage, TopicConfig } from '@barnabas/metadata';
 import type { LogConfig } from '@barnabas/log';
@@ -25,10 +26,14 @@ export class TopicConfigs {
   readonly #known = new Map<string, Known>();
   readonly #rates = new Map<ReplicationSide, number>();
 
+  /** `topic/partition` of the moves of self-healing, and their rate. */
+  #healing: { readonly moves: ReadonlySet<string>; readonly rate: number } | undefined;
+
   constructor(private readonly broker: ConfiguredBroker) {}
 
   /** Invalidates the entries that the changes may affect. */
   update(changes: ImageChanges, image: MetadataImage): void {
+    if (image.controllerState !== this.#image.controllerState) this.#healing = healingOf(image);
     this.#image = image;
     if (changes.changedBrokerConfigs.size > 0) {
       this.#known.clear();
@@ -42,8 +47,13 @@ export class TopicConfigs {
     return this.#of(topic).topic;
   }
 
-  /** In bytes per second, or Infinity if unlimited. */
+  /** In bytes per second, or Infinity if unlimited. A configured rate takes precedence over that of self-healing. */
   throttledRate(side: ReplicationSide): number {
+    const configured = this.#configuredRate(side);
+    return configured === Infinity ? (this.#healing?.rate ?? Infinity) : configured;
+  }
+
+  #configuredRate(side: ReplicationSide): number {
     const known = this.#rates.get(side);
     if (known !== undefined) return known;
     const rate = effectiveBrokerRate(this.#image, `${side}.replication.throttled.rate`, this.broker);
@@ -54,6 +64,8 @@ export class TopicConfigs {
 
   /** Whether the topic's throttled replicas include this partition's replica on the given broker. */
   isThrottled(side: ReplicationSide, topic: string, partition: number, brokerId: number): boolean {
+    if (this.#healing?.moves.has(`${topic}/${partition}`) === true) return true;
+    if (this.#healing !== undefined && this.#configuredRate(side) === Infinity) return false;
     const replicas = this.#of(topic).throttled[side];
     return replicas.size > 0 && (replicas.has('*') || replicas.has(`${partition}:${brokerId}`));
   }
@@ -80,4 +92,10 @@ export class TopicConfigs {
     this.#known.set(topic, fresh);
     return fresh;
   }
+}
+
+function healingOf(image: MetadataImage): { readonly moves: ReadonlySet<string>; readonly rate: number } | undefined {
+  const { moves, bytesPerSecond: rate } = healingMovesOf(image);
+  const names = moves.map(({ topicId, partition }) => `${image.topics.withId(topicId)?.name}/${partition}`);
+  return names.length === 0 ? undefined : { moves: new Set(names), rate };
 }

@@ -22,6 +22,8 @@ import {
   REPLICATION_METADATA_VERSION,
   STORAGE_VERSION,
   STREAMS_VERSION,
+  HEALING_MODE_KEY,
+  hasControllerState,
   stateRecord,
   supportsLevel,
   USERS_METADATA_VERSION,
@@ -66,9 +68,10 @@ export function updateFeatures(
   return plan.decide(undefined);
 }
 
-/** A downgrade drops the controller's own state. */
+/** An upgrade leaves self-healing off until it is enabled. A downgrade drops the controller's own state. */
 function stateChanges(image: MetadataImage, level: number): readonly internal.MetadataRecord[] {
-  if (level >= CONTROLLER_STATE_METADATA_VERSION) return [];
+  if (level >= CONTROLLER_STATE_METADATA_VERSION)
+    return hasControllerState(image) ? [] : [stateRecord(HEALING_MODE_KEY, 'off')];
   return [...image.controllerState].map(([key]) => stateRecord(key, undefined));
 }
 

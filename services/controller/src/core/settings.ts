@@ -1,5 +1,6 @@
 /** The operator's settings that affect controller decisions. */
 import type { ConfigResource, ConfiguredBroker, GroupLimits } from '@barnabas/metadata';
+import type { HealingSettings } from './healing-rules.js';
 
 /** A topic creation request, with the cluster's defaults filled in. */
 export interface TopicRequest {
@@ -39,6 +40,8 @@ export interface ControllerSettings {
   readonly leaderImbalanceCheckMs: number;
   /** leader.imbalance.per.broker.percentage. */
   readonly leaderImbalancePercentage: number;
+  /** The barnabas.healing.* keys. Default: their defaults. */
+  readonly healing?: HealingSettings;
   /** Limits on per-group configuration. */
   readonly groupLimits: GroupLimits;
   /** The controller's own defaults for topics; only min.insync.replicas and unclean.leader.election.enable matter here. */

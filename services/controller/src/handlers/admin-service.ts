@@ -24,6 +24,7 @@ import { service } from '@barnabas/rpc';
 import type { CallContext, Connector, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import {
   alterConfigs,
+  alterHealing,
   alterMirrors,
   alterReassignments,
   cancelDecommission,
@@ -32,6 +33,8 @@ import {
   describeTenants,
   electLeaders,
   listReassignments,
+  markAssigned,
+  markReassigned,
   rememberDeletions,
   unregisterBroker,
   updateFeatures,
@@ -61,11 +64,15 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
   const handlers: Pick<AdminHandlers, ControllerMethod> & Partial<AdminHandlers> = {
     ...quorumHandlers(runtime),
     createTopics: (request, context) =>
-      change(request, context, (image) => runtime.topics.createTopics(image, request)),
+      change(request, context, (image) =>
+        markAssigned(image, runtime.topics.createTopics(image, request), request.topics),
+      ),
     deleteTopics: (request, context) =>
       change(request, context, (image) => rememberDeletions(image, runtime.topics.deleteTopics(image, request.names))),
     createPartitions: (request, context) =>
-      change(request, context, (image) => runtime.topics.createPartitions(image, request)),
+      change(request, context, (image) =>
+        markAssigned(image, runtime.topics.createPartitions(image, request), request.topics),
+      ),
     incrementalAlterConfigs: (request, context) =>
       change(request, context, (image) => alterConfigs(image, request, runtime.settings)),
     describeConfigs: async ({ resources, keys }) => {
@@ -77,7 +84,7 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
       tenants: describeTenants(await runtime.readCommitted(), request, runtime.tenants),
     }),
     alterPartitionReassignments: (request, context) =>
-      change(request, context, (image) => alterReassignments(image, request, defaults)),
+      change(request, context, (image) => markReassigned(image, alterReassignments(image, request, defaults), request)),
     listPartitionReassignments: async ({ topics }) => ({
       reassignments: listReassignments(await runtime.readCommitted(), topics),
     }),
@@ -96,6 +103,11 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
       return offset();
     },
     describeNodes: async () => ({ nodes: await describeNodes(runtime, connector) }),
+    describeHealing: async () => runtime.healer.describe(await runtime.readCommitted()),
+    alterHealing: async (request, context) => {
+      await submit(request, context, (image) => alterHealing(image, request));
+      return offset();
+    },
     describeFeatures: async () => ({ features: describeFeatures(await runtime.readCommitted()) }),
     updateFeatures: async (request, context) => {
       runtime.checkActive();

@@ -110,6 +110,7 @@ async function brokerHeartbeat(
   // The heartbeat counts from its arrival, however long the response takes.
   runtime.sessions.heard(broker, request.metadataOffset, now);
   runtime.tenants.heard(broker.id, request.tenants?.usages ?? []);
+  if (request.disks !== undefined) runtime.healer.history.disks.set(broker.id, request.disks.disks);
   runtime.full.heard(broker.id, request.fullReplicas?.topics ?? [], request.haveAllDisksFailed);
   if (request.wantShutDown && broker.inControlledShutdown) runtime.sessions.shutsDownAt(broker, image.offset, now);
   const response = await runtime.submit(

@@ -17,6 +17,7 @@ import type { Environment } from '@barnabas/rpc';
 import {
   BrokerSessions,
   ClusterControl,
+  DEFAULT_HEALING,
   FullReplicas,
   GatewayLeases,
   TenantUsage,
@@ -34,6 +35,7 @@ import { commitMetrics } from './commit-metrics.js';
 import type { CommitMetrics } from './commit-metrics.js';
 import { electionMetrics } from './election-metrics.js';
 import type { ElectionMetrics } from './election-metrics.js';
+import { Healer } from './healer.js';
 import { LeaderBalance } from './leader-balance.js';
 import { MetadataFeeds } from './metadata-feeds.js';
 import type { QuorumView } from './metadata-feeds.js';
@@ -65,6 +67,7 @@ export class ControllerRuntime implements StateMachine {
   readonly gateways = new GatewayLeases();
   readonly feeds: MetadataFeeds;
   readonly brokerWatch: BrokerWatch;
+  readonly healer: Healer;
   readonly #queue: WriteQueue;
   readonly #watch: SessionWatch;
   readonly #balance: LeaderBalance;
@@ -104,6 +107,14 @@ export class ControllerRuntime implements StateMachine {
     this.brokerWatch = new BrokerWatch({ timers, probe, onGone: (broker) => this.#brokerGone(broker) });
     this.#elections = electionMetrics(environment.metrics);
     this.#commits = commitMetrics(environment.metrics);
+    this.healer = new Healer({
+      settings: settings.healing ?? DEFAULT_HEALING,
+      defaults: settings.defaults,
+      withFailedDisks: this.full.failed,
+      environment,
+      image: () => this.timeline.latest,
+      submit: (decide) => this.submit(decide, NO_DEADLINE_MS).catch((error: unknown) => void this.#superseded(error)),
+    });
     this.#balance = new LeaderBalance({
       timers: environment.timers,
       logger: environment.logger,
@@ -197,6 +208,7 @@ export class ControllerRuntime implements StateMachine {
       const own = this.#queue.takeInFlight(command, term);
       const committed = own ? this.timeline.commitStaged() : this.timeline.commit(decodeCommand(command));
       if (own) this.#publishCommitted(committed);
+      this.healer.history.observe(this.timeline.committed, this.now());
       this.feeds.append(committed.batch, command.length);
     }
   }
@@ -230,6 +242,7 @@ export class ControllerRuntime implements StateMachine {
       throw new BarnabasError('KAFKA_STORAGE_ERROR', 'The metadata snapshot is truncated. Replace this node.');
     }
     this.timeline.restore(image);
+    this.healer.history.restart(image, this.now());
     this.feeds.restart();
   }
 
@@ -237,6 +250,7 @@ export class ControllerRuntime implements StateMachine {
     this.brokerWatch.stop();
     this.#watch.stop();
     this.#balance.stop();
+    this.healer.stop();
     this.#queue.deactivate();
     this.timeline.dropStaged();
     if (term !== undefined) this.#activate(term);
@@ -249,6 +263,7 @@ export class ControllerRuntime implements StateMachine {
     this.brokerWatch.stop();
     this.#watch.stop();
     this.#balance.stop();
+    this.healer.stop();
     this.#queue.deactivate();
     this.feeds.stop();
   }
@@ -270,6 +285,7 @@ export class ControllerRuntime implements StateMachine {
         this.#logger.info('Became the active controller', { term, clusterId, offset });
         this.#watch.arm();
         if (this.isActive && this.settings.autoLeaderRebalance) this.#balance.start();
+        if (this.isActive) this.healer.start();
         this.#active.resolve();
         void this.#updateOwnEndpoint();
       })

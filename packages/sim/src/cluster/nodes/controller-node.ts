@@ -24,6 +24,10 @@ export class ControllerNode extends RoleNode {
     return this.#runtime?.raft?.status;
   }
 
+  get runtime(): ControllerRuntime | undefined {
+    return this.#runtime;
+  }
+
   get isActive(): boolean {
     return this.#runtime?.isActive === true;
   }
@@ -35,7 +39,10 @@ export class ControllerNode extends RoleNode {
       environment,
       connector,
       store: files,
-      observer: (runtime) => (this.#runtime = runtime),
+      observer: (runtime) => {
+        this.#runtime = runtime;
+        plant.controller?.(runtime);
+      },
     });
   }
 

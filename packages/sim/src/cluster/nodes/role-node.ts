@@ -41,6 +41,8 @@ export abstract class RoleNode {
   readonly disk: SimulatedDisk;
   readonly host: Host;
   readonly clock: MachineClock;
+  /** The machine is gone, or does not exist yet, so it cannot be started. */
+  isAbsent = false;
   #life: Life | undefined;
   #lives = 0;
 
@@ -74,7 +76,7 @@ export abstract class RoleNode {
   }
 
   start(): void {
-    if (this.#life !== undefined) return;
+    if (this.#life !== undefined || this.isAbsent) return;
     const { network } = this.around;
     this.#lives += 1;
     const scope = new Scope(this.around.scheduler, `${this.name}#${this.#lives}`);

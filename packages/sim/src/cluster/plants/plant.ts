@@ -4,7 +4,7 @@
  */
 import type { GroupCoordinatorOptions, ReplicaNode, ReplicaPartition } from '@barnabas/broker/parts';
 import type { Clock, Timers } from '@barnabas/common';
-import type { ControllerConfig } from '@barnabas/controller';
+import type { ControllerConfig, ControllerRuntime } from '@barnabas/controller';
 import type { LogManager } from '@barnabas/log';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { ObjectStore, StoreFactory } from '@barnabas/store';
@@ -33,6 +33,8 @@ export interface ClusterPlant {
   readonly controllerConfig?: Partial<ControllerConfig>;
   /** The remote storage shared by all brokers. By default there is none. */
   readonly objects?: ObjectStore;
+  /** A controller, before it starts. */
+  controller?(runtime: ControllerRuntime): void;
   /** A broker's disk. */
   files?(files: StoreFactory, site: PlantSite): StoreFactory;
   /** A broker's logs. */

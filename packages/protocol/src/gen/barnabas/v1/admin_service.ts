@@ -141,6 +141,18 @@ export enum MirrorState {
   PROMOTED = 3,
 }
 
+/** Whether the controller starts moves by itself. */
+export enum HealingMode {
+  /** UNSPECIFIED - In a request: leave the mode unchanged. */
+  UNSPECIFIED = 0,
+  /** ON - It does. This is the mode of a new cluster. */
+  ON = 1,
+  /** PAUSED - It has been paused. Moves in progress finish. */
+  PAUSED = 2,
+  /** OFF - It has not been enabled since the cluster was upgraded. */
+  OFF = 3,
+}
+
 /** Requests the creation of topics. */
 export interface CreateTopicsRequest {
   /** The topics to create. */
@@ -452,6 +464,11 @@ export interface AlterPartitionReassignmentsRequest {
   timeoutMs: number;
   /** Reject reassignments that would change a partition's replication factor, with INVALID_REPLICATION_FACTOR (KIP-860). */
   forbidReplicationFactorChange: boolean;
+  /**
+   * The replicas were chosen by a planner, so self-healing may move them later. By default, the partitions count as
+   * placed by hand.
+   */
+  allowHealing?: boolean | undefined;
 }
 
 /** The target replicas of a partition. */
@@ -1096,6 +1113,58 @@ export interface AlterReplicaLogDirsResult {
     | undefined;
   /** LOG_DIR_NOT_FOUND and others; absent on success. */
   error: Error | undefined;
+}
+
+/** Requests the state of self-healing. */
+export interface DescribeHealingRequest {
+}
+
+/** The state of self-healing. */
+export interface DescribeHealingResponse {
+  /** The mode. */
+  mode: HealingMode;
+  /** A sentence that says what the controller is doing or waiting for. */
+  status: string;
+  /** The moves in progress. */
+  moves: HealingMove[];
+  /** Up to 20 moves that have ended since the active controller's process started, the latest first. */
+  recentMoves: HealingMove[];
+  /** Up to 20 problems that self-healing cannot solve, each with its remedy. */
+  problems: string[];
+  /** The number of partitions that were placed by hand, and are never moved. */
+  manualPartitions: number;
+}
+
+/** A reassignment that self-healing has started. */
+export interface HealingMove {
+  /** The topic name. */
+  topic: string;
+  /** The partition number. */
+  partition: number;
+  /** The brokers that lose their replica. */
+  from: number[];
+  /** The brokers that get one. */
+  to: number[];
+  /** Why the replicas move. */
+  reason: string;
+  /** Milliseconds since the move started or, for a recent move, since it ended. */
+  ageMs: number;
+}
+
+/** Changes self-healing. */
+export interface AlterHealingRequest {
+  /** ON or PAUSED; unspecified leaves the mode unchanged. */
+  mode: HealingMode;
+  /** Topics whose partitions no longer count as placed by hand. */
+  releaseTopics: string[];
+  /** Timeout in milliseconds; 0 means 30,000. */
+  timeoutMs: number;
+}
+
+/** The result of AlterHealing. */
+export interface AlterHealingResponse {
+  /** A metadata offset from which the change is visible. */
+  metadataOffset: number;
 }
 
 function createBaseCreateTopicsRequest(): CreateTopicsRequest {
@@ -3140,7 +3209,7 @@ export const IncrementalAlterConfigsResult = {
 };
 
 function createBaseAlterPartitionReassignmentsRequest(): AlterPartitionReassignmentsRequest {
-  return { partitions: [], timeoutMs: 0, forbidReplicationFactorChange: false };
+  return { partitions: [], timeoutMs: 0, forbidReplicationFactorChange: false, allowHealing: undefined };
 }
 
 export const AlterPartitionReassignmentsRequest = {
@@ -3153,6 +3222,9 @@ export const AlterPartitionReassignmentsRequest = {
     }
     if (message.forbidReplicationFactorChange !== false) {
       writer.uint32(24).bool(message.forbidReplicationFactorChange);
+    }
+    if (message.allowHealing !== undefined) {
+      writer.uint32(32).bool(message.allowHealing);
     }
     return writer;
   },
@@ -3185,6 +3257,13 @@ export const AlterPartitionReassignmentsRequest = {
 
           message.forbidReplicationFactorChange = reader.bool();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.allowHealing = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3202,6 +3281,7 @@ export const AlterPartitionReassignmentsRequest = {
     message.partitions = object.partitions?.map((e) => PartitionReassignment.fromPartial(e)) || [];
     message.timeoutMs = object.timeoutMs ?? 0;
     message.forbidReplicationFactorChange = object.forbidReplicationFactorChange ?? false;
+    message.allowHealing = object.allowHealing ?? undefined;
     return message;
   },
 };
@@ -7413,6 +7493,376 @@ export const AlterReplicaLogDirsResult = {
   },
 };
 
+function createBaseDescribeHealingRequest(): DescribeHealingRequest {
+  return {};
+}
+
+export const DescribeHealingRequest = {
+  encode(_: DescribeHealingRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DescribeHealingRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDescribeHealingRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DescribeHealingRequest>): DescribeHealingRequest {
+    return DescribeHealingRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<DescribeHealingRequest>): DescribeHealingRequest {
+    const message = createBaseDescribeHealingRequest();
+    return message;
+  },
+};
+
+function createBaseDescribeHealingResponse(): DescribeHealingResponse {
+  return { mode: 0, status: "", moves: [], recentMoves: [], problems: [], manualPartitions: 0 };
+}
+
+export const DescribeHealingResponse = {
+  encode(message: DescribeHealingResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.mode !== 0) {
+      writer.uint32(8).int32(message.mode);
+    }
+    if (message.status !== "") {
+      writer.uint32(18).string(message.status);
+    }
+    for (const v of message.moves) {
+      HealingMove.encode(v!, writer.uint32(26).fork()).ldelim();
+    }
+    for (const v of message.recentMoves) {
+      HealingMove.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    for (const v of message.problems) {
+      writer.uint32(42).string(v!);
+    }
+    if (message.manualPartitions !== 0) {
+      writer.uint32(48).int32(message.manualPartitions);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DescribeHealingResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDescribeHealingResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.mode = reader.int32() as any;
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.status = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.moves.push(HealingMove.decode(reader, reader.uint32()));
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.recentMoves.push(HealingMove.decode(reader, reader.uint32()));
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.problems.push(reader.string());
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.manualPartitions = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DescribeHealingResponse>): DescribeHealingResponse {
+    return DescribeHealingResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DescribeHealingResponse>): DescribeHealingResponse {
+    const message = createBaseDescribeHealingResponse();
+    message.mode = object.mode ?? 0;
+    message.status = object.status ?? "";
+    message.moves = object.moves?.map((e) => HealingMove.fromPartial(e)) || [];
+    message.recentMoves = object.recentMoves?.map((e) => HealingMove.fromPartial(e)) || [];
+    message.problems = object.problems?.map((e) => e) || [];
+    message.manualPartitions = object.manualPartitions ?? 0;
+    return message;
+  },
+};
+
+function createBaseHealingMove(): HealingMove {
+  return { topic: "", partition: 0, from: [], to: [], reason: "", ageMs: 0 };
+}
+
+export const HealingMove = {
+  encode(message: HealingMove, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.topic !== "") {
+      writer.uint32(10).string(message.topic);
+    }
+    if (message.partition !== 0) {
+      writer.uint32(16).int32(message.partition);
+    }
+    writer.uint32(26).fork();
+    for (const v of message.from) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    writer.uint32(34).fork();
+    for (const v of message.to) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    if (message.reason !== "") {
+      writer.uint32(42).string(message.reason);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(48).int64(message.ageMs);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): HealingMove {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseHealingMove();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.topic = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.partition = reader.int32();
+          continue;
+        case 3:
+          if (tag === 24) {
+            message.from.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 26) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.from.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 4:
+          if (tag === 32) {
+            message.to.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 34) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.to.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.reason = reader.string();
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.ageMs = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<HealingMove>): HealingMove {
+    return HealingMove.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<HealingMove>): HealingMove {
+    const message = createBaseHealingMove();
+    message.topic = object.topic ?? "";
+    message.partition = object.partition ?? 0;
+    message.from = object.from?.map((e) => e) || [];
+    message.to = object.to?.map((e) => e) || [];
+    message.reason = object.reason ?? "";
+    message.ageMs = object.ageMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseAlterHealingRequest(): AlterHealingRequest {
+  return { mode: 0, releaseTopics: [], timeoutMs: 0 };
+}
+
+export const AlterHealingRequest = {
+  encode(message: AlterHealingRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.mode !== 0) {
+      writer.uint32(8).int32(message.mode);
+    }
+    for (const v of message.releaseTopics) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.timeoutMs !== 0) {
+      writer.uint32(24).int32(message.timeoutMs);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AlterHealingRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAlterHealingRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.mode = reader.int32() as any;
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.releaseTopics.push(reader.string());
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.timeoutMs = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AlterHealingRequest>): AlterHealingRequest {
+    return AlterHealingRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AlterHealingRequest>): AlterHealingRequest {
+    const message = createBaseAlterHealingRequest();
+    message.mode = object.mode ?? 0;
+    message.releaseTopics = object.releaseTopics?.map((e) => e) || [];
+    message.timeoutMs = object.timeoutMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseAlterHealingResponse(): AlterHealingResponse {
+  return { metadataOffset: 0 };
+}
+
+export const AlterHealingResponse = {
+  encode(message: AlterHealingResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.metadataOffset !== 0) {
+      writer.uint32(8).int64(message.metadataOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AlterHealingResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAlterHealingResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.metadataOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AlterHealingResponse>): AlterHealingResponse {
+    return AlterHealingResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AlterHealingResponse>): AlterHealingResponse {
+    const message = createBaseAlterHealingResponse();
+    message.metadataOffset = object.metadataOffset ?? 0;
+    return message;
+  },
+};
+
 /**
  * Manages topics, configuration and the cluster. Every node serves it. Gateways and brokers forward changes to the
  * active controller and respond once they are committed.
@@ -7545,6 +7995,27 @@ export const AdminServiceDefinition = {
       requestType: UnregisterBrokerRequest,
       requestStream: false,
       responseType: UnregisterBrokerResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Reports what self-healing is doing, and why (docs/self-healing.md). */
+    describeHealing: {
+      name: "DescribeHealing",
+      requestType: DescribeHealingRequest,
+      requestStream: false,
+      responseType: DescribeHealingResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Pauses or resumes self-healing, or lets it move partitions that were placed by hand. Fails with UNSUPPORTED_VERSION
+     * below metadata.version 8, and with RESOURCE_NOT_FOUND for an unknown topic.
+     */
+    alterHealing: {
+      name: "AlterHealing",
+      requestType: AlterHealingRequest,
+      requestStream: false,
+      responseType: AlterHealingResponse,
       responseStream: false,
       options: {},
     },

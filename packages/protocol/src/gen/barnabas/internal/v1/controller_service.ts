@@ -131,7 +131,11 @@ export interface BrokerHeartbeatRequest {
     | number
     | undefined;
   /** The latest QuorumRecovery.epoch that the sender knows; absent if none. A controller with a lower one stops. */
-  recoveryEpoch?: number | undefined;
+  recoveryEpoch?:
+    | number
+    | undefined;
+  /** The state of the broker's disks. Sent every few seconds, and absent in the other heartbeats. */
+  disks?: DiskReports | undefined;
 }
 
 /** Wraps a list so that it can be absent. */
@@ -543,6 +547,32 @@ export interface GatewayHeartbeatResponse {
   leaving: GatewayAddress[];
   /** The controller has been receiving heartbeats for less than 3 seconds, so the list may be incomplete. */
   partial: boolean;
+}
+
+/** The disks of a broker. */
+export interface DiskReports {
+  /** One for each log directory that reports its size. */
+  disks: DiskReport[];
+}
+
+/** The disk of a log directory. */
+export interface DiskReport {
+  /** The size of the file system in bytes. */
+  totalBytes: number;
+  /** The free bytes. */
+  usableBytes: number;
+  /** The largest open logs in the directory, largest first. */
+  replicas: ReplicaSize[];
+}
+
+/** The size of a log. */
+export interface ReplicaSize {
+  /** The topic id. */
+  topicId: string;
+  /** The partition number. */
+  partition: number;
+  /** Bytes on the local disk. */
+  sizeBytes: number;
 }
 
 function createBaseWatchBrokerRequest(): WatchBrokerRequest {
@@ -984,6 +1014,7 @@ function createBaseBrokerHeartbeatRequest(): BrokerHeartbeatRequest {
     haveAllDisksFailed: undefined,
     diskGeneration: undefined,
     recoveryEpoch: undefined,
+    disks: undefined,
   };
 }
 
@@ -1018,6 +1049,9 @@ export const BrokerHeartbeatRequest = {
     }
     if (message.recoveryEpoch !== undefined) {
       writer.uint32(120).int64(message.recoveryEpoch);
+    }
+    if (message.disks !== undefined) {
+      DiskReports.encode(message.disks, writer.uint32(130).fork()).ldelim();
     }
     return writer;
   },
@@ -1099,6 +1133,13 @@ export const BrokerHeartbeatRequest = {
 
           message.recoveryEpoch = longToNumber(reader.int64() as Long);
           continue;
+        case 16:
+          if (tag !== 130) {
+            break;
+          }
+
+          message.disks = DiskReports.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1127,6 +1168,9 @@ export const BrokerHeartbeatRequest = {
     message.haveAllDisksFailed = object.haveAllDisksFailed ?? undefined;
     message.diskGeneration = object.diskGeneration ?? undefined;
     message.recoveryEpoch = object.recoveryEpoch ?? undefined;
+    message.disks = (object.disks !== undefined && object.disks !== null)
+      ? DiskReports.fromPartial(object.disks)
+      : undefined;
     return message;
   },
 };
@@ -3717,6 +3761,185 @@ export const GatewayHeartbeatResponse = {
     message.alive = object.alive?.map((e) => GatewayAddress.fromPartial(e)) || [];
     message.leaving = object.leaving?.map((e) => GatewayAddress.fromPartial(e)) || [];
     message.partial = object.partial ?? false;
+    return message;
+  },
+};
+
+function createBaseDiskReports(): DiskReports {
+  return { disks: [] };
+}
+
+export const DiskReports = {
+  encode(message: DiskReports, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.disks) {
+      DiskReport.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskReports {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskReports();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.disks.push(DiskReport.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DiskReports>): DiskReports {
+    return DiskReports.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiskReports>): DiskReports {
+    const message = createBaseDiskReports();
+    message.disks = object.disks?.map((e) => DiskReport.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseDiskReport(): DiskReport {
+  return { totalBytes: 0, usableBytes: 0, replicas: [] };
+}
+
+export const DiskReport = {
+  encode(message: DiskReport, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.totalBytes !== 0) {
+      writer.uint32(8).int64(message.totalBytes);
+    }
+    if (message.usableBytes !== 0) {
+      writer.uint32(16).int64(message.usableBytes);
+    }
+    for (const v of message.replicas) {
+      ReplicaSize.encode(v!, writer.uint32(26).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskReport {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskReport();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.totalBytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.usableBytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.replicas.push(ReplicaSize.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DiskReport>): DiskReport {
+    return DiskReport.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiskReport>): DiskReport {
+    const message = createBaseDiskReport();
+    message.totalBytes = object.totalBytes ?? 0;
+    message.usableBytes = object.usableBytes ?? 0;
+    message.replicas = object.replicas?.map((e) => ReplicaSize.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseReplicaSize(): ReplicaSize {
+  return { topicId: "", partition: 0, sizeBytes: 0 };
+}
+
+export const ReplicaSize = {
+  encode(message: ReplicaSize, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.topicId !== "") {
+      writer.uint32(10).string(message.topicId);
+    }
+    if (message.partition !== 0) {
+      writer.uint32(16).int32(message.partition);
+    }
+    if (message.sizeBytes !== 0) {
+      writer.uint32(24).int64(message.sizeBytes);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReplicaSize {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReplicaSize();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.topicId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.partition = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.sizeBytes = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReplicaSize>): ReplicaSize {
+    return ReplicaSize.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplicaSize>): ReplicaSize {
+    const message = createBaseReplicaSize();
+    message.topicId = object.topicId ?? "";
+    message.partition = object.partition ?? 0;
+    message.sizeBytes = object.sizeBytes ?? 0;
     return message;
   },
 };

@@ -1,0 +1,28 @@
+/** A cluster for self-healing: six brokers, a short delay, and faults that leave quiet times in between. */
+import { planCluster } from '../cluster/plan.js';
+import type { ClusterPlan, Need } from '../cluster/plan.js';
+import type { Dice } from '../kernel/dice.js';
+
+export const DELAY_MS = 3_000;
+export const MAX_MOVES = 2;
+export const BYTES_PER_SECOND = 200_000;
+export const TOPIC = 'strict';
+
+export function planHealing(dice: Dice, needs: readonly Need[]): ClusterPlan {
+  const plan = planCluster(dice, needs);
+  return {
+    ...plan,
+    brokers: 6,
+    producers: 1,
+    consumers: 1,
+    // A partition with fewer replicas could not survive the loss of a broker.
+    topics: plan.topics.filter(({ name }) => name === TOPIC).map((topic) => ({ ...topic, partitions: 8 })),
+    faultEveryMs: dice.between(1_500, 5_000),
+    controllerConfig: {
+      ...plan.controllerConfig,
+      'barnabas.healing.delay.ms': DELAY_MS,
+      'barnabas.healing.max.moves': MAX_MOVES,
+      'barnabas.healing.throttled.rate': BYTES_PER_SECOND,
+    },
+  };
+}

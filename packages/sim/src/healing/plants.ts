@@ -1,0 +1,31 @@
+/** Injected bugs of self-healing: each replaces one of its rules. */
+import type { HealingRules } from '@barnabas/controller/core';
+import type { ClusterPlant } from '../cluster/plants/plant.js';
+
+function plant(name: string, says: string, check: string, faulty: Partial<HealingRules>): ClusterPlant {
+  return { name, says, caughtBy: [check], controller: ({ healer }) => void Object.assign(healer.rules, faulty) };
+}
+
+export const HEALING_PLANTS: readonly ClusterPlant[] = [
+  plant('heal-at-once', 'a broker counts as gone as soon as it is down', 'healing-delay', { goneAfterMs: () => 0 }),
+  plant('heal-during-restarts', 'moves start between two restarts', 'healing-restart', { settleMs: () => 0 }),
+  plant('heal-mass-failures', 'any number of brokers may be gone', 'healing-mass', { isMassFailure: () => false }),
+  plant('heal-manual-placements', 'partitions that were placed by hand move too', 'healing-manual', {
+    mayMove: () => true,
+  }),
+  plant('heal-all-at-once', 'any number of partitions move at a time', 'healing-limit', { maxMoves: () => 100 }),
+  plant('heal-unthrottled', 'moves are not throttled', 'healing-throttle', {
+    bytesPerSecond: () => Number.MAX_SAFE_INTEGER,
+  }),
+  plant('heal-ignoring-racks', 'moves ignore racks', 'healing-racks', { domains: () => [] }),
+  plant('heal-back-and-forth', 'a replica may return to a broker at once', 'healing-return', {
+    returnAfterMs: () => 0,
+  }),
+  plant('heal-by-dropping-first', 'the old replica is removed before the new one is in sync', 'healing-isr', {
+    start: (elections, at, replicas) =>
+      replicas.some((id) => at.partition.isr.includes(id))
+        ? elections.change(at, { assignment: { replicas, addingReplicas: [], removingReplicas: [] } })
+        : undefined,
+  }),
+  plant('never-heal', 'no broker ever counts as gone', 'progress', { goneAfterMs: () => Number.MAX_SAFE_INTEGER }),
+];

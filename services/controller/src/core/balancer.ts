@@ -1,0 +1,313 @@
+/**
+ * Selects the replica and leadership moves that balance broker load, for `barnabas rebalance` and self-healing. Pure:
+ * the same loads always produce the same moves.
+ *
+ * Broker load has five dimensions: the fraction of the disk used by logs, bytes per second written for all replicas,
+ * bytes per second received as a leader, the replica count and the leader count. A cluster is balanced when every
+ * broker is within the tolerance of the mean in every dimension.
+ *
+ * Invariants:
+ *   BA1  a partition keeps its replica count, and its replicas are all on different brokers
+ *   BA2  its replicas are spread across machines and racks at least as well as before
+ *   BA3  every move improves the balance; if no move would, none is made
+ *   BA4  no disk is filled beyond MAX_DISK
+ *   BA5  the number of bytes copied stays within the limit
+ *
+ * Among moves with similar gains, those that spread a topic across more brokers are preferred.
+ */
+import { machineOf } from '@barnabas/common';
+import type { BrokerPlace } from '@barnabas/common';
+
+export interface PartitionReplicas {
+  readonly topic: string;
+  readonly partition: number;
+  /** Broker ids, the preferred leader first. */
+  readonly replicas: readonly number[];
+}
+
+export interface BalancedBroker extends BrokerPlace {
+  /** The total capacity for logs on the broker, or undefined if unknown. */
+  readonly diskBytes: number | undefined;
+}
+
+export interface PartitionLoad extends PartitionReplicas {
+  readonly sizeBytes: number;
+  /** The partition's write rate, not counting replication. */
+  readonly bytesPerSecond: number;
+  /** The partition's replicas are busy: it counts toward the load, but is not moved. */
+  readonly isBusy: boolean;
+}
+
+export interface BalanceOptions {
+  readonly brokers: readonly BalancedBroker[];
+  /** The allowed deviation from the mean, as a fraction of it. */
+  readonly tolerance: number;
+  /** The maximum number of log bytes to copy. */
+  readonly maxBytes: number;
+  /** If set, the plan is the best single replica move that this function permits, however small its gain. */
+  readonly oneMove?: (partition: PartitionLoad, from: number, to: number) => boolean;
+}
+
+/** In the order of KINDS. */
+export type Load = readonly [disk: number, written: number, led: number, replicas: number, leaders: number];
+
+export interface Balance {
+  /** The changed partitions with their new replica lists, largest gain first. */
+  readonly changes: readonly PartitionReplicas[];
+  readonly copiedBytes: number;
+  readonly before: ReadonlyMap<number, Load>;
+  readonly after: ReadonlyMap<number, Load>;
+}
+
+const DISK = 0;
+const WRITTEN = 1;
+const LED = 2;
+const REPLICAS = 3;
+const LEADERS = 4;
+const KINDS = [DISK, WRITTEN, LED, REPLICAS, LEADERS] as const;
+/** Idle partitions matter less than busy ones. */
+const WEIGHTS: Load = [1, 1, 1, 0.25, 0.25];
+/** Means below these thresholds (log size in bytes, and bytes per second) are treated as noise. */
+const LEAST_BYTES = 16 * 1024 * 1024;
+const LEAST_RATE = 10 * 1024;
+const MAX_DISK = 0.85;
+/** A change with a smaller gain is not worth the cost of copying. */
+const LEAST_GAIN = 1e-3;
+
+export function balance(partitions: readonly PartitionLoad[], options: BalanceOptions): Balance {
+  const balancer = new Balancer(partitions, options);
+  const before = balancer.loads();
+  while (balancer.improve() && options.oneMove === undefined);
+  return { ...balancer.outcome(), before, after: balancer.loads() };
+}
+
+interface Change {
+  readonly draft: Draft;
+  readonly replicas: readonly number[];
+  readonly copiedBytes: number;
+  readonly gain: number;
+  /** How many more replicas of the topic the source broker has than the destination broker, after the move. */
+  readonly spread: number;
+}
+
+interface Draft extends PartitionLoad {
+  current: readonly number[];
+}
+
+class Balancer {
+  readonly #drafts: readonly Draft[];
+  readonly #racks: ReadonlyMap<number, string>;
+  readonly #machines: ReadonlyMap<number, string>;
+  readonly #loads: Map<number, number[]>;
+  /** The target of each load kind, or 0 if it is ignored. For disks it is a fraction of the capacity. */
+  readonly #means: readonly number[];
+  readonly #capacities: ReadonlyMap<number, number>;
+  readonly #changed = new Set<Draft>();
+  /** Replicas by topic and broker. */
+  readonly #ofTopic = new Map<string, number>();
+  readonly #leastGain: number;
+  #copiedBytes = 0;
+
+  constructor(
+    partitions: readonly PartitionLoad[],
+    private readonly options: BalanceOptions,
+  ) {
+    const { brokers } = options;
+    this.#leastGain = options.oneMove === undefined ? LEAST_GAIN : 0;
+    this.#racks = new Map(brokers.map(({ id, rack }) => [id, rack]));
+    this.#machines = new Map(brokers.map((broker) => [broker.id, machineOf(broker)]));
+    // Unless all disk capacities are known, treat them as equal.
+    const areKnown = brokers.every(({ diskBytes }) => diskBytes !== undefined && diskBytes > 0);
+    this.#capacities = new Map(brokers.map(({ id, diskBytes }) => [id, areKnown ? (diskBytes ?? 1) : 1]));
+    this.#loads = new Map(brokers.map(({ id }) => [id, KINDS.map(() => 0)]));
+    this.#drafts = partitions.map((one) => ({ ...one, current: one.replicas }));
+    for (const draft of this.#drafts) this.#place(draft, 1);
+    const sum = (kind: number) => [...this.#loads.values()].reduce((total, load) => total + (load[kind] ?? 0), 0);
+    const bytes = partitions.reduce((total, { sizeBytes, replicas }) => total + sizeBytes * replicas.length, 0);
+    const isSeen = [
+      bytes >= LEAST_BYTES * brokers.length,
+      ...[WRITTEN, LED].map((kind) => sum(kind) >= LEAST_RATE * brokers.length),
+      true,
+      true,
+    ];
+    this.#means = KINDS.map((kind) => (isSeen[kind] === true ? sum(kind) / brokers.length : 0));
+  }
+
+  loads(): ReadonlyMap<number, Load> {
+    return new Map([...this.#loads].map(([id, load]) => [id, [...load] as unknown as Load]));
+  }
+
+  outcome(): Pick<Balance, 'changes' | 'copiedBytes'> {
+    const changes = [...this.#changed]
+      .filter(({ current, replicas }) => current.some((id, at) => id !== replicas[at]))
+      .map(({ topic, partition, current }) => ({ topic, partition, replicas: current }));
+    return { changes, copiedBytes: this.#copiedBytes };
+  }
+
+  /** Applies the most effective changes for the most unbalanced load. */
+  improve(): boolean {
+    for (const { kind, broker } of this.#uneven()) {
+      const found = this.#bestOfEach(kind, broker).sort((one, other) => rank(other) - rank(one));
+      const least = Math.max(this.#leastGain, (found[0]?.gain ?? 0) / 2);
+      let hasImproved = false;
+      // Each change reduces the gain of the later ones.
+      for (const { draft, replicas } of found) {
+        const change = this.#change(draft, replicas);
+        if (change === undefined || change.gain < least) break;
+        if (hasImproved && change.spread < 0) continue;
+        this.#make(change);
+        hasImproved = true;
+        if (this.options.oneMove !== undefined) break;
+      }
+      if (hasImproved) return true;
+    }
+    return false;
+  }
+
+  #make({ draft, replicas, copiedBytes }: Change): void {
+    this.#place(draft, -1);
+    draft.current = replicas;
+    this.#place(draft, 1);
+    this.#copiedBytes += copiedBytes;
+    this.#changed.add(draft);
+  }
+
+  #place(draft: Draft, sign: 1 | -1): void {
+    this.#count(draft, draft.current, sign);
+    for (const id of draft.current) {
+      const key = `${id}/${draft.topic}`;
+      this.#ofTopic.set(key, (this.#ofTopic.get(key) ?? 0) + sign);
+    }
+  }
+
+  /** Returns the loads that are outside the tolerance, largest deviation first. */
+  #uneven(): readonly { readonly kind: number; readonly broker: number; readonly deviation: number }[] {
+    const found = KINDS.flatMap((kind) => {
+      const mean = this.#means[kind] ?? 0;
+      if (mean === 0) return [];
+      return [...this.#loads].map(([broker, load]) => {
+        return { kind, broker, deviation: ((load[kind] ?? 0) - mean) / mean };
+      });
+    });
+    return found
+      .filter(({ deviation }) => Math.abs(deviation) > this.options.tolerance)
+      .sort((one, other) => Math.abs(other.deviation) - Math.abs(one.deviation) || one.broker - other.broker);
+  }
+
+  /** For each partition, finds the change that best corrects the broker's load. */
+  #bestOfEach(kind: number, broker: number): Change[] {
+    const isTooMuch = (this.#loads.get(broker)?.[kind] ?? 0) > (this.#means[kind] ?? 0);
+    const found: Change[] = [];
+    for (const draft of this.#drafts) {
+      if (draft.isBusy || (isTooMuch && !draft.current.includes(broker))) continue;
+      let best: Change | undefined;
+      for (const replicas of isTooMuch ? this.#away(draft, broker) : this.#towards(draft, broker)) {
+        const change = this.#isPermitted(draft, replicas) ? this.#change(draft, replicas) : undefined;
+        if (change === undefined || change.gain <= this.#leastGain) continue;
+        if (best === undefined || rank(change) > rank(best)) best = change;
+      }
+      if (best !== undefined) found.push(best);
+    }
+    return found;
+  }
+
+  #isPermitted(draft: Draft, replicas: readonly number[]): boolean {
+    const { oneMove } = this.options;
+    if (oneMove === undefined) return true;
+    const from = draft.current.find((id) => !replicas.includes(id));
+    const to = replicas.find((id) => !draft.current.includes(id));
+    return from !== undefined && to !== undefined && oneMove(draft, from, to);
+  }
+
+  #away({ current }: Draft, from: number): readonly (readonly number[])[] {
+    const led = current[0] === from ? current.slice(1).filter((id) => this.#loads.has(id)) : [];
+    const others = [...this.#loads.keys()].filter((to) => this.#mayMove(current, from, to));
+    return [...led.map((leader) => ledBy(current, leader)), ...others.map((to) => moved(current, from, to))];
+  }
+
+  #towards({ current }: Draft, to: number): readonly (readonly number[])[] {
+    if (current.includes(to)) return current[0] === to ? [] : [ledBy(current, to)];
+    return current.filter((from) => this.#mayMove(current, from, to)).map((from) => moved(current, from, to));
+  }
+
+  /** Checks BA1 and BA2. A replica on an excluded broker is never moved. */
+  #mayMove(replicas: readonly number[], from: number, to: number): boolean {
+    if (replicas.includes(to) || !this.#loads.has(from)) return false;
+    return keepsSpread([this.#machines, this.#racks], replicas, from, to);
+  }
+
+  /** Returns undefined if the change exceeds the free space or the copy limit. */
+  #change(draft: Draft, replicas: readonly number[]): Change | undefined {
+    const { current, sizeBytes, replicas: original } = draft;
+    // Moving a replica back to its original broker is free, and cancels the planned copy.
+    const copies = (of: readonly number[]) => of.filter((id) => !original.includes(id)).length;
+    const copiedBytes = (copies(replicas) - copies(current)) * sizeBytes;
+    if (this.#copiedBytes + copiedBytes > this.options.maxBytes) return undefined;
+    const added = replicas.find((id) => !current.includes(id));
+    if (added !== undefined && !this.#hasRoom(added, sizeBytes)) return undefined;
+    const touched = added === undefined ? current : [...current, added];
+    const before = this.#unevenness(touched);
+    this.#count(draft, current, -1);
+    this.#count(draft, replicas, 1);
+    const gain = before - this.#unevenness(touched);
+    this.#count(draft, replicas, -1);
+    this.#count(draft, current, 1);
+    const removed = current.find((id) => !replicas.includes(id));
+    const has = (id: number | undefined) => this.#ofTopic.get(`${id}/${draft.topic}`) ?? 0;
+    const spread = added === undefined ? 0 : has(removed) - 1 - (has(added) + 1);
+    return { draft, replicas, copiedBytes, gain, spread };
+  }
+
+  /** Uses squared deviations, so that one broker far from the mean outweighs several that are close to it. */
+  #unevenness(brokers: Iterable<number>): number {
+    let sum = 0;
+    for (const id of brokers) {
+      const load = this.#loads.get(id);
+      if (load === undefined) continue;
+      for (const kind of KINDS) {
+        const mean = this.#means[kind] ?? 0;
+        if (mean > 0) sum += WEIGHTS[kind] * ((load[kind] ?? 0) / mean - 1) ** 2;
+      }
+    }
+    return sum;
+  }
+
+  #hasRoom(id: number, bytes: number): boolean {
+    const capacity = this.#capacities.get(id) ?? 1;
+    return capacity === 1 || (this.#loads.get(id)?.[DISK] ?? 0) + bytes / capacity <= MAX_DISK;
+  }
+
+  #count({ sizeBytes, bytesPerSecond }: Draft, replicas: readonly number[], sign: 1 | -1): void {
+    replicas.forEach((id, at) => {
+      const load = this.#loads.get(id);
+      if (load === undefined) return;
+      const [isLeader, share] = [at === 0 ? 1 : 0, sizeBytes / (this.#capacities.get(id) ?? 1)];
+      const own: Load = [share, bytesPerSecond, isLeader * bytesPerSecond, 1, isLeader];
+      for (const kind of KINDS) load[kind] = (load[kind] ?? 0) + sign * own[kind];
+    });
+  }
+}
+
+/** BA2. Each of `domains` maps brokers to their machines or to their racks. */
+export function keepsSpread(
+  domains: readonly ReadonlyMap<number, string>[],
+  replicas: readonly number[],
+  from: number,
+  to: number,
+): boolean {
+  return domains.every((homes) => {
+    const [old, next] = [homes.get(from), homes.get(to)];
+    const on = (home: string | undefined) => replicas.filter((id) => homes.get(id) === home).length;
+    return old === next || on(next) < on(old);
+  });
+}
+
+function ledBy(replicas: readonly number[], leader: number): readonly number[] {
+  return [leader, ...replicas.filter((id) => id !== leader)];
+}
+
+function moved(replicas: readonly number[], from: number, to: number): readonly number[] {
+  return replicas.map((id) => (id === from ? to : id));
+}
+
+const rank = ({ gain, spread }: Change): number => gain * (1 + 0.05 * Math.max(-10, Math.min(10, spread)));

@@ -1,0 +1,118 @@
+/**
+ * What self-healing knows beyond the metadata: since when things have been as they are, and the brokers' disks. None of
+ * it is replicated. Every controller observes the committed log on its own monotonic clock, so a successor knows how long
+ * a broker has been gone, a restart can only delay a move, and a wrong wall clock has no effect.
+ */
+import { HEALING_LEFT_PREFIX, HEALING_MOVES_KEY, healingMovesOf } from '@barnabas/metadata';
+import type { BrokerImage, HealingMoveImage, MetadataImage } from '@barnabas/metadata';
+import type { internal } from '@barnabas/protocol';
+import { serves } from './broker-states.js';
+
+export interface TimedMove {
+  readonly move: HealingMoveImage;
+  readonly atMs: number;
+}
+
+const MAX_ENDED_MOVES = 1_000;
+
+export const moveKey = ({ topicId, partition }: { readonly topicId: string; readonly partition: number }): string =>
+  `${topicId}/${partition}`;
+
+/** A broker that keeps registering without ever serving stays down. */
+const stateOf = (broker: BrokerImage): string => (serves(broker) ? `serving ${broker.epoch}` : 'down');
+
+export class HealingHistory {
+  /** The latest report of each broker. */
+  readonly disks = new Map<number, readonly internal.DiskReport[]>();
+  #brokers = new Map<number, { readonly state: string; readonly sinceMs: number }>();
+  #seen: (Pick<MetadataImage, 'brokers'> & { readonly moves: string | undefined }) | undefined;
+  #started = new Map<string, TimedMove>();
+  #ended: readonly TimedMove[] = [];
+  #left = new Map<string, number>();
+  #changedAtMs = 0;
+
+  /** Call with every committed image. */
+  observe(image: MetadataImage, nowMs: number): void {
+    const { brokers } = image;
+    const moves = image.controllerState.get(HEALING_MOVES_KEY);
+    if (brokers !== this.#seen?.brokers) this.#observeBrokers(image, nowMs);
+    if (moves !== this.#seen?.moves) this.#observeMoves(image, nowMs);
+    this.#seen = { brokers, moves };
+  }
+
+  /** Call after a snapshot, which may hide restarts. */
+  restart(image: MetadataImage, nowMs: number): void {
+    this.#brokers.clear();
+    this.#observeBrokers(image, nowMs);
+    this.observe(image, nowMs);
+  }
+
+  /** Call when this controller becomes active. Brokers may not have been able to register until now. */
+  activate(nowMs: number): void {
+    this.#changedAtMs = nowMs;
+    this.disks.clear();
+    this.#left.clear();
+  }
+
+  /** Times the `healing/left` entries. Only the active controller does so, because it takes a scan. */
+  observeDepartures({ controllerState }: MetadataImage, nowMs: number): void {
+    const left = new Map<string, number>();
+    for (const [key] of controllerState) {
+      if (!key.startsWith(HEALING_LEFT_PREFIX)) continue;
+      const isMoving = this.#started.has(key.slice(HEALING_LEFT_PREFIX.length, key.lastIndexOf('/')));
+      left.set(key, isMoving ? nowMs : (this.#left.get(key) ?? nowMs));
+    }
+    this.#left = left;
+  }
+
+  /** The keys of the `healing/left` entries whose moves ended at or before this time. */
+  departuresUntil(ms: number): readonly string[] {
+    return [...this.#left].filter(([, sinceMs]) => sinceMs <= ms).map(([key]) => key);
+  }
+
+  /** How long the broker has been serving, or down. 0 if that change is not committed yet. */
+  unchangedMs(broker: BrokerImage, nowMs: number): number {
+    const known = this.#brokers.get(broker.id);
+    return known?.state === stateOf(broker) ? nowMs - known.sinceMs : 0;
+  }
+
+  /** How long no broker has started or stopped, and this controller has been active. */
+  quietMs({ brokers }: MetadataImage, nowMs: number): number {
+    return Math.min(nowMs - this.#changedAtMs, ...[...brokers.values()].map((one) => this.unchangedMs(one, nowMs)));
+  }
+
+  ageOf(move: HealingMoveImage, nowMs: number): number {
+    return nowMs - (this.#started.get(moveKey(move))?.atMs ?? nowMs);
+  }
+
+  /** The moves that have completed, the latest first. */
+  get ended(): readonly TimedMove[] {
+    return this.#ended;
+  }
+
+  #observeBrokers({ brokers }: MetadataImage, nowMs: number): void {
+    const states = [...brokers.values()].map((broker) => {
+      const known = this.#brokers.get(broker.id);
+      return [
+        broker.id,
+        known?.state === stateOf(broker) ? known : { state: stateOf(broker), sinceMs: nowMs },
+      ] as const;
+    });
+    this.#brokers = new Map(states);
+  }
+
+  #observeMoves(image: MetadataImage, nowMs: number): void {
+    const before = this.#started;
+    this.#started = new Map(
+      healingMovesOf(image).moves.map((move) => {
+        const known = before.get(moveKey(move));
+        return [moveKey(move), { move, atMs: known?.move.to.join() === move.to.join() ? known.atMs : nowMs }];
+      }),
+    );
+    const ended = [...before.values()].filter(({ move }) => {
+      const replicas = image.topics.partition(move.topicId, move.partition)?.replicas ?? move.from;
+      return !move.from.some((id) => replicas.includes(id));
+    });
+    this.#ended = [...ended.map(({ move }) => ({ move, atMs: nowMs })), ...this.#ended].slice(0, MAX_ENDED_MOVES);
+  }
+}

@@ -1,0 +1,139 @@
+/** The cluster as self-healing sees it: where replicas are or will be, which brokers can take more, and their disks. */
+import { machineOf } from '@barnabas/common';
+import { HEALING_LEFT_PREFIX } from '@barnabas/metadata';
+import type { HealingMoveImage, MetadataImage } from '@barnabas/metadata';
+import type { internal } from '@barnabas/protocol';
+import { keepsSpread } from './balancer.js';
+import { moveKey } from './healing-history.js';
+import type { HealingHistory } from './healing-history.js';
+import type { HealingRules } from './healing-rules.js';
+import type { PartitionAt } from './leader-election.js';
+import { targetOf } from './partition-change.js';
+import { placeableBrokers } from './replica-assignment.js';
+import type { PlacementBroker } from './replica-placement.js';
+
+/** A repair may fill a disk up to this fraction, because a missing replica is the greater risk. */
+const MAX_REPAIR_USAGE = 0.95;
+/** Other moves leave this fraction free below the limit, so that they never cause a move back. */
+const DISK_MARGIN = 0.1;
+
+export const keyOf = ({ topic, number }: PartitionAt): string => `${topic.id}/${number}`;
+export const departureKey = (at: PartitionAt, brokerId: number): string =>
+  `${HEALING_LEFT_PREFIX}${keyOf(at)}/${brokerId}`;
+export const usageOf = ({ totalBytes, usableBytes }: internal.DiskReport, moreBytes = 0): number =>
+  totalBytes > 0 ? (totalBytes - usableBytes + moreBytes) / totalBytes : 0;
+
+export class HealingLayout {
+  readonly partitions: readonly PartitionAt[];
+  /** The serving brokers that accept replicas, sorted by id. */
+  readonly open: readonly PlacementBroker[];
+  readonly #domains: readonly ReadonlyMap<number, string>[];
+  /** For each kind of domain, how many the open brokers cover. */
+  readonly #openDomains: readonly number[];
+  readonly #counts = new Map<number, number>();
+  readonly #incomingBytes = new Map<number, number>();
+  readonly #sizes = new Map<string, number>();
+  /** Brokers that have an offline replica, and so may have a failing disk. */
+  readonly #suspect = new Set<number>();
+
+  constructor(
+    private readonly image: MetadataImage,
+    private readonly history: HealingHistory,
+    private readonly rules: HealingRules,
+    withFailedDisks: ReadonlySet<number>,
+  ) {
+    const brokers = [...image.brokers.values()];
+    this.open = placeableBrokers(image).filter(({ id, serving }) => serving && !withFailedDisks.has(id));
+    this.#domains = rules.domains(
+      new Map(brokers.map((broker) => [broker.id, machineOf(broker)])),
+      new Map(brokers.map(({ id, rack }) => [id, rack])),
+    );
+    this.#openDomains = this.#domains.map((homes) => new Set(this.open.map(({ id }) => homes.get(id))).size);
+    this.partitions = [...image.topics.values()].flatMap((topic) =>
+      topic.partitions.map((partition, number) => ({ topic, number, partition })),
+    );
+    for (const { partition } of this.partitions) {
+      for (const id of targetOf(partition)) add(this.#counts, id, 1);
+      for (const id of partition.offlineReplicas) this.#suspect.add(id);
+    }
+    for (const replica of [...history.disks.values()].flat().flatMap(({ replicas }) => replicas)) {
+      this.#sizes.set(moveKey(replica), Math.max(replica.sizeBytes, this.#sizes.get(moveKey(replica)) ?? 0));
+    }
+  }
+
+  /** The number of replicas that the broker has once all reassignments have completed. */
+  countOf(brokerId: number): number {
+    return this.#counts.get(brokerId) ?? 0;
+  }
+
+  /** 0 for a log that is not among the largest of its disk. */
+  sizeOf(at: PartitionAt): number {
+    return this.#sizes.get(keyOf(at)) ?? 0;
+  }
+
+  /** Accounts for a new target that is not in the image yet. */
+  retarget(before: readonly number[], after: readonly number[]): void {
+    for (const id of before) add(this.#counts, id, -1);
+    for (const id of after) add(this.#counts, id, 1);
+  }
+
+  /** Accounts for the space that a move will take, or has taken since the last disk report. */
+  reserve({ to, bytes }: HealingMoveImage): void {
+    for (const id of to) add(this.#incomingBytes, id, bytes);
+  }
+
+  /** The broker that should join these replicas in a repair: as well spread as the open brokers allow, then the emptiest. */
+  replacementFor(at: PartitionAt, others: readonly number[]): number | undefined {
+    const free = this.open
+      .map(({ id }) => id)
+      .filter((id) => !others.includes(id) && !at.partition.offlineReplicas.includes(id));
+    let best = free;
+    for (const homes of this.#domains) {
+      const shared = (id: number): number => others.filter((other) => homes.get(other) === homes.get(id)).length;
+      const least = Math.min(...best.map(shared));
+      best = best.filter((id) => shared(id) === least);
+    }
+    const usage = (id: number): number => this.#usageWith(id, at);
+    const isPoor = (id: number): number =>
+      Number(this.#suspect.has(id) || usage(id) > this.rules.settings.maxDiskUsage);
+    return best
+      .filter((id) => usage(id) <= MAX_REPAIR_USAGE)
+      .sort((one, other) => isPoor(one) - isPoor(other) || this.countOf(one) - this.countOf(other))[0];
+  }
+
+  /** Whether a move that is not a repair may take the replica from one broker to the other. */
+  mayMove(at: PartitionAt, from: number, to: number): boolean {
+    const { replicas } = at.partition;
+    return (
+      !replicas.includes(to) &&
+      !this.#suspect.has(to) &&
+      keepsSpread(this.#domains, replicas, from, to) &&
+      this.#usageWith(to, at) <= this.rules.settings.maxDiskUsage - DISK_MARGIN &&
+      !this.image.controllerState.has(departureKey(at, to))
+    );
+  }
+
+  /** The open brokers to which `mayMove` allows the replica to go, the emptiest first. */
+  destinations(at: PartitionAt, from: number): readonly number[] {
+    const ids = this.open.map(({ id }) => id).filter((to) => this.mayMove(at, from, to));
+    return ids.sort((one, other) => this.countOf(one) - this.countOf(other));
+  }
+
+  /** The number of machines and racks that the replicas could use in addition. */
+  unusedDomains(replicas: readonly number[]): number {
+    return this.#domains.reduce((sum, homes, kind) => {
+      const possible = Math.min(replicas.length, this.#openDomains[kind] ?? 0);
+      return possible <= 1 ? sum : sum + Math.max(0, possible - new Set(replicas.map((id) => homes.get(id))).size);
+    }, 0);
+  }
+
+  /** Uses the broker's fullest disk, because the broker chooses the directory. */
+  #usageWith(brokerId: number, at: PartitionAt): number {
+    const bytes = (this.#incomingBytes.get(brokerId) ?? 0) + this.sizeOf(at);
+    return Math.max(0, ...(this.history.disks.get(brokerId) ?? []).map((disk) => usageOf(disk, bytes)));
+  }
+}
+
+function add(sums: Map<number, number>, id: number, amount: number): void {
+  sums.set(id, (sums.get(id) ?? 0) + amount);
+}

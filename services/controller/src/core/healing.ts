@@ -1,0 +1,359 @@
+/**
+ * Self-healing: decides which reassignments the controller starts by itself. One step ends the moves that have finished
+ * and starts a few new ones, for these reasons in this order: a broker is gone, a disk is filling up, replicas could be
+ * spread across more machines or racks, a broker is nearly empty. Manual: docs/self-healing.md.
+ *
+ * Invariants (checked by the simulator's `healing` scenario; healing-rules.ts has the rules):
+ *   HE1  nothing starts while a broker has started or stopped recently, or has been down for less than the delay
+ *   HE2  nothing starts while too many brokers are gone
+ *   HE3  a partition that was placed by hand never moves
+ *   HE4  at most `maxMoves` partitions with a leader move at a time, and all moves are throttled
+ *   HE5  a repair spreads replicas as well as the serving brokers allow, and no other move makes the spread worse
+ *   HE6  no move reduces the number of in-sync replicas
+ *   HE7  except in a repair, a replica does not return to a broker that it has recently left
+ *
+ * It converges: a repair removes a replica from a gone broker, a disk move ends well below the limit, a spread move uses
+ * one more domain, and a fill reduces the sum of the squared replica counts. None undoes a move that precedes it in that
+ * order.
+ */
+import { HEALING_MOVES_KEY, healingMovesOf, NO_LEADER, stateRecord } from '@barnabas/metadata';
+import type { ConfiguredBroker, HealingMoveImage, MetadataImage } from '@barnabas/metadata';
+import type { internal } from '@barnabas/protocol';
+import { balance } from './balancer.js';
+import { serves } from './broker-states.js';
+import { Plan } from './decision.js';
+import type { Decision } from './decision.js';
+import { healingModeOf, ManualPlacements } from './healing-control.js';
+import { moveKey } from './healing-history.js';
+import type { HealingHistory } from './healing-history.js';
+import { departureKey, HealingLayout, keyOf, usageOf } from './healing-layout.js';
+import type { HealingRules } from './healing-rules.js';
+import { PartitionElections } from './leader-election.js';
+import type { PartitionAt } from './leader-election.js';
+import { isReassigning, targetOf } from './partition-change.js';
+import { cancellation, originalOf } from './reassignment-control.js';
+
+export interface HealingInput {
+  readonly history: HealingHistory;
+  readonly rules: HealingRules;
+  readonly defaults: ConfiguredBroker;
+  /** The brokers without a working disk, which receive nothing. */
+  readonly withFailedDisks: ReadonlySet<number>;
+  readonly nowMs: number;
+}
+
+export interface HealingStep {
+  /** Why nothing can start, if so. */
+  readonly hold: string | undefined;
+  readonly started: readonly HealingMoveImage[];
+  /** What needs an operator. */
+  readonly problems: readonly string[];
+}
+
+/** A broker with less than this share of the mean replica count is filled, until it is within the tolerance. */
+const NEARLY_EMPTY = 0.5;
+const FILL_TOLERANCE = 0.05;
+/** Limits the planner's work in one step. */
+const MAX_FILL_CANDIDATES = 500;
+/** How long the disk reports may not reflect a completed move: the old log is deleted after a delay. */
+const DISK_LAG_MS = 120_000;
+const MAX_PROBLEMS = 20;
+const MAX_EXPIRED_DEPARTURES = 1_000;
+
+export function heal(image: MetadataImage, input: HealingInput): Decision<HealingStep> {
+  return new Step(image, input).decide();
+}
+
+class Step {
+  readonly #layout: HealingLayout;
+  readonly #manual: ManualPlacements;
+  readonly #elections: PartitionElections;
+  readonly #moves = new Map<string, HealingMoveImage>();
+  readonly #filling: Set<number>;
+  readonly #gone = new Set<number>();
+  readonly #records: internal.MetadataRecord[] = [];
+  readonly #started: HealingMoveImage[] = [];
+  readonly #problems: string[] = [];
+  /** The targets that this step has set, by partition. */
+  readonly #targets = new Map<string, readonly number[]>();
+
+  constructor(
+    private readonly image: MetadataImage,
+    private readonly input: HealingInput,
+  ) {
+    const { history, rules, defaults } = input;
+    this.#layout = new HealingLayout(image, history, rules, input.withFailedDisks);
+    this.#manual = new ManualPlacements(image);
+    this.#elections = new PartitionElections(image, defaults);
+    const { moves, filling } = healingMovesOf(image);
+    this.#filling = new Set(filling);
+    for (const move of moves) {
+      const partition = image.topics.partition(move.topicId, move.partition);
+      if (partition !== undefined && isReassigning(partition)) this.#moves.set(moveKey(move), move);
+    }
+    for (const move of this.#unreportedMoves()) this.#layout.reserve(move);
+  }
+
+  decide(): Decision<HealingStep> {
+    const hold = this.#hold();
+    if (hold === undefined) {
+      this.#repair();
+      // The other moves are optional, so they give way to repairs and to an operator's reassignments.
+      const isOwn = (at: PartitionAt): boolean => (this.#moves.get(keyOf(at))?.reason ?? 'gone') !== 'gone';
+      const isBusy = (at: PartitionAt): boolean =>
+        isReassigning(at.partition) && at.partition.leader !== NO_LEADER && !isOwn(at);
+      if (this.#started.length === 0 && !this.#layout.partitions.some(isBusy)) {
+        this.#relieveDisks();
+        this.#spread();
+        this.#fill();
+      }
+    }
+    const plan = new Plan(this.image);
+    // One unit, so that a broker learns of the throttle together with the move.
+    plan.add([...this.#stateRecords(), ...this.#records]);
+    return plan.decide({ hold, started: this.#started, problems: this.#problems });
+  }
+
+  /** Enforces HE1 and HE2, and finds the brokers that are gone. */
+  #hold(): string | undefined {
+    const { history, rules, nowMs } = this.input;
+    const mode = healingModeOf(this.image);
+    if (mode === 'off') return 'Self-healing is off. Run "barnabas features upgrade", then "barnabas healing resume".';
+    if (mode === 'paused') return 'Self-healing is paused. Run "barnabas healing resume" to continue.';
+    const down = [...this.image.brokers.values()]
+      .filter((broker) => !serves(broker))
+      .sort((one, other) => one.id - other.id);
+    const holds = (id: number, counts: (at: PartitionAt) => boolean): boolean =>
+      this.#layout.partitions.some((at) => at.partition.replicas.includes(id) && counts(at));
+    for (const broker of down.filter(({ id }) => holds(id, () => true))) {
+      const leftMs = rules.goneAfterMs() - history.unchangedMs(broker, nowMs);
+      if (leftMs > 0)
+        return `Broker ${broker.id} is down. Its replicas move in ${duration(leftMs)}, unless it returns.`;
+      this.#gone.add(broker.id);
+    }
+    // A broker that has only replicas which can never move must not block all later repairs.
+    const missed = [...this.#gone].filter((id) =>
+      holds(id, (at) => at.partition.replicas.length > 1 && this.#mayMove(at)),
+    );
+    const brokers = this.image.brokers.size - down.length + missed.length;
+    if (rules.isMassFailure(missed.length, brokers)) {
+      return `Too many brokers are gone at once (${missed.join(', ')} of ${brokers}). Start them, or run "barnabas brokers decommission" for those that are lost.`;
+    }
+    const leftMs = rules.settleMs() - history.quietMs(this.image, nowMs);
+    if (leftMs <= 0) return undefined;
+    return `A node has started or stopped, which may be a rolling restart. Moves can start in ${duration(leftMs)}.`;
+  }
+
+  #repair(): void {
+    const { history, rules, nowMs } = this.input;
+    const damaged = this.#layout.partitions.filter((at) => {
+      const { offlineReplicas } = at.partition;
+      const move = this.#moves.size === 0 ? undefined : this.#moves.get(keyOf(at));
+      // An offline replica keeps a move from completing.
+      const isStuck = move !== undefined && history.ageOf(move, nowMs) > rules.goneAfterMs();
+      return targetOf(at.partition).some((id) => this.#gone.has(id) || (isStuck && offlineReplicas.includes(id)));
+    });
+    for (const at of damaged.sort((one, other) => one.partition.isr.length - other.partition.isr.length)) {
+      const problem = this.#repairOne(at);
+      if (problem !== undefined) this.#report(`${at.topic.name}-${at.number} ${problem}`);
+    }
+  }
+
+  /** Returns the reason if the partition cannot be repaired. */
+  #repairOne(at: PartitionAt): string | undefined {
+    const { partition } = at;
+    const { leader, isr, offlineReplicas, addingReplicas } = partition;
+    const isOwn = this.#moves.has(keyOf(at));
+    if (!this.#mayMove(at))
+      return `was placed by hand. Reassign it, or run "barnabas healing release ${at.topic.name}".`;
+    if (leader === NO_LEADER || offlineReplicas.includes(leader))
+      return 'has no leader to copy from. Start one of its brokers.';
+    if (isReassigning(partition) && !isOwn)
+      return 'is being reassigned to a broker that is gone. Change or cancel that reassignment.';
+    if (!isOwn && !this.#hasSlot()) return undefined;
+    const target = [...targetOf(partition)];
+    const isDead = (id: number): boolean => (this.#gone.has(id) || offlineReplicas.includes(id)) && !isr.includes(id);
+    for (const [index, id] of target.entries()) {
+      if (!isDead(id)) continue;
+      const replacement = this.#layout.replacementFor(
+        at,
+        target.filter((other) => !isDead(other)),
+      );
+      if (replacement === undefined) {
+        if (isOwn && addingReplicas.every(isDead)) this.#cancel(at);
+        return 'needs another broker with free space, in a rack and on a machine that keep its replicas apart. Add a broker.';
+      }
+      target[index] = replacement;
+    }
+    this.#start(at, target, 'gone');
+    return undefined;
+  }
+
+  #relieveDisks(): void {
+    const { history, rules } = this.input;
+    for (const [id, disks] of history.disks) {
+      if (!serves(this.image.brokers.get(id))) continue;
+      for (const disk of disks) {
+        const isFull = (): boolean => {
+          const leaving = this.#unreportedMoves().filter(({ from }) => from.includes(id));
+          return usageOf(disk, -leaving.reduce((sum, { bytes }) => sum + bytes, 0)) > rules.settings.maxDiskUsage;
+        };
+        if (!isFull()) continue;
+        for (const { topicId, partition: number, sizeBytes } of disk.replicas) {
+          const topic = this.image.topics.withId(topicId);
+          const partition = topic?.partitions[number];
+          if (topic === undefined || partition?.replicas.includes(id) !== true || sizeBytes === 0) continue;
+          const at = { topic, number, partition };
+          const [to] = this.#hasSlot() && isFull() && this.#isIdle(at) ? this.#layout.destinations(at, id) : [];
+          if (to !== undefined) this.#start(at, moved(at, id, to), 'disk');
+        }
+        if (!isFull() || !this.#hasSlot()) continue;
+        this.#report(
+          `A disk of broker ${id} is ${Math.round(100 * usageOf(disk))}% full, and no other broker can take its replicas. Add a broker, or free space.`,
+        );
+      }
+    }
+  }
+
+  /** Undoes the compromises of repairs once the missing rack or machine is back. */
+  #spread(): void {
+    const layout = this.#layout;
+    for (const at of layout.partitions) {
+      const unused = layout.unusedDomains(at.partition.replicas);
+      if (unused === 0 || !this.#isIdle(at)) continue;
+      if (!this.#hasSlot()) return;
+      const targets = at.partition.replicas
+        .toSorted((one, other) => layout.countOf(other) - layout.countOf(one))
+        .flatMap((from) => layout.destinations(at, from).map((to) => moved(at, from, to)));
+      const target = targets.find((replicas) => layout.unusedDomains(replicas) < unused);
+      if (target !== undefined) this.#start(at, target, 'spread');
+    }
+  }
+
+  #fill(): void {
+    const layout = this.#layout;
+    const ids = layout.open.map(({ id }) => id);
+    for (;;) {
+      const counts = ids.map((id) => layout.countOf(id));
+      const mean = counts.reduce((sum, count) => sum + count, 0) / ids.length;
+      const lacks = (id: number, share: number): boolean =>
+        layout.countOf(id) < share * mean && layout.countOf(id) + 2 <= Math.max(...counts);
+      for (const id of this.#filling) if (!ids.includes(id) || !lacks(id, 1 - FILL_TOLERANCE)) this.#filling.delete(id);
+      const needy = ids.filter((id) => this.#filling.has(id) || lacks(id, NEARLY_EMPTY));
+      if (needy.length === 0 || !this.#hasSlot() || !this.#fillOne(needy)) return;
+    }
+  }
+
+  /** Balances by replica and leader counts alone. Sizes and traffic change all the time, and would never settle. */
+  #fillOne(needy: readonly number[]): boolean {
+    const layout = this.#layout;
+    const permits = (at: PartitionAt, from: number, to: number): boolean =>
+      needy.includes(to) && layout.countOf(from) >= layout.countOf(to) + 2 && layout.mayMove(at, from, to);
+    const movable = layout.partitions.filter(
+      (at) => this.#isIdle(at) && at.partition.replicas.some((from) => needy.some((to) => permits(at, from, to))),
+    );
+    if (movable.length === 0) return false;
+    const stride = Math.ceil(movable.length / MAX_FILL_CANDIDATES);
+    const candidates = new Map(movable.filter((_, index) => index % stride === 0).map((at) => [keyOf(at), at]));
+    const candidate = ({ topic, partition }: { readonly topic: string; readonly partition: number }) =>
+      candidates.get(moveKey({ topicId: topic, partition }));
+    const loads = layout.partitions.map((at) => ({
+      topic: at.topic.id,
+      partition: at.number,
+      replicas: this.#targets.get(keyOf(at)) ?? targetOf(at.partition),
+      sizeBytes: 0,
+      bytesPerSecond: 0,
+      isBusy: !candidates.has(keyOf(at)),
+    }));
+    const [change] = balance(loads, {
+      brokers: layout.open.map((broker) => ({ ...broker, diskBytes: undefined })),
+      tolerance: FILL_TOLERANCE,
+      maxBytes: Infinity,
+      oneMove: (load, from, to) => {
+        const at = candidate(load);
+        return at !== undefined && permits(at, from, to);
+      },
+    }).changes;
+    const at = change && candidate(change);
+    if (change === undefined || at === undefined) return false;
+    for (const id of change.replicas) if (needy.includes(id)) this.#filling.add(id);
+    this.#start(at, change.replicas, 'fill');
+    return true;
+  }
+
+  #start(at: PartitionAt, target: readonly number[], reason: HealingMoveImage['reason']): void {
+    const record = this.input.rules.start(this.#elections, at, target);
+    const original = originalOf(at.partition);
+    const from = original.filter((id) => !target.includes(id));
+    const to = target.filter((id) => !original.includes(id));
+    const move = { topicId: at.topic.id, partition: at.number, reason, from, to, bytes: this.#layout.sizeOf(at) };
+    this.#targets.set(keyOf(at), target);
+    if (record === undefined) return;
+    this.#records.push(...from.map((id) => stateRecord(departureKey(at, id), '')), record);
+    this.#moves.set(keyOf(at), move);
+    this.#started.push(move);
+    this.#layout.retarget(targetOf(at.partition), target);
+    this.#layout.reserve(move);
+  }
+
+  #cancel(at: PartitionAt): void {
+    const record = cancellation(this.#elections, at);
+    if (record !== undefined) this.#records.push(record);
+    this.#targets.set(keyOf(at), originalOf(at.partition));
+    this.#moves.delete(keyOf(at));
+  }
+
+  #stateRecords(): readonly internal.MetadataRecord[] {
+    const { history, rules, nowMs } = this.input;
+    const { controllerState } = this.image;
+    const [moves, filling] = [[...this.#moves.values()], [...this.#filling]];
+    const text =
+      moves.length + filling.length === 0
+        ? undefined
+        : JSON.stringify({ bytesPerSecond: rules.bytesPerSecond(), moves, filling });
+    const expired = history.departuresUntil(nowMs - rules.returnAfterMs()).filter((key) => controllerState.has(key));
+    return [
+      ...(text === controllerState.get(HEALING_MOVES_KEY) ? [] : [stateRecord(HEALING_MOVES_KEY, text)]),
+      ...expired.slice(0, MAX_EXPIRED_DEPARTURES).map((key) => stateRecord(key, undefined)),
+    ];
+  }
+
+  /** The moves whose effect on the disks may be missing from the brokers' reports. */
+  #unreportedMoves(): readonly HealingMoveImage[] {
+    const { history, rules, nowMs } = this.input;
+    const sinceMs = nowMs - Math.min(DISK_LAG_MS, rules.settings.delayMs);
+    const finishing = healingMovesOf(this.image).moves.filter((move) => !this.#moves.has(moveKey(move)));
+    const ended = history.ended.filter(({ atMs }) => atMs > sinceMs).map(({ move }) => move);
+    return [...this.#moves.values(), ...finishing, ...ended];
+  }
+
+  /** A move without a leader copies nothing, and must not keep others from starting. */
+  #hasSlot(): boolean {
+    const isCopying = ({ topicId, partition }: HealingMoveImage): boolean =>
+      this.image.topics.partition(topicId, partition)?.leader !== NO_LEADER;
+    return [...this.#moves.values()].filter(isCopying).length < this.input.rules.maxMoves();
+  }
+
+  #mayMove(at: PartitionAt): boolean {
+    return this.input.rules.mayMove(this.#manual.has(at.topic.id, at.number));
+  }
+
+  /** Whether the partition is healthy and free for an optional move. */
+  #isIdle(at: PartitionAt): boolean {
+    const { replicas, isr, leader, offlineReplicas } = at.partition;
+    const isHealthy = leader !== NO_LEADER && isr.length === replicas.length && offlineReplicas.length === 0;
+    return isHealthy && !isReassigning(at.partition) && !this.#targets.has(keyOf(at)) && this.#mayMove(at);
+  }
+
+  #report(problem: string): void {
+    if (this.#problems.length < MAX_PROBLEMS) this.#problems.push(problem);
+  }
+}
+
+function moved({ partition }: PartitionAt, from: number, to: number): readonly number[] {
+  return partition.replicas.map((id) => (id === from ? to : id));
+}
+
+function duration(ms: number): string {
+  return ms > 90_000 ? `${Math.ceil(ms / 60_000)} min` : `${Math.ceil(ms / 1_000)} s`;
+}
