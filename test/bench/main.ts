@@ -33,7 +33,7 @@ import type { Bench } from './rows.js';
 import { benchScrape } from './scrape-rows.js';
 import { benchSql } from './sql-rows.js';
 import { benchTransactions } from './transactions-rows.js';
-import { benchSecurity } from './security-rows.js';
+import { benchAcls, benchSecurity } from './security-rows.js';
 import { benchTenants } from './tenants-rows.js';
 
 /** In the order in which they are measured. */
@@ -52,6 +52,7 @@ const PARTS: Readonly<Record<string, (bench: Bench) => Promise<void>>> = {
   mirrors: benchMirrors,
   datacenters: benchDatacenters,
   security: benchSecurity,
+  acls: benchAcls,
   tenants: benchTenants,
   scrape: benchScrape,
   sql: benchSql,
@@ -67,6 +68,7 @@ const ON_REQUEST: ReadonlySet<string> = new Set([
   'mirrors',
   'datacenters',
   'security',
+  'acls',
   'tenants',
   'sql',
 ]);

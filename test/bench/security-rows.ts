@@ -17,6 +17,10 @@ const READINGS = 3;
 export async function benchSecurity(bench: Bench): Promise<void> {
   console.error('Security, all roles in one process');
   await against(bench, { name: 'TLS', start: withTls, goal: 0.7, pairs: 5 });
+  await benchAcls(bench);
+}
+
+export async function benchAcls(bench: Bench): Promise<void> {
   // A goal so near to one needs many pairs: two servers alike differ by up to a tenth.
   await against(bench, { name: 'ACLs and the audit log', start: withRules, goal: 0.97, pairs: 12 });
 }

@@ -128,6 +128,7 @@ const GRPC_CHANGES: Readonly<Record<string, object>> = {
   AddVoter: { id: -1 },
   RemoveVoter: { id: 99 },
   TransferQuorumLeadership: { to: 99 },
+  AlterHealing: { mode: v1.HealingMode.PAUSED },
   UpdateFeatures: { updates: [{ name: 'none', level: 1 }] },
   CommitOffsets: { groupId: 'g', offsets: [{ partition: place }] },
   DeleteOffsets: { groupId: 'g', partitions: [place] },
@@ -151,7 +152,7 @@ const GRPC_OTHERS = [
   ...['Produce', 'ProduceStream', 'Consume', 'InitProducerId', 'Subscribe', 'ShareConsume', 'PushTelemetry'],
   ...['ConsumerGroupHeartbeat', 'StreamsGroupHeartbeat', 'JoinGroup', 'SyncGroup', 'Heartbeat', 'LeaveGroup'],
   ...['InitTransactions', 'EndTransaction', 'PrepareTransaction', 'CompleteTransaction', 'Transact', 'TransactStream'],
-  ...['Authenticate', 'Execute', 'ReportConnectEvent'],
+  ...['AddParticipants', 'Authenticate', 'Execute', 'ReportConnectEvent'],
 ];
 
 test.each(['gateway', 'broker'] as const)(

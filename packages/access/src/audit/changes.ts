@@ -7,7 +7,7 @@
  */
 import { isSecretConfig } from '@barnabas/metadata';
 import type { ConfigResource } from '@barnabas/metadata';
-import { v1 } from '@barnabas/protocol';
+import { CLUSTER_NAME, v1 } from '@barnabas/protocol';
 import { shortened } from './audit-record.js';
 import type { AuditEvent } from './audit-record.js';
 
@@ -122,6 +122,8 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
   AddVoter: (request: v1.AddVoterRequest) => of('CONTROLLER', [request.id], request),
   RemoveVoter: (request: v1.RemoveVoterRequest) => of('CONTROLLER', [request.id], request),
   TransferQuorumLeadership: (request: v1.TransferQuorumLeadershipRequest) => of('CONTROLLER', [request.to], request),
+  AlterHealing: (request: v1.AlterHealingRequest) =>
+    of('CLUSTER', [CLUSTER_NAME], { ...request, mode: nameOf(v1.HealingMode, request.mode) }),
   UpdateFeatures: (request: v1.UpdateFeaturesRequest) => of('FEATURE', named(request.updates), request),
 
   // The commits of members and transactions are part of consuming.
