@@ -425,7 +425,7 @@ export const brokerConfig = defineConfig(
 
     'barnabas.log.stray.delete.delay.ms': key(long({ min: 0 }), {
       default: 7 * 24 * HOUR_MS,
-      doc: 'How long to keep a stray partition: one that the broker finds on disk at startup but is not assigned to it. Its files are reused if it is assigned again.',
+      doc: 'How long to keep a stray partition: one that the broker finds on disk at startup but is not assigned to it. Its files are reused if it is assigned again. They are kept indefinitely unless the metadata shows that the partition was deleted or moved.',
     }),
     'barnabas.log.journal.bytes': key(long({ min: 0 }), {
       default: 128 * MiB,

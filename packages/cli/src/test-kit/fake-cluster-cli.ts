@@ -8,6 +8,8 @@ import type { Ran, RunOptions } from './captured-terminal.js';
 
 export class FakeClusterCli {
   readonly cluster: FakeCluster;
+  /** An open client keeps the process alive. */
+  readonly #clients: BarnabasClient[] = [];
 
   constructor(options: FakeClusterOptions) {
     this.cluster = new FakeCluster(options);
@@ -20,7 +22,9 @@ export class FakeClusterCli {
 
   client(environment?: ClientOptions['environment']): BarnabasClient {
     const { bootstrap, connector } = this.cluster;
-    return new BarnabasClient({ bootstrap, connector, environment });
+    const client = new BarnabasClient({ bootstrap, connector, environment });
+    this.#clients.push(client);
+    return client;
   }
 
   /** The same, with what it printed as JSON. */
@@ -40,6 +44,7 @@ export class FakeClusterCli {
   }
 
   close(): void {
+    for (const client of this.#clients) client.close(0).catch(() => {});
     this.cluster.close();
   }
 }

@@ -142,7 +142,8 @@ export function intact<T extends object>(value: T | Damage, what: string): T {
 /** Advice to the operator, for errors about a damaged metadata log. */
 export const REMEDY =
   'Check the disk, then restore the data directory or replace the node in the quorum (docs/operations.md, "Damaged disks"). ' +
-  'If it is the only controller, "barnabas storage accept-loss" lets it continue without the lost entries.';
+  'If it is the only controller, "barnabas storage recover-quorum" restores the metadata from the brokers (docs/recovery.md), ' +
+  'and "barnabas storage accept-loss" lets it continue without the lost entries.';
 
 export function damaged(what: string): BarnabasError {
   return new BarnabasError(

@@ -3,9 +3,9 @@
  * controllers' metadata with it. Protocol: docs/protocols/metadata.md, section 10.
  *
  * Invariants:
- *   MC1  a copy that is missing, damaged or cannot be written never stops the broker
- *   MC2  a copy with changes that the controllers have forgotten is kept under another name, and never overwritten
- *   MC3  the broker does not apply recovered metadata that lacks changes which it has seen, unless the operator has
+ *   BMC1  a copy that is missing, damaged or cannot be written never stops the broker
+ *   BMC2  a copy with changes that the controllers have forgotten is kept under another name, and never overwritten
+ *   BMC3  the broker does not apply recovered metadata that lacks changes which it has seen, unless the operator has
  *        accepted that loss. The outdated ISRs could elect leaders that lack acknowledged records
  */
 import type { Logger, Timer, Timers } from '@barnabas/common';
@@ -60,7 +60,7 @@ export class MetadataCopy implements MetadataPublisher {
     return this.#previous === undefined ? 0 : recoveryEpochOf(this.#previous);
   }
 
-  /** Must be the first publisher, because it throws to enforce MC3. */
+  /** Must be the first publisher, because it throws to enforce BMC3. */
   publish(_changes: ImageChanges, image: MetadataImage): void {
     const known = this.#latest ?? this.#previous;
     const fate = known?.clusterId === image.clusterId ? fateInRecovery(known, image) : 'kept';
