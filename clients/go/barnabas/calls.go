@@ -196,8 +196,12 @@ func (b *backoff) wait(ctx context.Context, err error) bool {
 	}
 	b.failures++
 	b.delay = min(max(20*time.Millisecond, 2*b.delay), time.Second)
+	pause := b.delay
+	if details(err).Code == "REQUEST_TIMED_OUT" {
+		pause += b.client.hedging.noteTimeout()
+	}
 	select {
-	case <-time.After(b.delay*4/5 + mathrand.N(b.delay*2/5)):
+	case <-time.After(pause*4/5 + mathrand.N(pause*2/5)):
 		return true
 	case <-ctx.Done():
 		return false

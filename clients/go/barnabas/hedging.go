@@ -8,6 +8,7 @@
 //   - Streams and transactions, which must not run twice at once, are abandoned early and retried.
 //
 // On a cluster that is only slow, extra calls would add to the overload. All waits therefore grow with the usual latency.
+// When every call times out, the measures stop and retries slow down, so that the gateways can work off their backlog.
 
 package barnabas
 
@@ -26,9 +27,11 @@ import (
 )
 
 const (
-	maxLatency      = 5 * time.Second
-	minHedgingDelay = 250 * time.Millisecond
-	hedgingDuration = time.Minute
+	overloadTimeouts = 10
+	maxOverloadPause = 6 * time.Second
+	maxLatency       = 5 * time.Second
+	minHedgingDelay  = 250 * time.Millisecond
+	hedgingDuration  = time.Minute
 )
 
 var hedgedMethods = map[string]bool{
@@ -44,6 +47,7 @@ var hedgedMethods = map[string]bool{
 type hedging struct {
 	mu          sync.Mutex
 	activeUntil time.Time
+	timeouts    int // since the last response
 	latency     time.Duration
 }
 
@@ -52,6 +56,23 @@ func (h *hedging) noteLatency(latency time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.latency = min(maxLatency, (h.latency+latency)/2)
+	h.timeouts = 0
+}
+
+// noteAllCopiesLate assumes a slow cluster, because one frozen gateway rarely gets every copy.
+func (h *hedging) noteAllCopiesLate() {
+	delay := h.delay()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.latency = min(maxLatency, delay)
+}
+
+// noteTimeout returns the time to add to the pause before the next attempt.
+func (h *hedging) noteTimeout() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.timeouts++
+	return min(maxOverloadPause, time.Duration(max(0, h.timeouts-overloadTimeouts))*time.Second/2)
 }
 
 // delay is the wait before the second copy of a call. It doubles with each copy.
@@ -71,7 +92,7 @@ func (h *hedging) activate() {
 func (h *hedging) isActive() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return time.Now().Before(h.activeUntil)
+	return time.Now().Before(h.activeUntil) && h.timeouts < overloadTimeouts
 }
 
 // shortTimeout is for an attempt that is abandoned early. It doubles after every third failure.
@@ -82,7 +103,10 @@ func (h *hedging) shortTimeout(usual time.Duration, failures int) time.Duration 
 // invoke makes a unary call. The caller must cancel ctx afterwards, which ends the other copies.
 func (h *hedging) invoke(ctx context.Context, conn *grpc.ClientConn, method string, request, response proto.Message) (trailer metadata.MD, err error) {
 	if !hedgedMethods[method] {
-		err = conn.Invoke(ctx, method, request, response, grpc.Trailer(&trailer))
+		began := time.Now()
+		if err = conn.Invoke(ctx, method, request, response, grpc.Trailer(&trailer)); err == nil {
+			h.noteLatency(time.Since(began))
+		}
 		return trailer, err
 	}
 	type outcome struct {
@@ -115,8 +139,7 @@ func (h *hedging) invoke(ctx context.Context, conn *grpc.ClientConn, method stri
 					h.activate()
 				}
 			} else if copies > 2 && status.Code(result.err) == codes.DeadlineExceeded {
-				// One frozen gateway rarely gets every copy, so the cluster is probably slow.
-				h.noteLatency(2 * h.delay())
+				h.noteAllCopiesLate()
 			}
 			proto.Merge(response, result.response)
 			return result.trailer, result.err

@@ -313,4 +313,6 @@ class Backoff:
         if now - self._failing_since >= WARN_AFTER:
             self._connection.warn(f"Waiting to {self.what}", error, error.code)
         delay, self._delay = self._delay, min(1.0, self._delay * 2)
+        if error.code == "REQUEST_TIMED_OUT":
+            delay += self._connection.hedging.note_timeout()
         return delay * random.uniform(0.8, 1.2)

@@ -8,6 +8,7 @@ after a call has had no response:
 - Streams and transactions, which must not run twice at once, are abandoned early and retried.
 
 On a cluster that is only slow, extra calls would add to the overload. All waits therefore grow with the usual latency.
+When every call times out, the measures stop and retries slow down, so that the gateways can work off their backlog.
 """
 
 from __future__ import annotations
@@ -16,6 +17,8 @@ import time
 
 MIN_DELAY = 0.25
 _MAX_LATENCY = 5.0
+_OVERLOAD_TIMEOUTS = 10
+_MAX_OVERLOAD_PAUSE = 6.0
 _ACTIVE_SECONDS = 60.0
 _HEDGED = {
     "AuthenticationService/Authenticate",  # Only used for SCRAM, which keeps no state on a server.
@@ -32,10 +35,17 @@ class Hedging:
     def __init__(self) -> None:
         self._active_until = 0.0
         self._latency = 0.0
+        self._timeouts = 0
 
     def note_latency(self, seconds: float) -> None:
         """Records how long one copy of a call, or the headers of a stream, took."""
         self._latency = min(_MAX_LATENCY, (self._latency + seconds) / 2)
+        self._timeouts = 0
+
+    def note_timeout(self) -> float:
+        """Returns the seconds to add to the pause before the next attempt."""
+        self._timeouts += 1
+        return min(_MAX_OVERLOAD_PAUSE, max(0, self._timeouts - _OVERLOAD_TIMEOUTS) / 2)
 
     def note_all_copies_late(self) -> None:
         """One frozen gateway rarely gets every copy, so the cluster is probably slow."""
@@ -50,7 +60,7 @@ class Hedging:
         self._active_until = time.monotonic() + _ACTIVE_SECONDS
 
     def is_active(self) -> bool:
-        return time.monotonic() < self._active_until
+        return time.monotonic() < self._active_until and self._timeouts < _OVERLOAD_TIMEOUTS
 
     def hedges(self, method: str) -> bool:
         return method in _HEDGED and self.is_active()

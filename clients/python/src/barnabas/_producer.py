@@ -315,7 +315,7 @@ class ProducerCore:
             # A partition's records fail together, so the retry makes the same batch for it.
             indexes = sorted(again)
             if indexes:
-                self.connection.closed.wait(backoff.next_delay(last))
+                self.connection.closed.wait(min(backoff.next_delay(last), batch.deadline - time.monotonic()))
 
     def _attempt(
         self, lane: _Lane, batch: _Batch, indexes: Sequence[int], request_id: str, what: str
