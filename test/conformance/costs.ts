@@ -78,7 +78,7 @@ async function typescriptRate(client: BarnabasClient, groupId: string, concurren
 
 async function workers(client: BarnabasClient, server: Server): Promise<void> {
   await fill(client, 'jobs', JOBS, String, 100);
-  const program = [path.join(PYTHON_CLIENT, 'bench', 'worker.py'), server.bootstrap, 'jobs', String(JOBS)];
+  const program = [path.join(PYTHON_CLIENT, 'bench', 'worker_rate.py'), server.bootstrap, 'jobs', String(JOBS)];
   for (const concurrency of [10, 100]) {
     const [ours, theirs] = [[], []] as [number[], number[]];
     for (let round = 0; round < ROUNDS; round++) {

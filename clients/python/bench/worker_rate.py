@@ -1,6 +1,6 @@
 """Prints the jobs per second of a queue worker with an empty handler, from the first job to the last.
 
-python worker.py HOST:PORT QUEUE JOBS GROUP CONCURRENCY
+python worker_rate.py HOST:PORT QUEUE JOBS GROUP CONCURRENCY
 """
 
 import sys
