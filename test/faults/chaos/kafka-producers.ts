@@ -34,6 +34,8 @@ export const KAFKA_CLIENTS = ['kafkajs', 'librdkafka'] as const;
 export type KafkaClient = (typeof KAFKA_CLIENTS)[number];
 
 const TRANSACTION_TIMEOUT_MS = 60_000;
+/** send_offsets_to_transaction has been seen to block for minutes beyond its own timeout after a broker had stopped. */
+const COMMAND_TIMEOUT_MS = 100_000;
 const PYTHON_PACKAGE = 'confluent-kafka==2.16.2';
 
 /** Installs the client if necessary, and returns a function that creates its producers. */
@@ -81,8 +83,12 @@ function librdkafkaProducer(python: string, { name, bootstrap, topic }: KafkaPro
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const run = async (command: string, argument: unknown = null): Promise<void> => {
     child.stdin.write(`${JSON.stringify([command, argument])}\n`);
+    const watchdog = setTimeout(() => child.kill('SIGKILL'), COMMAND_TIMEOUT_MS);
     const line = await lines.next();
-    if (line.done === true) throw new Error('The librdkafka producer has exited');
+    clearTimeout(watchdog);
+    if (line.done === true) {
+      throw Object.assign(new Error(`The librdkafka producer exited or hung in "${command}"`), { type: 'EXITED' });
+    }
     const { type, message } = JSON.parse(line.value) as { type?: string; message?: string };
     if (type !== undefined) throw Object.assign(new Error(message), { type });
   };

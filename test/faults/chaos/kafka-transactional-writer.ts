@@ -21,7 +21,7 @@ export interface KafkaTransactionalWriterOptions {
   readonly transactionsPerSecond: number;
 }
 
-const ABORTED = 0.4;
+const ABORTED = 0.5;
 const WITH_OFFSET = 0.3;
 const MAX_RECORDS_PER_ROUND = 5;
 const PAUSE_AFTER_ERROR_MS = 200;
@@ -34,6 +34,7 @@ export class KafkaTransactionalWriter implements Writer {
   committedOffset = -1;
   /** The offsets of transactions whose commit was requested. No other may ever be read. */
   readonly requestedOffsets = new Set<number>();
+  #lastPartition = 0;
   #isRunning = true;
 
   constructor(private readonly options: KafkaTransactionalWriterOptions) {}
@@ -76,11 +77,13 @@ export class KafkaTransactionalWriter implements Writer {
     const hasOffset = random.float() < WITH_OFFSET;
     let commits = random.float() >= ABORTED;
     try {
+      // The previous transaction's marker may still be in flight to the first partition.
       // The second round often returns to the partitions of the first, which may have moved in between.
-      const partitions = [random.below(recorder.partitions), random.below(recorder.partitions)];
+      const partitions = [this.#lastPartition, random.below(recorder.partitions)];
       for (let round = 0; round < 2; round++) {
         const added = Array.from({ length: 1 + random.below(MAX_RECORDS_PER_ROUND) }, () => {
           const partition = partitions[random.below(partitions.length)] ?? 0;
+          this.#lastPartition = partition;
           return recorder.send({ process: name, partition, mayDuplicate: false, isContiguous: true, transaction });
         });
         sends.push(...added);

@@ -23,7 +23,12 @@ import { describe, planFaults } from './plan.js';
 import type { Recorder } from './recorder.js';
 import { tally, told } from './tally.js';
 import { createTopics } from './topics.js';
-import { beginTransactionFault, TRANSACTION_FAULTS } from './transaction-faults.js';
+import {
+  beginTransactionFault,
+  DEFAULT_TRANSACTION_FAULTS,
+  durationOf,
+  TRANSACTION_FAULTS,
+} from './transaction-faults.js';
 import type { TransactionFault } from './transaction-faults.js';
 import { TRANSACTIONS_TOPIC, TransactionsLoad } from './transactions-load.js';
 
@@ -42,6 +47,9 @@ const SETTINGS = {
   'broker.heartbeat.interval.ms': 500,
   'replica.lag.time.max.ms': 10_000,
   'transaction.state.log.num.partitions': 3,
+  // A delayed broker then does not hold up every coordinator.
+  'transaction.state.log.replication.factor': 2,
+  'transaction.state.log.min.isr': 1,
   'offsets.topic.num.partitions': 3,
 };
 /** How long the cluster may take to recover, and producers and readers to finish. */
@@ -52,7 +60,7 @@ const SHOWN_ANOMALIES = 20;
 
 const { values } = parseArgs({
   options: {
-    ...runOptions(KINDS),
+    ...runOptions(DEFAULT_TRANSACTION_FAULTS),
     clients: { type: 'string', default: KAFKA_CLIENTS.join(',') },
     rate: { type: 'string', default: '5' },
     release: { type: 'string' },
@@ -63,7 +71,7 @@ async function main(): Promise<number> {
   const random = new SeededRandom(Number(values.seed));
   const totalMs = Number(values.minutes) * 60_000;
   const kinds = chosen(values.faults, KINDS, 'fault');
-  const plan = kinds.length === 0 ? [] : planFaults({ random, totalMs, kinds });
+  const plan = kinds.length === 0 ? [] : planFaults({ random, totalMs, kinds, durationOf });
   if (values.help || values.explain) {
     console.log(values.help ? HELP : plan.map(describe).join('\n'));
     return 0;

@@ -3,10 +3,10 @@ import type { BarnabasClient } from '@barnabas/client';
 import type { ClusterNode, ProcessCluster } from '../../support/process-cluster.js';
 import { choose, kill, pause, stop } from './faults.js';
 import type { RunningFault } from './faults.js';
-import type { PlannedFault } from './plan.js';
+import type { PlannedFault, Span } from './plan.js';
 
 export const TRANSACTION_FAULTS = {
-  'delay-to-broker': 'what other brokers and gateways send to a broker arrives seconds late',
+  'delay-to-broker': 'what other brokers send to a broker, such as markers, arrives seconds late',
   'delay-broker': 'all traffic between a broker and other nodes is seconds late, in one or both directions',
   'delay-gateway': 'the same for a gateway',
   'move-leaders': 'planned leader changes of all partitions, including those of the coordinators',
@@ -25,6 +25,16 @@ export interface TransactionFaultContext {
   readonly topics: readonly string[];
 }
 
+/** The default mix, in which delays are the most frequent faults. */
+export const DEFAULT_TRANSACTION_FAULTS: readonly string[] = [
+  ...Object.keys(TRANSACTION_FAULTS),
+  ...['delay-to-broker', 'delay-to-broker', 'delay-to-broker', 'delay-broker', 'move-leaders'],
+];
+
+/** A delay lasts for several transactions. */
+export const durationOf = (kind: TransactionFault): Span | undefined =>
+  kind.startsWith('delay') ? { least: 12_000, most: 25_000 } : undefined;
+
 /** Longer than a coordinator waits for markers before it responds. */
 const DELAY_MS = { least: 1_500, most: 4_000 };
 
@@ -36,7 +46,7 @@ export async function beginTransactionFault(
   const broker = choose(fault, cluster.of('broker'));
   switch (fault.kind) {
     case 'delay-to-broker':
-      return delay({ ...fault, direction: 'to' }, cluster, broker, [...cluster.of('broker'), ...cluster.of('gateway')]);
+      return delay({ ...fault, direction: 'to' }, cluster, broker, cluster.of('broker'));
     case 'delay-broker':
       return delay(fault, cluster, broker, cluster.nodes);
     case 'delay-gateway':
