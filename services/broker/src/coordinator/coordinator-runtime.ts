@@ -183,9 +183,10 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
 
   /**
    * Resolves with the response once it may be sent. Rejects with the shard's error, or as described in RU1 to RU5. With
-   * `isPatient`, it waits without a timeout for as long as this broker leads.
+   * `isPatient`, it waits without a timeout for as long as this broker leads. With `acceptsLease`, a recent heartbeat to the
+   * controller is confirmation enough, which spares frequent responses a round trip.
    */
-  async committed<T>(outcome: Outcome<T>, { isPatient: canWait = false } = {}): Promise<T> {
+  async committed<T>(outcome: Outcome<T>, { isPatient: canWait = false, acceptsLease = false } = {}): Promise<T> {
     if (outcome.kind === 'failed') throw outcome.error;
     if (this.#stopped !== undefined) throw this.#stopped;
     const { endOffset } = outcome;
@@ -196,7 +197,8 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
       });
     }
     // A committed write is itself proof that this broker was the leader.
-    const confirmation = wrote
+    const isConfirmed = wrote || (acceptsLease && this.options.confirmLeadership() === undefined);
+    const confirmation = isConfirmed
       ? undefined
       : this.#leadership.confirm(canWait ? Infinity : this.options.commitTimeoutMs);
     if (confirmation !== undefined) {

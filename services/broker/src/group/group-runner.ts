@@ -64,6 +64,9 @@ const NOTIFICATIONS_PER_TURN = 50;
 /** Minimum number of ticks per session timeout. Two would be enough. */
 const TICKS_PER_SESSION = 3;
 
+/** A new coordinator restarts every session, so a member keeps its partitions for longer than the lease lasts. */
+const HEARTBEAT = { acceptsLease: true };
+
 export class GroupRunner implements Runner {
   readonly #runtime: CoordinatorRuntime<GroupShard, GroupRecord, Wakeups>;
   readonly #held: HeldRequests<HeartbeatRequest, HeartbeatResponse>;
@@ -143,12 +146,12 @@ export class GroupRunner implements Runner {
     let waitedMs = 0;
     try {
       if (longPoll.waitMs <= 0 || outcome.kind !== 'answer' || hasUpdate(request, outcome.response)) {
-        return await this.#runtime.committed(outcome);
+        return await this.#runtime.committed(outcome, HEARTBEAT);
       }
       const heldAt = clock.monotonic();
       const heldOutcome = await this.#held.hold({ request, outcome }, longPoll.waitMs, longPoll.signal?.());
       waitedMs = clock.monotonic() - heldAt;
-      return await this.#runtime.committed(heldOutcome);
+      return await this.#runtime.committed(heldOutcome, HEARTBEAT);
     } finally {
       metrics.recordHeartbeatTime(clock.monotonic() - startedAt - waitedMs);
     }

@@ -479,7 +479,7 @@ export class ShareRunner implements Runner {
     }
     await this.#runtime.committed(
       { kind: 'answer', response: undefined, endOffset, wrote: false },
-      { isPatient: true },
+      { isPatient: true, acceptsLease: true },
     );
     if (missing.length > 0) {
       const found = await this.#lookup.find(this.#lookupTarget(partition), missing);
