@@ -43,6 +43,8 @@ for (const [file, manifestOf] of Object.entries(places)) {
   if (!check) fs.writeFileSync(path.join(root, file), `${JSON.stringify(content, null, 2)}\n`);
 }
 if (check && stale.length > 0) {
-  console.error(`${stale.join(', ')}: dependencies or files do not match the workspaces. Run node scripts/manifest.mjs.`);
+  console.error(
+    `${stale.join(', ')}: dependencies or files do not match the workspaces. Run node scripts/manifest.mjs.`,
+  );
   process.exit(1);
 }

@@ -1,5 +1,6 @@
 // `npm run suite -- packages`: installs Barnabas outside the clone as its users do, and uses it there: from the file that
-// `npm pack` makes and from the clone's git URL, with each supported Node, and for Python and Go; and the client alone.
+// `npm pack` makes and from the clone's git URL, with each supported Node, and for Python and Go; and the client alone,
+// with pnpm and in a bundle. The git URL is installed with the newest npm.
 // `-- --short` takes the file and the running Node only. What a git URL brings is the last commit.
 import { execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';
@@ -7,6 +8,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { pack } from './library.mjs';
+import { LTS, nodeOf, toolOf } from './node-releases.mjs';
 
 /** Node 20 has no zstd of its own and reads what 24 has written; 22 reads both. */
 const VERSIONS = [24, 20, 22];
@@ -36,27 +38,32 @@ async function step(title, action) {
   return result;
 }
 
+const npmInstall = (folder, what) => run(folder, 'npm', 'install', '--no-audit', '--no-fund', '--loglevel=error', what);
+
+/** With the README's option, and without the settings that the npm running this suite has exported. */
+function newestNpmInstall(folder, what) {
+  const [node, npm] = [nodeOf(LTS), toolOf('npm', '12', 'bin/npm-cli.js')];
+  const exported = Object.keys(process.env).filter((name) =>
+    /^npm_(?!config_)|^npm_config_(local_|global_)?prefix$/.test(name),
+  );
+  const environment = [...exported.flatMap((name) => ['-u', name]), `PATH=${path.dirname(node)}:${process.env.PATH}`];
+  run(folder, 'env', ...environment, node, npm, 'install', '--no-audit', '--no-fund', what, '--allow-git=root');
+}
+
+/** The options of the manual's command that starts with `program`. */
+function documentedOptions(program) {
+  const page = fs.readFileSync(path.join(root, 'docs/client-typescript.md'), 'utf8').replaceAll('\\\n', '');
+  const line = page.split('\n').find((one) => one.startsWith(program));
+  return line.split(/ +/).filter((word) => word.startsWith('--'));
+}
+
 /** An empty project in which `what` is installed. */
-function project(name, what) {
+function project(name, what, install = npmInstall) {
   const folder = path.join(work, name);
   fs.mkdirSync(folder);
   fs.writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n');
-  run(folder, 'npm', 'install', '--no-audit', '--no-fund', '--loglevel=error', what);
+  install(folder, what);
   return folder;
-}
-
-/** A Node of that major version, as an npm package carries it. */
-function nodeOf(version) {
-  if (Number(process.versions.node.split('.')[0]) === version) return process.execPath;
-  const folder = path.join(root, '.cache', `node-${version}`);
-  const name = `node-${process.platform}-${process.arch}`;
-  const program = path.join(folder, 'node_modules', name, 'bin', 'node');
-  if (!fs.existsSync(program)) {
-    fs.mkdirSync(folder, { recursive: true });
-    fs.writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n');
-    run(folder, 'npm', 'install', '--no-save', '--no-audit', '--no-fund', '--loglevel=error', `${name}@${version}`);
-  }
-  return program;
 }
 
 const files = (folder) =>
@@ -167,12 +174,42 @@ async function fromFile() {
       withNode(folder, node, (bootstrap) => void run(folder, node, 'use.mjs', bootstrap, ...used.map(String))),
     );
   }
+  const runProgram = (where, program, label) => {
+    used.push(label);
+    const use = (at) => void run(where, process.execPath, program, at, ...used.map(String));
+    return withNode(folder, process.execPath, use);
+  };
+  const client = pack('client', work);
   await step('npm install of the client alone, and the same program', async () => {
-    const alone = project('alone', pack('client', work));
+    const alone = project('alone', client);
     fs.copyFileSync(path.join(folder, 'use.mjs'), path.join(alone, 'use.mjs'));
-    const all = [...used.map(String), 'without a server'];
-    await withNode(folder, process.execPath, (at) => void run(alone, process.execPath, 'use.mjs', at, ...all));
+    await runProgram(alone, 'use.mjs', 'without a server');
   });
+  if (!short) {
+    await step('pnpm add of the client, and the same program', async () => {
+      const pnpm = [nodeOf(LTS), toolOf('pnpm', '11', 'bin/pnpm.mjs'), '--store-dir', path.join(work, 'store')];
+      const add = (where, what) => run(where, ...pnpm, 'add', what, ...documentedOptions('pnpm add'));
+      const withPnpm = project('pnpm', client, add);
+      fs.copyFileSync(path.join(folder, 'use.mjs'), path.join(withPnpm, 'use.mjs'));
+      await runProgram(withPnpm, 'use.mjs', 'with pnpm');
+    });
+    await step('the same program as an esbuild bundle, beside only its external packages', async () => {
+      const options = documentedOptions('npx esbuild');
+      const externals = options.filter((one) => one.startsWith('--external:')).map((one) => one.split(':')[1]);
+      const { dependencies } = JSON.parse(fs.readFileSync(path.join(root, 'package.json')));
+      const pinned = externals.map((name) => `${name}@${dependencies[name]}`);
+      const deployed = project('deployed', pinned, (where, names) =>
+        run(where, 'npm', 'install', '--silent', ...names),
+      );
+      const esbuild = toolOf('esbuild', '0.28.2', 'bin/esbuild');
+      const banner = /--banner:js="(.*?)"/.exec(
+        fs.readFileSync(path.join(root, 'docs/client-typescript.md'), 'utf8'),
+      )[1];
+      const asModule = ['--format=esm', `--banner:js=${banner}`];
+      run(path.join(work, 'alone'), esbuild, 'use.mjs', ...options, ...asModule, `--outfile=${deployed}/app.mjs`);
+      await runProgram(deployed, 'app.mjs', 'in a bundle');
+    });
+  }
   if (process.platform !== 'win32') run(installed, 'chmod', '-R', 'u+w', '.');
   expect(stateOf(installed) === before, 'the command wrote to its installation directory');
   return folder;
@@ -205,10 +242,20 @@ function runGoProgram(name, replacement, bootstrap) {
 }
 
 async function fromGit(served) {
-  const folder = await step('npm install GIT-URL in an empty project', () => project('from-git', `git+file://${root}`));
+  const commit = run(root, 'git', 'rev-parse', 'HEAD').trim();
+  const install = () => project('from-git', `git+file://${root}`, newestNpmInstall);
+  const folder = await step('npm install GIT-URL in an empty project, with the newest npm', install);
   const version = run(folder, 'npx', '--no', '--', 'barnabas', '--version').trim();
-  expect(version === JSON.parse(fs.readFileSync(path.join(root, 'package.json'))).version, `the version is ${version}`);
-  run(folder, process.execPath, '-e', "new (require('@barnabas/client').BarnabasClient)({ bootstrap: 'a:1' }).close()");
+  const release = JSON.parse(fs.readFileSync(path.join(root, 'package.json'))).version;
+  expect(version === `${release}+${commit.slice(0, 12)}`, `the version is ${version}`);
+  await step(`Node ${LTS} starts that installation, and a program that uses it`, () => {
+    fs.copyFileSync(path.join(served, 'use.mjs'), path.join(folder, 'use.mjs'));
+    return withNode(
+      folder,
+      nodeOf(LTS),
+      (bootstrap) => void run(folder, nodeOf(LTS), 'use.mjs', bootstrap, 'from git'),
+    );
+  });
 
   await withNode(served, process.execPath, async (bootstrap) => {
     await step('pip install GIT-URL, and a program that uses it', () => {
@@ -241,7 +288,6 @@ async function fromGit(served) {
       runGoProgram('go-archive', exported('go-source', 'HEAD:clients/go'), bootstrap),
     );
     await step('a Go module that imports the library from a git URL', () => {
-      const commit = run(root, 'git', 'rev-parse', 'HEAD').trim();
       runGoProgram('go-git', `barnabas.example/barnabas.git/clients/go@${commit}`, bootstrap);
     });
   });

@@ -11,6 +11,7 @@ export const suites = {
     integration: ['Jest tests that start real nodes', jest('--config', 'jest.integration.config.cjs')],
     snippets: ['the commands in the README and the examples', ['scripts/snippets.mjs']],
     packages: ['the packages, installed outside the clone', ['scripts/packages.mjs']],
+    lts: ['the main paths on the current LTS release of Node.js', ['scripts/lts.mjs']],
     data: ['100 MB of real text, written and read back', program('integration/data/main')],
     console: ['the web console in Chromium', program('integration/console/main')],
     'sign-on': ["the console's single sign-on in Chromium, with a real provider", program('integration/sign-on/main')],
