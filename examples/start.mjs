@@ -22,7 +22,7 @@ let bootstrap = process.env.BARNABAS_BOOTSTRAP;
 let node;
 let program;
 // A terminal tells the program too; who signals this process alone means both.
-for (const signal of ['SIGINT', 'SIGTERM']) {
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.on(signal, () => {
     if (program !== undefined) return program.kill(signal);
     // The node may still be compiling, with processes of its own.

@@ -21,7 +21,16 @@ const typesStamp = path.join(root, 'node_modules', '.barnabas-types');
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 const NO_ACCESS = ['EACCES', 'EPERM', 'EROFS'];
 /** The explicit options override NODE_ENV=production and the user's npm configuration. */
-const NPM_CI = ['ci', '--include=dev', '--include=optional', '--no-audit', '--no-fund', '--loglevel=error'];
+const NPM_CI = [
+  'ci',
+  '--include=dev',
+  '--include=optional',
+  '--no-dry-run',
+  '--no-global',
+  '--no-audit',
+  '--no-fund',
+  '--loglevel=error',
+];
 
 const say = (text) => process.stderr.write(`[set-up] ${text}\n`);
 const secondsSince = (started) => Math.round((Date.now() - started) / 1000);
@@ -59,9 +68,7 @@ async function install(registerChild) {
   await run('installing dependencies (npm ci)', command, remedy, registerChild);
   const missing = missingPackage(root, { withTools: true });
   if (missing !== undefined) {
-    throw new Error(
-      `npm did not install ${missing}. Check "npm config list" for dry-run, os, cpu or install-strategy.`,
-    );
+    throw new Error(`npm did not install ${missing}. Check "npm config list" for os, cpu or install-strategy.`);
   }
 }
 
