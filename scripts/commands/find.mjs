@@ -48,7 +48,7 @@ function* commandsIn(text, firstLine, isScript) {
       else if (isCommand && (isScript || isExample))
         [kind, rest] = ['complete', isScript ? rest : rest.split(/ {2}/)[0]];
       else if (/(?: -n|--name(?:space)?|\bhelm \w+) $/.test(before)) continue;
-      else if (/(?:: |\b(?:[Rr]un|[Ss]ee|[Uu]se|with) )$/.test(before) || (before === '' && / --\w/.test(rest)))
+      else if (/(?:: |\b(?:[Rr]un|[Ss]ee|with) )$/.test(before) || (before === '' && / --\w/.test(rest)))
         kind = 'advice';
       yield { line: firstLine + index, kind, role: match[1], words: wordsOf(rest) };
     }
