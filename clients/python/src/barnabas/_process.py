@@ -44,7 +44,7 @@ def before_connecting() -> None:
     global _has_grpc, _uses_gevent
     eventlet, gevent = sys.modules.get("eventlet.patcher"), sys.modules.get("gevent.monkey")
     if eventlet is not None and eventlet.is_monkey_patched("thread"):
-        raise RuntimeError("Cannot use this library under eventlet, which gRPC does not support. Use threads or gevent.")
+        raise RuntimeError("Cannot run under eventlet, which gRPC does not support. Use threads or gevent.")
     if gevent is not None and gevent.is_module_patched("threading") and not _uses_gevent:
         if _has_grpc:
             raise RuntimeError("gevent patched this process after it used barnabas. Call monkey.patch_all() first.")
