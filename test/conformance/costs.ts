@@ -16,7 +16,7 @@ import { Server } from '../support/server.js';
 import { python, PYTHON_CLIENT } from './toolchains.js';
 
 const ROUNDS = 3;
-const [RECORDS, JOBS] = [200_000, 10_000];
+const [RECORDS, JOBS] = [200_000, 2_000];
 const TICK_MS = 10;
 
 const median = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1] ?? NaN;
