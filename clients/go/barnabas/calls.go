@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	mathrand "math/rand/v2"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -178,6 +179,26 @@ type backoff struct {
 	delay        time.Duration
 	failingSince time.Time
 	failures     int
+
+	mu       sync.Mutex
+	factor   time.Duration
+	silentAt time.Time
+}
+
+// silenceFactor doubles while streams keep falling silent, because one large message on a slow link looks like silence.
+func (b *backoff) silenceFactor() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.silentAt) > 2*time.Minute {
+		return 1
+	}
+	return b.factor
+}
+
+func (b *backoff) noteSilence(factor time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.factor, b.silentAt = min(2*factor, 16), time.Now()
 }
 
 func (b *backoff) reset() { b.delay, b.failures = 0, 0 }

@@ -27,19 +27,21 @@ const (
 
 // Any goroutine may send on a stream, without blocking. One receives, and must keep doing so to drive the heartbeats.
 type stream[Response any] struct {
-	client    *Client
-	gateway   *gateway
-	what      string
-	heartbeat proto.Message // nil if only the server streams
-	interval  time.Duration
-	ctx       context.Context
-	cancel    context.CancelFunc
-	inbox     chan *Response
-	err       error // set before inbox is closed
-	woken     chan struct{}
-	ticker    *time.Ticker
-	lastHeard time.Time
-	failures  int // of the attempts before this one
+	client        *Client
+	gateway       *gateway
+	what          string
+	heartbeat     proto.Message // nil if only the server streams
+	interval      time.Duration
+	ctx           context.Context
+	cancel        context.CancelFunc
+	inbox         chan *Response
+	err           error // set before inbox is closed
+	woken         chan struct{}
+	ticker        *time.Ticker
+	lastHeard     time.Time
+	pauses        *backoff
+	silenceFactor time.Duration
+	failures      int // of the attempts before this one
 
 	hasHeaders, hasHeartbeats atomic.Bool
 
@@ -61,6 +63,7 @@ func openStream[Response any](ctx context.Context, pauses *backoff, method strin
 	}
 	s := &stream[Response]{
 		client: c, gateway: g, what: pauses.what, heartbeat: heartbeat, failures: pauses.failures,
+		pauses: pauses, silenceFactor: pauses.silenceFactor(),
 		interval:  min(max(500*time.Millisecond, c.requestTimeout*3/10), 3*time.Second),
 		inbox:     make(chan *Response, 2),
 		woken:     make(chan struct{}, 1),
@@ -207,6 +210,12 @@ func (s *stream[Response]) checkLiveness() error {
 		}
 		s.client.avoid(s.gateway)
 		return transient("REQUEST_TIMED_OUT", "%s has not responded for %v", s.gateway.address, silence.Round(tickInterval))
+	}
+	if s.hasHeaders.Load() {
+		if silence < missedHeartbeats*s.interval*s.silenceFactor {
+			return nil
+		}
+		s.pauses.noteSilence(s.silenceFactor)
 	}
 	s.client.avoid(s.gateway)
 	s.client.hedging.activate()

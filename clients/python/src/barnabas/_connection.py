@@ -297,12 +297,21 @@ class Backoff:
     def __init__(self, connection: Connection, what: str) -> None:
         self._connection = connection
         self.what = what
+        self._silences = 0
+        self._silent_at = 0.0
         self.reset()
 
     def reset(self) -> None:
         self.failures = 0
         self._delay = 0.02
         self._failing_since: float | None = None
+
+    def note_silence(self) -> None:
+        self._silences, self._silent_at = self.silence_factor().bit_length(), time.monotonic()
+
+    def silence_factor(self) -> int:
+        """Doubles while streams keep falling silent, because one large message on a slow link looks like silence."""
+        return 1 << min(self._silences, 4) if time.monotonic() - self._silent_at < 120 else 1
 
     def next_delay(self, error: BarnabasError) -> float:
         now = time.monotonic()

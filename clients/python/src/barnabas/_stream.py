@@ -43,7 +43,8 @@ class Stream(Generic[Response]):
         self.sent_bytes = 0
         self._connection = connection
         self._what = backoff.what
-        self._failures = backoff.failures
+        self._backoff = backoff
+        self._silence_factor = backoff.silence_factor()
         self._heartbeat = heartbeat
         self._interval = min(3.0, max(0.5, connection.request_timeout * 0.3))
         self._outbox: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
@@ -119,14 +120,21 @@ class Stream(Generic[Response]):
         address = self._gateway.address
         if self._has_heartbeats is None and seconds >= WARN_AFTER:
             self._connection.warn(f"Waiting to {self._what}", f"{address} has not responded for {WARN_AFTER:g} s")
-        if self._has_heartbeats is not False and seconds >= _MISSED_HEARTBEATS * self._interval:
+        limit = _MISSED_HEARTBEATS * self._interval * (self._silence_factor if self._has_heartbeats else 1)
+        if self._has_heartbeats is not False and seconds >= limit:
+            if self._has_heartbeats:
+                self._backoff.note_silence()
             self._connection.avoid(self._gateway)
             self._connection.hedging.activate()
             error = make_error("REQUEST_TIMED_OUT", f"{address} has sent nothing for {seconds:.0f} s", True)
             self._connection.warn(f"Reconnecting to {self._what}", error)
             raise error
         hedging = self._connection.hedging
-        if self._has_heartbeats is None and hedging.is_active() and seconds >= hedging.short_timeout(0, self._failures):
+        if (
+            self._has_heartbeats is None
+            and hedging.is_active()
+            and seconds >= hedging.short_timeout(0, self._backoff.failures)
+        ):
             self._connection.avoid(self._gateway)
             raise make_error("REQUEST_TIMED_OUT", f"{address} has not responded for {seconds:.1f} s", True)
 
