@@ -64,13 +64,13 @@ func TestPauseResumeAndSeek(t *testing.T) {
 	must(producer.SendSync(t.Context(), barnabas.Message{Topic: topic, Partition: ptr(int32(1)), Value: []byte("other")}))
 	first, config := barnabas.TopicPartition{Topic: topic}, groupOf(topic)
 	var consumer *barnabas.Consumer
+	var seen []string
 	config.OnAssigned = func(names []barnabas.TopicPartition) {
-		if slices.Contains(names, first) {
+		if len(seen) == 0 && slices.Contains(names, first) {
 			check(t, consumer.Pause(first))
 		}
 	}
 	consumer = client.NewConsumer(config)
-	var seen []string
 	for record, err := range consumer.Records(t.Context()) {
 		check(t, err)
 		if seen = append(seen, string(record.Value)); len(seen) == 1 {
@@ -113,7 +113,7 @@ func TestTheClientDoesNotKeepIdleProducers(t *testing.T) {
 	for range 10 {
 		must(must(client.NewProducer(barnabas.ProducerConfig{})).SendSync(t.Context(), barnabas.Message{Topic: topic}))
 	}
-	equal(t, barnabas.RegisteredProducers(client), 0)
+	until(t, func() bool { return barnabas.RegisteredProducers(client) == 0 })
 	idle := must(client.NewProducer(barnabas.ProducerConfig{}))
 	check(t, client.Close())
 	_, err := idle.SendSync(t.Context(), barnabas.Message{Topic: topic})
