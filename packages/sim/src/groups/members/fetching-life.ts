@@ -365,8 +365,7 @@ export class FetchingLife implements MemberLife, LifeOfAMember, Worker {
         if (outcomes[index]?.error === undefined) reading.committed = offsets[index]?.offset ?? 0;
       }
       if (!offsets.some(({ rewinds }) => rewinds > 0)) return;
-      this.#echo(offsets);
-      this.#echo(offsets);
+      for (let copies = 0; copies < 4; copies++) this.#echo(offsets);
     } catch (error) {
       if (!(error instanceof BarnabasError)) return world.fail(error);
       world.tally.count(`commits failed with ${error.errorName}`);
