@@ -20,7 +20,8 @@ test('calls that need no metadata change work without a controller, and the othe
   await nodes.stop('c');
 
   await expect(admin.createTopics([{ name: 'more' }])).rejects.toMatchObject({
-    errorName: 'NO_CONTROLLER_QUORUM',
+    errorName: 'NOT_CONTROLLER',
+    facts: { noQuorum: true },
     message: expect.stringContaining('reaches only 0 of 1 controllers') as string,
   });
   expect(await admin.describeFeatures()).toEqual(features);

@@ -64,7 +64,7 @@ export function adminForwarder(options: AdminForwarderOptions): ServiceRegistrat
     try {
       return await shown<object>(controller[method](request, forwarding({ timeoutMs }, context)));
     } catch (error) {
-      if (local === undefined || toBarnabasError(error).errorName !== 'NO_CONTROLLER_QUORUM') throw error;
+      if (local === undefined || toBarnabasError(error).facts?.['noQuorum'] !== true) throw error;
       return local(source.image, request);
     }
   });

@@ -211,9 +211,9 @@ export function gathered<T extends { readonly topic: string }>(all: readonly T[]
 
 /** Converts an error to its Kafka error code and message. */
 export function numbered(thrown: unknown): { readonly code: number; readonly message: string } {
-  const { errorName, message } = toBarnabasError(thrown);
-  // Kafka has no such code. Its brokers let the request time out.
-  if (errorName === 'NO_CONTROLLER_QUORUM') return { code: v1.ErrorCode.REQUEST_TIMED_OUT, message };
+  const { errorName, message, facts } = toBarnabasError(thrown);
+  // Without a quorum, Kafka's brokers let the request time out.
+  if (facts?.['noQuorum'] === true) return { code: v1.ErrorCode.REQUEST_TIMED_OUT, message };
   return { code: v1.ErrorCode[errorName as keyof typeof v1.ErrorCode] ?? v1.ErrorCode.UNKNOWN_SERVER_ERROR, message };
 }
 

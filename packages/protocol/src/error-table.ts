@@ -151,7 +151,6 @@ export const ERRORS = Object.freeze({
     NEW_LEADER_ELECTED: [108, 'the change succeeded and elected a new leader'],
   }),
   ...group('back-off', 'retriable', 'UNAVAILABLE', {
-    NO_CONTROLLER_QUORUM: [1010, 'the call needs the controllers, and a majority of them is unreachable'],
     LEADER_NOT_AVAILABLE: [5, 'the partition has no leader at the moment'],
     BROKER_NOT_AVAILABLE: [8, 'the broker is not available'],
     COORDINATOR_LOAD_IN_PROGRESS: [14, 'the coordinator is still loading its state'],

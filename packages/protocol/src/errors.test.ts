@@ -81,7 +81,6 @@ test('what is retriable is so in Kafka, with the exceptions that the table expla
     'BROKER_NOT_AVAILABLE',
     'ELECTION_NOT_NEEDED',
     'NEW_LEADER_ELECTED',
-    'NO_CONTROLLER_QUORUM',
     'OPERATION_NOT_ATTEMPTED',
     'STALE_CONTROLLER_EPOCH',
   ]);

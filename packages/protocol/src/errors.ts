@@ -84,6 +84,7 @@ export interface ErrorMessage {
   registryCode?: number | undefined;
   /** From the error table, for clients that have no copy of it. */
   retriable?: boolean | undefined;
+  noQuorum?: boolean | undefined;
 }
 
 /** Older servers send only the code and the message. */
@@ -112,7 +113,8 @@ export function errorFromProto(error: ReceivedError): BarnabasError {
   });
 }
 
-function factsOf({ currentLeader, conflict, registryCode }: ReceivedError): Facts | undefined {
+function factsOf({ currentLeader, conflict, registryCode, noQuorum }: ReceivedError): Facts | undefined {
+  if (noQuorum === true) return { noQuorum };
   if (registryCode !== undefined) return { registryCode };
   if (conflict !== undefined) return { actualOffset: conflict.actualOffset, keyIndex: conflict.keyIndex };
   return currentLeader && { leader: currentLeader.leaderId, leaderEpoch: currentLeader.leaderEpoch };
@@ -129,6 +131,7 @@ export function errorToProto(error: BarnabasError): ErrorMessage {
     currentLeader: currentLeaderOf(error),
     conflict: conflictOf(error),
     ...registryCode,
+    ...(facts?.['noQuorum'] === true && { noQuorum: true }),
     retriable,
   };
 }

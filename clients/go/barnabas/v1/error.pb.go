@@ -145,7 +145,6 @@ const (
 	ErrorCode_ERROR_CODE_APPEND_CONFLICT                       ErrorCode = 1000
 	ErrorCode_ERROR_CODE_INVALID_SCHEMA                        ErrorCode = 1001
 	ErrorCode_ERROR_CODE_INCOMPATIBLE_SCHEMA                   ErrorCode = 1002
-	ErrorCode_ERROR_CODE_NO_CONTROLLER_QUORUM                  ErrorCode = 1010
 )
 
 // Enum value maps for ErrorCode.
@@ -268,7 +267,6 @@ var (
 		1000: "ERROR_CODE_APPEND_CONFLICT",
 		1001: "ERROR_CODE_INVALID_SCHEMA",
 		1002: "ERROR_CODE_INCOMPATIBLE_SCHEMA",
-		1010: "ERROR_CODE_NO_CONTROLLER_QUORUM",
 	}
 	ErrorCode_value = map[string]int32{
 		"ERROR_CODE_NONE":                                  0,
@@ -388,7 +386,6 @@ var (
 		"ERROR_CODE_APPEND_CONFLICT":                       1000,
 		"ERROR_CODE_INVALID_SCHEMA":                        1001,
 		"ERROR_CODE_INCOMPATIBLE_SCHEMA":                   1002,
-		"ERROR_CODE_NO_CONTROLLER_QUORUM":                  1010,
 	}
 )
 
@@ -438,7 +435,10 @@ type Error struct {
 	// Whether the same request may succeed if it is sent again, after a backoff and at any gateway. REQUEST_TIMED_OUT,
 	// NETWORK_EXCEPTION and NOT_ENOUGH_REPLICAS_AFTER_APPEND leave the outcome unknown: retry a write only with a request
 	// id or a sequence number. A failed call also has this in the trailer `barnabas-retriable`. Absent from older servers.
-	Retriable     *bool `protobuf:"varint,6,opt,name=retriable,proto3,oneof" json:"retriable,omitempty"`
+	Retriable *bool `protobuf:"varint,6,opt,name=retriable,proto3,oneof" json:"retriable,omitempty"`
+	// With NOT_CONTROLLER: true if the server cannot reach a majority of the controllers, so that an immediate retry is
+	// unlikely to succeed.
+	NoQuorum      *bool `protobuf:"varint,7,opt,name=no_quorum,json=noQuorum,proto3,oneof" json:"no_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -511,6 +511,13 @@ func (x *Error) GetRegistryCode() int32 {
 func (x *Error) GetRetriable() bool {
 	if x != nil && x.Retriable != nil {
 		return *x.Retriable
+	}
+	return false
+}
+
+func (x *Error) GetNoQuorum() bool {
+	if x != nil && x.NoQuorum != nil {
+		return *x.NoQuorum
 	}
 	return false
 }
@@ -629,18 +636,21 @@ var File_barnabas_v1_error_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_error_proto_rawDesc = "" +
 	"\n" +
-	"\x17barnabas/v1/error.proto\x12\vbarnabas.v1\"\xc8\x02\n" +
+	"\x17barnabas/v1/error.proto\x12\vbarnabas.v1\"\xf8\x02\n" +
 	"\x05Error\x12*\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x16.barnabas.v1.ErrorCodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12A\n" +
 	"\x0ecurrent_leader\x18\x03 \x01(\v2\x1a.barnabas.v1.CurrentLeaderR\rcurrentLeader\x12<\n" +
 	"\bconflict\x18\x04 \x01(\v2\x1b.barnabas.v1.AppendConflictH\x00R\bconflict\x88\x01\x01\x12(\n" +
 	"\rregistry_code\x18\x05 \x01(\x05H\x01R\fregistryCode\x88\x01\x01\x12!\n" +
-	"\tretriable\x18\x06 \x01(\bH\x02R\tretriable\x88\x01\x01B\v\n" +
+	"\tretriable\x18\x06 \x01(\bH\x02R\tretriable\x88\x01\x01\x12 \n" +
+	"\tno_quorum\x18\a \x01(\bH\x03R\bnoQuorum\x88\x01\x01B\v\n" +
 	"\t_conflictB\x10\n" +
 	"\x0e_registry_codeB\f\n" +
 	"\n" +
-	"_retriable\"e\n" +
+	"_retriableB\f\n" +
+	"\n" +
+	"_no_quorum\"e\n" +
 	"\x0eAppendConflict\x12#\n" +
 	"\ractual_offset\x18\x01 \x01(\x03R\factualOffset\x12 \n" +
 	"\tkey_index\x18\x02 \x01(\x05H\x00R\bkeyIndex\x88\x01\x01B\f\n" +
@@ -648,7 +658,7 @@ const file_barnabas_v1_error_proto_rawDesc = "" +
 	"_key_index\"O\n" +
 	"\rCurrentLeader\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\x05R\bleaderId\x12!\n" +
-	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch*\xcc#\n" +
+	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch*\xa6#\n" +
 	"\tErrorCode\x12\x13\n" +
 	"\x0fERROR_CODE_NONE\x10\x00\x12,\n" +
 	"\x1fERROR_CODE_UNKNOWN_SERVER_ERROR\x10\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x12\"\n" +
@@ -767,8 +777,7 @@ const file_barnabas_v1_error_proto_rawDesc = "" +
 	"%ERROR_CODE_INVALID_REGULAR_EXPRESSION\x10\x80\x01\x12\x1f\n" +
 	"\x1aERROR_CODE_APPEND_CONFLICT\x10\xe8\a\x12\x1e\n" +
 	"\x19ERROR_CODE_INVALID_SCHEMA\x10\xe9\a\x12#\n" +
-	"\x1eERROR_CODE_INCOMPATIBLE_SCHEMA\x10\xea\a\x12$\n" +
-	"\x1fERROR_CODE_NO_CONTROLLER_QUORUM\x10\xf2\aB\x9a\x01\n" +
+	"\x1eERROR_CODE_INCOMPATIBLE_SCHEMA\x10\xea\aB\x9a\x01\n" +
 	"\x0fcom.barnabas.v1B\n" +
 	"ErrorProtoP\x01Z.barnabas.example/client/barnabas/v1;barnabasv1\xa2\x02\x03BXX\xaa\x02\vBarnabas.V1\xca\x02\vBarnabas\\V1\xe2\x02\x17Barnabas\\V1\\GPBMetadata\xea\x02\fBarnabas::V1b\x06proto3"
 

@@ -114,7 +114,7 @@ export class NodePool {
         const result = await this.#callOnce(run, Math.max(1, Math.min(leftMs, options.requestTimeoutMs)));
         if (!(result instanceof BarnabasError)) return result;
         // The first node may only be cut off from the controllers, so a second one is asked.
-        if (result.errorName === 'NO_CONTROLLER_QUORUM' && ++withoutQuorum > 1) throw result;
+        if (result.facts?.['noQuorum'] === true && ++withoutQuorum > 1) throw result;
         last = result;
         const pauseMs = this.#pause(failures);
         if (!result.retriable || this.#closed || environment.clock.monotonic() + pauseMs >= deadline) throw result;

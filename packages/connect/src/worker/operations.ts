@@ -56,7 +56,11 @@ const LOOK_MS = 50;
  * `ConnectError`.
  */
 export class Operations {
-  constructor(readonly worker: Worker) {
+  readonly worker: Worker;
+
+  /** The parameter's type omits the client, so that it does not change with each method that the client gains. */
+  constructor(worker: Omit<Worker, 'client'>) {
+    this.worker = worker as Worker;
     worker.metrics.sample({
       connectors: () => {
         const states = worker.isLeader ? this.names().map((name) => this.status(name).connector.state) : [];

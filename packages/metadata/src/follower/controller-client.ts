@@ -7,7 +7,7 @@
  * REQUEST_TIMED_OUT are retried only for idempotent (`repeatable`) calls, because the controller may have acted.
  *
  * Calls that a client waits for do not wait for the deadline once the node has been without a controller for a while.
- * Admin calls fail with NO_CONTROLLER_QUORUM, and the others with NOT_CONTROLLER, which every client retries.
+ * They fail with NOT_CONTROLLER. For admin calls it has the fact `noQuorum`, on which our clients stop retrying.
  */
 import { Backoff } from '@barnabas/common';
 import type { Clock, Logger, Random, Timers } from '@barnabas/common';
@@ -236,8 +236,9 @@ export class ControllerClient {
         return;
       if (signal?.aborted === true || clock.monotonic() + QUORUM_PROBE_MS >= untilMs) {
         throw new BarnabasError(
-          CALLS_FOR_CLIENTS.has(what) ? 'NOT_CONTROLLER' : 'NO_CONTROLLER_QUORUM',
+          'NOT_CONTROLLER',
           `${what} needs the controller quorum, but this node reaches only ${responses.length} of ${voters.length || places.length} controllers. Existing partitions keep working. Start the controllers, or see "Recover from quorum loss" in docs/operations.md.`,
+          CALLS_FOR_CLIENTS.has(what) ? undefined : { noQuorum: true },
         );
       }
       await delay(timers, QUORUM_PROBE_MS, signal);

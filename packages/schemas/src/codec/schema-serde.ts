@@ -2,7 +2,7 @@
  * Serializes and deserializes values using schemas from the registry. Schemas are immutable, so each is fetched only
  * once. The latest version of a subject is cached and refreshed periodically.
  */
-import type { BarnabasClient, RegisteredSchema, SchemaAdmin } from '@barnabas/client';
+import type { Admin, BarnabasClient, RegisteredSchema, SchemaAdmin } from '@barnabas/client';
 import { avroCodec } from '../avro/avro-values.js';
 import { jsonCodec } from '../json/json-values.js';
 import { protoCodec } from '../protobuf/proto-values.js';
@@ -54,7 +54,10 @@ export class SchemaSerde {
   readonly #readers = new Map<number, Promise<SchemaReader>>();
   readonly #writers = new Map<string, { readonly writer: Promise<SchemaWriter>; readonly untilMs: number }>();
 
-  constructor(client: BarnabasClient) {
+  constructor(client: {
+    readonly router: Pick<BarnabasClient['router'], 'environment'>;
+    admin(): Pick<Admin, 'schemas'>;
+  }) {
     const { clock } = client.router.environment;
     this.#schemas = client.admin().schemas();
     this.#now = () => clock.monotonic();

@@ -3,7 +3,7 @@
  * (KIP-730), so most calls do not contact the controller. After `keepReserve`, the next block is requested before it is
  * needed, so that new producers can start while there is no controller quorum.
  *
- * Errors: NO_CONTROLLER_QUORUM, NETWORK_EXCEPTION, REQUEST_TIMED_OUT or NOT_CONTROLLER from the call to the controller, and
+ * Errors: NETWORK_EXCEPTION, REQUEST_TIMED_OUT or NOT_CONTROLLER from the call to the controller, and
  * BROKER_NOT_AVAILABLE while the broker is re-registering.
  */
 import type { v1 } from '@barnabas/protocol';

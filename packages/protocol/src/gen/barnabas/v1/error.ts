@@ -132,7 +132,6 @@ export enum ErrorCode {
   APPEND_CONFLICT = 1000,
   INVALID_SCHEMA = 1001,
   INCOMPATIBLE_SCHEMA = 1002,
-  NO_CONTROLLER_QUORUM = 1010,
 }
 
 /**
@@ -165,7 +164,14 @@ export interface Error {
    * NETWORK_EXCEPTION and NOT_ENOUGH_REPLICAS_AFTER_APPEND leave the outcome unknown: retry a write only with a request
    * id or a sequence number. A failed call also has this in the trailer `barnabas-retriable`. Absent from older servers.
    */
-  retriable?: boolean | undefined;
+  retriable?:
+    | boolean
+    | undefined;
+  /**
+   * With NOT_CONTROLLER: true if the server cannot reach a majority of the controllers, so that an immediate retry is
+   * unlikely to succeed.
+   */
+  noQuorum?: boolean | undefined;
 }
 
 /** Why a conditional append was rejected. */
@@ -192,6 +198,7 @@ function createBaseError(): Error {
     conflict: undefined,
     registryCode: undefined,
     retriable: undefined,
+    noQuorum: undefined,
   };
 }
 
@@ -214,6 +221,9 @@ export const Error = {
     }
     if (message.retriable !== undefined) {
       writer.uint32(48).bool(message.retriable);
+    }
+    if (message.noQuorum !== undefined) {
+      writer.uint32(56).bool(message.noQuorum);
     }
     return writer;
   },
@@ -267,6 +277,13 @@ export const Error = {
 
           message.retriable = reader.bool();
           continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.noQuorum = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -291,6 +308,7 @@ export const Error = {
       : undefined;
     message.registryCode = object.registryCode ?? undefined;
     message.retriable = object.retriable ?? undefined;
+    message.noQuorum = object.noQuorum ?? undefined;
     return message;
   },
 };
