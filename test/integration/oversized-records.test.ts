@@ -34,7 +34,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await client.close();
-  await node.stop();
+  await node.stop(0);
 });
 
 const summaryOf = ({ error, value }: v1.ConsumedRecord): string =>

@@ -9,7 +9,7 @@ import type { Transactions } from './transactions.js';
 
 export function sendOffsets(
   transactions: Transactions,
-  consumer: Consumer,
+  consumer: Pick<Consumer, 'commitWith'>,
   offsets?: readonly OffsetToCommit[],
 ): Promise<void> {
   return transactions.include(() => {

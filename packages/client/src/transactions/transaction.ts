@@ -14,7 +14,7 @@ export interface Transaction {
    * `enableAutoCommit: false`. If the transaction aborts, the consumer rewinds to its last commit and reads the same
    * records again, so call this before anything that may fail.
    */
-  sendOffsets(consumer: Consumer, offsets?: readonly OffsetToCommit[]): Promise<void>;
+  sendOffsets(consumer: Pick<Consumer, 'commitWith'>, offsets?: readonly OffsetToCommit[]): Promise<void>;
 }
 
 /** A transaction that the application commits or aborts explicitly, as in kafkajs. */

@@ -8,7 +8,7 @@ function start(valueBytes: number, batches: number) {
   const timers = new VirtualTime();
   const state = { credit: 0, delivered: 0, isBlocked: false };
   const received: v1.FetchResponse[] = [];
-  const builder = new BatchBuilder({ compression: 'none' });
+  const builder = new BatchBuilder({ compression: 'none', maxBytes: 1_000_000 });
   builder.tryAppend({ key: null, value: Buffer.alloc(valueBytes), headers: [], timestamp: 1 });
   const batch = builder.build();
   const open = (sink: ReadSink) => {

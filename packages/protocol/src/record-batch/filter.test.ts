@@ -45,7 +45,7 @@ test('the result has exactly the matching records, valid checksums and the origi
     fc.property(fc.array(batch, { minLength: 1, maxLength: 4 }), filter, (batches, wanted) => {
       let baseOffset = 0;
       const built = batches.map(({ compression, records }, partitionLeaderEpoch) => {
-        const builder = new BatchBuilder({ compression });
+        const builder = new BatchBuilder({ compression, maxBytes: 1_000_000 });
         for (const one of records) builder.tryAppend(one);
         const encoded = builder.build();
         patchBatch(encoded, 0, { baseOffset, partitionLeaderEpoch });
@@ -65,7 +65,7 @@ test('the result has exactly the matching records, valid checksums and the origi
 });
 
 test('a corrupt batch is passed on, and does not get a new checksum', () => {
-  const builder = new BatchBuilder({ compression: 'none' });
+  const builder = new BatchBuilder({ compression: 'none', maxBytes: 1_000_000 });
   for (const key of ['a', 'b'])
     builder.tryAppend({ key: Buffer.from(key), value: Buffer.from('value'), headers: [], timestamp: 1 });
   const corrupt = builder.build();
