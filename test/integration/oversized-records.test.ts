@@ -6,6 +6,11 @@ import { startTestNode } from '../support/test-node.js';
 import type { RunningNode } from '../support/test-node.js';
 import { until } from '../support/until.js';
 
+// A leader rejects a batch that is too large to decompress, but earlier releases stored it without reading its records.
+jest.mock('../../packages/protocol/src/record-batch/check-records.js', () => ({
+  checkRecords: () => ({ earliestMs: -1, latestMs: -1, maxTimestamp: Date.now(), hasNullKey: false }),
+}));
+
 const MAX_RECORD_BYTES = 3_000_000;
 /** Offsets 1 to 3 are within the limit, above it, and too large to decompress. */
 const EXPECTED = ['first', 'fits', 'MESSAGE_TOO_LARGE', 'MESSAGE_TOO_LARGE', 'last'];
