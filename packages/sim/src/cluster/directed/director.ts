@@ -128,7 +128,7 @@ export class Director {
     this.cluster.network.links.mend(`broker-${from}`, `broker-${to}`);
   }
 
-  /** Delays the leader's next ISR change on its way to the controller. */
+  /** Delays the leader's next ISR change request to the controller. */
   delayIsrChange(leaderId: number, ms: number): void {
     this.cluster.network.links.holdUp(`broker-${leaderId}`, 'controller-1', 'AlterPartition', ms);
   }
