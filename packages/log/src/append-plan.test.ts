@@ -1,4 +1,4 @@
-/** What may be appended to a log, by leaders and by followers, and what its producers hear. */
+/** Validation of leader and follower appends, and the results that producers receive. */
 import { decodeRecords, readBatchHeader } from '@barnabas/protocol';
 import type { PartitionLog } from './index.js';
 import { batchOf, markerOf, readAll, turn, valuesOf, World, worldWithoutMemory } from './test-support.js';
@@ -9,7 +9,7 @@ beforeEach(() => {
 });
 
 describe('appending as leader', () => {
-  it('assigns offsets at once, and patches offset and epoch outside the CRC', async () => {
+  it('assigns offsets immediately, and sets the base offset and leader epoch outside the CRC', async () => {
     const log = await world.open();
     const first = world.append(log, ['a', 'b'], { leaderEpoch: 7 });
     const second = log.appendAsLeader(Buffer.concat([batchOf(['c']), batchOf(['d', 'e'])]), {
@@ -27,7 +27,7 @@ describe('appending as leader', () => {
     expect(readBatchHeader(batches[2] ?? Buffer.alloc(0))).toMatchObject({ baseOffset: 3, partitionLeaderEpoch: 7 });
   });
 
-  it('keeps its own copy of what it was given', async () => {
+  it('copies the batch, so that the caller can reuse its buffer', async () => {
     const log = await world.open();
     const batch = batchOf(['precious']);
     await log.appendAsLeader(batch, { leaderEpoch: 0, now: world.time.now() }).stable;
@@ -35,7 +35,7 @@ describe('appending as leader', () => {
     expect(await readAll(log)).toEqual(['precious']);
   });
 
-  it('keeps what it is handed over as it is, without a copy', async () => {
+  it('stores the caller’s buffer without copying it when ownsBuffer is set', async () => {
     const log = await world.open();
     const follower = await world.open({}, { topic: 'copy', topicId: 'B'.repeat(22), partition: 0 });
     const read = { offset: 0, maxBytes: 1e6, maxOffset: 1, minOneBatch: true };
@@ -48,7 +48,7 @@ describe('appending as leader', () => {
     expect(await readAll(follower)).toEqual(['precious']);
   });
 
-  it('changes nothing of a buffer it is handed over and refuses', async () => {
+  it('leaves the buffer unmodified when it rejects an append with ownsBuffer', async () => {
     const log = await world.open({ maxMessageBytes: 1000 });
     const batches = Buffer.concat([batchOf(['a']), batchOf(['x'.repeat(2000)])]);
     const before = Buffer.from(batches);
@@ -59,7 +59,7 @@ describe('appending as leader', () => {
     expect(batches.equals(before)).toBe(true);
   });
 
-  it('stamps log append time where the topic wants it, with a CRC that is right', async () => {
+  it('sets the log append time and recomputes the CRC in a LogAppendTime topic', async () => {
     world = worldWithoutMemory();
     const log = await world.open({ messageTimestampType: 'LogAppendTime' });
     const result = world.append(log, ['a', 'b'], { timestamps: [5, 6] });
@@ -75,11 +75,11 @@ describe('appending as leader', () => {
   it.each([
     ['a batch with a flipped bit', () => flip(batchOf(['abc']), 63), 'CORRUPT_MESSAGE'],
     ['half a batch', () => batchOf(['abc']).subarray(0, 40), 'CORRUPT_MESSAGE'],
-    ['no batch', () => Buffer.alloc(0), 'INVALID_REQUEST'],
-    ['too large a batch', () => batchOf(['x'.repeat(2000)]), 'MESSAGE_TOO_LARGE'],
-    ['a control batch of a client', () => markerOf(), 'INVALID_RECORD'],
-    ['a timestamp far ahead', () => batchOf(['a'], { timestamps: [2e12] }), 'INVALID_TIMESTAMP'],
-    ['a timestamp far back', () => batchOf(['a'], { timestamps: [1e12] }), 'INVALID_TIMESTAMP'],
+    ['an empty append', () => Buffer.alloc(0), 'INVALID_REQUEST'],
+    ['an oversized batch', () => batchOf(['x'.repeat(2000)]), 'MESSAGE_TOO_LARGE'],
+    ['a control batch from a client', () => markerOf(), 'INVALID_RECORD'],
+    ['a timestamp far in the future', () => batchOf(['a'], { timestamps: [2e12] }), 'INVALID_TIMESTAMP'],
+    ['a timestamp far in the past', () => batchOf(['a'], { timestamps: [1e12] }), 'INVALID_TIMESTAMP'],
     ['a late second timestamp', () => batchOf(['a', 'b'], { timestamps: [17e11, 2e12] }), 'INVALID_TIMESTAMP'],
     [
       'an old timestamp between others',
@@ -96,7 +96,7 @@ describe('appending as leader', () => {
       () => Buffer.concat([batchOf(['a']), flip(batchOf(['b']), 63)]),
       'CORRUPT_MESSAGE',
     ],
-  ])('refuses %s and changes nothing', async (_what, make, errorName) => {
+  ])('rejects %s and leaves the log unchanged', async (_what, make, errorName) => {
     const log = await world.open({ maxMessageBytes: 1000, messageTimestampBeforeMaxMs: 1e10 });
     expect(() => log.appendAsLeader(make(), { leaderEpoch: 0, now: world.time.now() })).toThrow(
       expect.objectContaining({ errorName }),
@@ -106,14 +106,14 @@ describe('appending as leader', () => {
     expect(await readAll(log)).toEqual(['fine']);
   });
 
-  it('takes records without timestamps, and control batches of a coordinator', async () => {
+  it('accepts records without timestamps, and control batches from a coordinator', async () => {
     const log = await world.open({ messageTimestampBeforeMaxMs: 1000 });
     world.append(log, ['a'], { timestamps: [-1] });
     log.appendAsLeader(markerOf(), { leaderEpoch: 0, now: world.time.now(), origin: 'coordinator' });
     expect(log.logEndOffset).toBe(2);
   });
 
-  it('compresses batches again where compression.type asks for it, and leaves them as they are otherwise', async () => {
+  it('recompresses a batch only if compression.type requires another codec', async () => {
     world = worldWithoutMemory();
     const log = await world.open({ compressionType: 'gzip' });
     const values = ['one', 'two', 'three'];
@@ -130,7 +130,7 @@ describe('appending as leader', () => {
     expect(readBatchHeader(batches[0] ?? Buffer.alloc(0))).toMatchObject({ producerId: 9, baseSequence: 0 });
   });
 
-  it('takes an append of an old epoch for a fault, not for a client’s error', async () => {
+  it('treats an append with an older leader epoch as an internal error, not a client error', async () => {
     const log = await world.open();
     world.append(log, ['a'], { leaderEpoch: 3 });
     expect(() => world.append(log, ['b'], { leaderEpoch: 2 })).toThrow('latest leader epoch');
@@ -141,7 +141,7 @@ describe('idempotent producers', () => {
   const produce = (log: PartitionLog, baseSequence: number, values = ['x', 'y'], producerEpoch = 0) =>
     world.append(log, values, { producerId: 42, producerEpoch, baseSequence });
 
-  it('answers a batch sent twice with its first offsets, and stores it once', async () => {
+  it('stores a duplicate batch once and returns its original offsets', async () => {
     const log = await world.open();
     produce(log, 0);
     world.append(log, ['other']);
@@ -153,7 +153,7 @@ describe('idempotent producers', () => {
     expect(log.stableEndOffset).toBe(5);
   });
 
-  it('does not call a duplicate stable before the first one is', async () => {
+  it('does not report a duplicate batch as durable before the original is', async () => {
     const log = await world.open();
     await produce(log, 0).stable;
     const release = world.store().stallWrites();
@@ -169,7 +169,7 @@ describe('idempotent producers', () => {
     expect(log.stableEndOffset).toBe(4);
   });
 
-  it('refuses gaps, old epochs and epochs that do not begin at 0', async () => {
+  it('rejects a sequence gap, an old producer epoch, and a new epoch that does not start at sequence 0', async () => {
     const log = await world.open();
     produce(log, 0);
     expect(() => produce(log, 3)).toThrow(expect.objectContaining({ errorName: 'OUT_OF_ORDER_SEQUENCE_NUMBER' }));
@@ -181,19 +181,19 @@ describe('idempotent producers', () => {
     expect(log.logEndOffset).toBe(3);
   });
 
-  it.each(['a clean stop', 'a crash'])('remembers them over %s', async (how) => {
+  it.each(['a clean stop', 'a crash'])('restores producer state after %s', async (how) => {
     let log = await world.open();
     for (let sequence = 0; sequence < 12; sequence += 2) await produce(log, sequence).stable;
     if (how === 'a crash') world.crash();
     log = await world.reopen();
     expect(produce(log, 10)).toMatchObject({ baseOffset: 10, duplicate: true });
     expect(() => produce(log, 14)).toThrow(expect.objectContaining({ errorName: 'OUT_OF_ORDER_SEQUENCE_NUMBER' }));
-    // Five batches are remembered, this one is older.
+    // Only the last five batches are cached, and this one is older.
     expect(() => produce(log, 0)).toThrow(expect.objectContaining({ errorName: 'OUT_OF_ORDER_SEQUENCE_NUMBER' }));
     expect(produce(log, 12)).toMatchObject({ baseOffset: 12, duplicate: false });
   });
 
-  it('forgets what truncation took: the batch is no duplicate any more', async () => {
+  it('no longer treats a batch as a duplicate after it was truncated', async () => {
     const log = await world.open();
     produce(log, 0);
     produce(log, 2);
@@ -204,7 +204,7 @@ describe('idempotent producers', () => {
     expect(await readAll(log)).toEqual(['x', 'y', 'x', 'y']);
   });
 
-  it('forgets a producer that was silent for producer.id.expiration.ms', async () => {
+  it('expires a producer that was idle for producer.id.expiration.ms', async () => {
     world = new World({ limits: { producerIdExpirationMs: 1000 } });
     const log = await world.open();
     produce(log, 0);
@@ -217,7 +217,7 @@ describe('idempotent producers', () => {
     expect(produce(log, 0, ['x'], 1)).toMatchObject({ duplicate: false });
   });
 
-  it('takes nothing of a producer before its first batch, so that one refused earlier can still come', async () => {
+  it('rejects a new producer’s batches until sequence 0 arrives, so that its first batch can be retried', async () => {
     const log = await world.open();
     expect(() => produce(log, 2)).toThrow(expect.objectContaining({ errorName: 'UNKNOWN_PRODUCER_ID' }));
     produce(log, 0);
@@ -225,7 +225,7 @@ describe('idempotent producers', () => {
     expect(await readAll(log)).toEqual(['x', 'y', 'x', 'y']);
   });
 
-  it('follows sequences around the end of 31 bits', async () => {
+  it('handles sequence numbers that wrap around at 2^31', async () => {
     const log = await world.open();
     const baseSequence = 2 ** 31 - 3;
     log.appendAsFollower(
@@ -236,7 +236,7 @@ describe('idempotent producers', () => {
     expect(produce(log, 2 ** 31 - 1)).toMatchObject({ baseOffset: 2, duplicate: true });
   });
 
-  it('refuses an append of which a part is a duplicate', async () => {
+  it('rejects an append in which only some batches are duplicates', async () => {
     const log = await world.open();
     produce(log, 0);
     const batches = Buffer.concat(
@@ -249,7 +249,7 @@ describe('idempotent producers', () => {
 });
 
 describe('appending as follower', () => {
-  it('stores a leader’s batches as they are', async () => {
+  it('stores the leader’s batches unmodified', async () => {
     const leader = await world.open();
     world.append(leader, ['a', 'b'], { leaderEpoch: 1, producerId: 4, producerEpoch: 0, baseSequence: 0 });
     world.append(leader, ['c'], { leaderEpoch: 2 });
@@ -260,7 +260,7 @@ describe('appending as follower', () => {
     expect(follower.endOffsetForEpoch(1)).toEqual({ leaderEpoch: 1, endOffset: 2 });
   });
 
-  it('refuses gaps, overlaps, going back in epochs and damage', async () => {
+  it('rejects offset gaps, overlaps, a decreasing leader epoch and corrupt batches', async () => {
     const log = await world.open();
     const at = (baseOffset: number, partitionLeaderEpoch = 1) => batchOf(['v'], { baseOffset, partitionLeaderEpoch });
     log.appendAsFollower(at(0));

@@ -1,4 +1,4 @@
-/** What a broker notes of its logs stays readable after a write has failed, on a full disk for example. */
+/** A broker's checkpoint database stays readable after a failed write, for example on a full disk. */
 import { silentLogger } from '@barnabas/common';
 import { MemoryStoreFactory } from '@barnabas/store';
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
@@ -9,7 +9,7 @@ const checkpoint = (highWatermark: number) => ({ highWatermark, logStartOffset: 
 const entry = (highWatermark: number) => [{ topicId: 't', partition: 0, checkpoint: checkpoint(highWatermark) }];
 
 let files: MemoryStoreFactory;
-/** One after the other. */
+/** Every store that was opened, in order. */
 let opened: KeyValueStore[];
 let isFull: boolean;
 let checkpoints: Checkpoints;
@@ -36,7 +36,7 @@ function failNextWrite(): void {
   (opened.at(-1) as unknown as { failNextWrite(): void }).failNextWrite();
 }
 
-test('nothing is written behind a write that failed: the database is closed and opened again first', async () => {
+test('reopens the checkpoint database after a failed write, before the next write', async () => {
   await checkpoints.write(entry(1), { sync: true });
   failNextWrite();
   const writes = [2, 3].map((end) => checkpoints.write(entry(end), { sync: true }));
@@ -46,7 +46,7 @@ test('nothing is written behind a write that failed: the database is closed and 
   expect(await checkpoints.read('t', 0)).toEqual(checkpoint(3));
 });
 
-test('while it cannot be opened everything fails, and goes on afterwards', async () => {
+test('fails reads and writes while the checkpoint database cannot be reopened, then recovers', async () => {
   await checkpoints.write(entry(1), { sync: true });
   failNextWrite();
   isFull = true;
@@ -60,7 +60,7 @@ test('while it cannot be opened everything fails, and goes on afterwards', async
   expect(await checkpoints.read('t', 0)).toEqual(checkpoint(2));
 });
 
-test('what was closed while it could not be opened stays closed', async () => {
+test('does not reopen a failed checkpoint database after close()', async () => {
   failNextWrite();
   isFull = true;
   await expect(checkpoints.write(entry(1), { sync: true })).rejects.toThrow();

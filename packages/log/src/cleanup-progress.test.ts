@@ -13,7 +13,7 @@ const DAY = 24 * HOUR;
 const COMPACT = { cleanupPolicy: ['compact'], maxCompactionLagMs: MINUTE, deleteRetentionMs: HOUR } as const;
 const TIERED = { remoteStorageEnable: true, localRetentionMs: HOUR, retentionMs: -1 };
 
-interface Fields {
+interface RecordFields {
   readonly timestamp?: number;
   readonly delayMs?: number;
   readonly producerId?: number;
@@ -46,7 +46,7 @@ class Replica {
     this.log.configure({ ...DEFAULT_LOG_CONFIG, ...config });
   }
 
-  batch(key: string, value: string | null, fields: Fields = {}): Buffer {
+  batch(key: string, value: string | null, fields: RecordFields = {}): Buffer {
     const now = this.world.time.now();
     const { timestamp = now, delayMs, producerId = -1, baseSequence = -1, isTransactional = false } = fields;
     const headers = delayMs === undefined ? [] : [{ key: DELIVER_AT_HEADER, value: Buffer.from(`${now + delayMs}`) }];
@@ -59,7 +59,7 @@ class Replica {
     return this.log.appendAsLeader(batch, { leaderEpoch: 0, now: this.world.time.now(), origin: 'coordinator' }).stable;
   }
 
-  put(key: string, value: string | null, fields?: Fields): Promise<void> {
+  put(key: string, value: string | null, fields?: RecordFields): Promise<void> {
     return this.append(this.batch(key, value, fields));
   }
 
@@ -111,59 +111,60 @@ describe.each<[string, (now: number) => number]>([
   ['missing', () => -1],
   ['ten years ahead', (now) => now + 3650 * DAY],
 ])('with timestamps that are %s', (_name, timestampAt) => {
-  const put = (at: Replica, value: string) => at.put('k', value, { timestamp: timestampAt(at.world.time.now()) });
+  const put = (replica: Replica, value: string) =>
+    replica.put('k', value, { timestamp: timestampAt(replica.world.time.now()) });
 
-  it('retention counts from the append, also across a restart', async () => {
-    const at = await new Replica().open({ retentionMs: DAY });
-    await put(at, '1');
-    await at.cleanAfter(DAY - 1);
-    await at.open();
-    await at.cleanAfter(0);
-    expect(await at.records()).toEqual(['k=1']);
-    await at.cleanAfter(2);
-    expect(await at.records()).toEqual([]);
-    await put(at, '2');
-    await at.cleanAfter(DAY + 1);
-    expect(await at.records()).toEqual([]);
+  it('retention is measured from the append time, also across a restart', async () => {
+    const replica = await new Replica().open({ retentionMs: DAY });
+    await put(replica, '1');
+    await replica.cleanAfter(DAY - 1);
+    await replica.open();
+    await replica.cleanAfter(0);
+    expect(await replica.records()).toEqual(['k=1']);
+    await replica.cleanAfter(2);
+    expect(await replica.records()).toEqual([]);
+    await put(replica, '2');
+    await replica.cleanAfter(DAY + 1);
+    expect(await replica.records()).toEqual([]);
   });
 
   it('an idle log is compacted after max.compaction.lag.ms, and not before min.compaction.lag.ms', async () => {
     const lags = { maxCompactionLagMs: HOUR, minCompactionLagMs: HOUR, minCleanableDirtyRatio: 1, segmentMs: 1 };
-    const at = await new Replica().open({ ...COMPACT, ...lags });
-    for (const value of ['1', '2']) await put(at, value);
-    await at.cleanAfter(HOUR - 1);
-    expect(await at.records()).toEqual(['k=1', 'k=2']);
-    await at.cleanAfter(2);
-    expect(await at.records()).toEqual(['k=2']);
+    const replica = await new Replica().open({ ...COMPACT, ...lags });
+    for (const value of ['1', '2']) await put(replica, value);
+    await replica.cleanAfter(HOUR - 1);
+    expect(await replica.records()).toEqual(['k=1', 'k=2']);
+    await replica.cleanAfter(2);
+    expect(await replica.records()).toEqual(['k=2']);
   });
 
-  it('an idle log leaves the disk after local.retention.ms', async () => {
-    const at = await new Replica(new MemoryObjects()).open(TIERED);
-    await put(at, '1');
-    await at.cleanAfter(HOUR - 1);
-    expect(at.tier.localStartOffset).toBe(0);
-    await at.cleanAfter(2);
-    expect([at.tier.localStartOffset, await at.records()]).toEqual([1, ['k=1']]);
+  it('an idle tiered log is removed from local disk after local.retention.ms', async () => {
+    const replica = await new Replica(new MemoryObjects()).open(TIERED);
+    await put(replica, '1');
+    await replica.cleanAfter(HOUR - 1);
+    expect(replica.tier.localStartOffset).toBe(0);
+    await replica.cleanAfter(2);
+    expect([replica.tier.localStartOffset, await replica.records()]).toEqual([1, ['k=1']]);
   });
 });
 
 describe('retention', () => {
-  it('passes a segment of markers, even one that was replicated late', async () => {
-    const at = await new Replica().open({ retentionMs: DAY });
-    await at.append(markerOf());
-    await at.open();
-    await at.put('k', '1', { timestamp: at.world.time.now() - 2 * DAY });
-    await at.cleanAfter(0);
-    expect(at.log.logStartOffset).toBe(2);
+  it('deletes a segment that holds only transaction markers, even if it was replicated late', async () => {
+    const replica = await new Replica().open({ retentionMs: DAY });
+    await replica.append(markerOf());
+    await replica.open();
+    await replica.put('k', '1', { timestamp: replica.world.time.now() - 2 * DAY });
+    await replica.cleanAfter(0);
+    expect(replica.log.logStartOffset).toBe(2);
   });
 
-  it('passes a segment without timestamps that an older release closed', async () => {
-    const at = await new Replica().open({ retentionMs: DAY });
-    await at.append(markerOf());
-    await at.open();
-    await at.put('k', '1');
-    await at.world.stop();
-    const store = await at.world.memory.open(ORDERS_LOCATION);
+  it('deletes a segment without timestamps that an older release closed', async () => {
+    const replica = await new Replica().open({ retentionMs: DAY });
+    await replica.append(markerOf());
+    await replica.open();
+    await replica.put('k', '1');
+    await replica.world.stop();
+    const store = await replica.world.memory.open(ORDERS_LOCATION);
     for (const { key, value } of (await store.readChunk({ chunkBytes: 1 << 20 })).entries) {
       const end = key.at(-1) === 0 ? decodeSegmentEnd(value) : undefined;
       if (end === undefined) continue;
@@ -173,118 +174,120 @@ describe('retention', () => {
       await store.write([{ type: 'put', key, value: old }], { sync: true });
     }
     await store.close();
-    at.world.time.advance(DAY + 1);
-    await (await at.open()).cleanAfter(0);
-    expect(at.log.logStartOffset).toBe(2);
+    replica.world.time.advance(DAY + 1);
+    await (await replica.open()).cleanAfter(0);
+    expect(replica.log.logStartOffset).toBe(2);
   });
 
   it('keeps records without timestamps after compaction has removed those that had one', async () => {
-    const at = await new Replica().open({ ...COMPACT, cleanupPolicy: ['compact', 'delete'], segmentBytes: 150 });
-    await at.put('a', '1');
-    await at.put('b', '1', { timestamp: -1 });
-    await at.put('a', '2');
-    await at.cleanAfter(HOUR);
-    await at.cleanAfter(HOUR);
-    expect(await at.records()).toEqual(['b=1', 'a=2']);
+    const replica = await new Replica().open({ ...COMPACT, cleanupPolicy: ['compact', 'delete'], segmentBytes: 150 });
+    await replica.put('a', '1');
+    await replica.put('b', '1', { timestamp: -1 });
+    await replica.put('a', '2');
+    await replica.cleanAfter(HOUR);
+    await replica.cleanAfter(HOUR);
+    expect(await replica.records()).toEqual(['b=1', 'a=2']);
   });
 
-  it('on a follower closes segments and sieves, and leaves the log start to the leader', async () => {
-    const at = await new Replica().open({ retentionMs: HOUR, segmentBytes: 1 });
-    await at.put('a', '1');
-    await at.put('b', '1', { delayMs: DAY });
-    await at.put('c', '1');
-    at.world.time.advance(2 * HOUR);
-    await at.log.applyRetention({ now: at.world.time.now(), highWatermark: 3, isFollower: true });
-    expect(await at.records()).toEqual(['a=1', 'b=1']);
+  it('removes expired records around a delayed record on a follower, without moving the log start offset', async () => {
+    const replica = await new Replica().open({ retentionMs: HOUR, segmentBytes: 1 });
+    await replica.put('a', '1');
+    await replica.put('b', '1', { delayMs: DAY });
+    await replica.put('c', '1');
+    replica.world.time.advance(2 * HOUR);
+    await replica.log.applyRetention({ now: replica.world.time.now(), highWatermark: 3, isFollower: true });
+    expect(await replica.records()).toEqual(['a=1', 'b=1']);
   });
 });
 
 describe('compaction', () => {
   it('handles segments that begin with a batch of the maximum size', async () => {
-    const at = await new Replica().open({ ...COMPACT, segmentBytes: 1 << 20 });
-    for (const value of ['1', '2', '3']) await at.put('k', large(value, 1_000_000));
-    await at.cleanAfter(HOUR);
-    expect(await at.records()).toEqual(['k=3...']);
+    const replica = await new Replica().open({ ...COMPACT, segmentBytes: 1 << 20 });
+    for (const value of ['1', '2', '3']) await replica.put('k', large(value, 1_000_000));
+    await replica.cleanAfter(HOUR);
+    expect(await replica.records()).toEqual(['k=3...']);
   });
 
   it('keeps a batch that cannot be decoded, reports it once, and compacts the rest', async () => {
-    const at = await new Replica().open({});
-    const malformed = at.batch('x', 'y');
+    const replica = await new Replica().open({});
+    const malformed = replica.batch('x', 'y');
     malformed[61] = 0x7e;
     malformed.writeUInt32BE(crc32c(malformed.subarray(21)), 17);
-    await at.append(malformed);
-    at.configure(COMPACT);
+    await replica.append(malformed);
+    replica.configure(COMPACT);
     for (const value of ['1', '2', '3']) {
-      await at.put('k', value);
-      await at.cleanAfter(HOUR);
+      await replica.put('k', value);
+      await replica.cleanAfter(HOUR);
     }
-    expect((await at.batches()).map((batch) => readBatchHeader(batch).recordCount).filter(Boolean)).toEqual([1, 1]);
-    expect(at.world.warnings).toEqual([expect.stringContaining('cannot be decoded')]);
+    expect((await replica.batches()).map((batch) => readBatchHeader(batch).recordCount).filter(Boolean)).toEqual([
+      1, 1,
+    ]);
+    expect(replica.world.warnings).toEqual([expect.stringContaining('cannot be decoded')]);
   });
 
   it('continues past a delayed record, and keeps its tombstone until the record is gone', async () => {
-    const at = await new Replica().open({});
-    await at.put('job', 'wait', { delayMs: 365 * DAY });
-    at.configure(COMPACT);
-    await at.put('job', null);
+    const replica = await new Replica().open({});
+    await replica.put('job', 'wait', { delayMs: 365 * DAY });
+    replica.configure(COMPACT);
+    await replica.put('job', null);
     for (const value of ['1', '2', '3']) {
-      await at.put('k', value);
-      await at.cleanAfter(DAY);
+      await replica.put('k', value);
+      await replica.cleanAfter(DAY);
     }
-    expect(await at.records()).toEqual(['job=wait', 'job=null', 'k=3']);
-    expect(at.log.compactionPlan({ now: at.world.time.now(), highWatermark: 5 })).toBeUndefined();
-    await at.cleanAfter(365 * DAY);
-    await at.cleanAfter(HOUR);
-    expect(await at.records()).toEqual(['k=3']);
+    expect(await replica.records()).toEqual(['job=wait', 'job=null', 'k=3']);
+    expect(replica.log.compactionPlan({ now: replica.world.time.now(), highWatermark: 5 })).toBeUndefined();
+    await replica.cleanAfter(365 * DAY);
+    await replica.cleanAfter(HOUR);
+    expect(await replica.records()).toEqual(['k=3']);
   });
 
-  it('removes expired tombstones from an idle log, and remembers that it did', async () => {
-    const at = await new Replica().open(COMPACT);
-    await at.put('k', '1');
-    await at.put('k', null);
-    await at.cleanAfter(HOUR);
-    await (await at.open()).cleanAfter(HOUR - 1);
-    expect([await at.records(), at.log.tombstonesExpiredTo]).toEqual([['k=null'], 0]);
-    await at.cleanAfter(1);
-    at.world.crash();
-    await at.open();
-    expect([await at.records(), at.log.tombstonesExpiredTo]).toEqual([[], 2]);
-    expect(at.log.compactionPlan({ now: at.world.time.now() + DAY, highWatermark: 2 })).toBeUndefined();
+  it('removes expired tombstones from an idle log, and persists that across a crash', async () => {
+    const replica = await new Replica().open(COMPACT);
+    await replica.put('k', '1');
+    await replica.put('k', null);
+    await replica.cleanAfter(HOUR);
+    await (await replica.open()).cleanAfter(HOUR - 1);
+    expect([await replica.records(), replica.log.tombstonesExpiredTo]).toEqual([['k=null'], 0]);
+    await replica.cleanAfter(1);
+    replica.world.crash();
+    await replica.open();
+    expect([await replica.records(), replica.log.tombstonesExpiredTo]).toEqual([[], 2]);
+    expect(replica.log.compactionPlan({ now: replica.world.time.now() + DAY, highWatermark: 2 })).toBeUndefined();
   });
 
   it('removes tombstones on time when passes are far more frequent than delete.retention.ms', async () => {
-    const at = await new Replica().open({ ...COMPACT, deleteRetentionMs: 200 * MINUTE });
+    const replica = await new Replica().open({ ...COMPACT, deleteRetentionMs: 200 * MINUTE });
     for (let round = 0; round < 200; round++) {
-      await at.put(`k${round}`, null);
-      await at.cleanAfter(2 * MINUTE);
+      await replica.put(`k${round}`, null);
+      await replica.cleanAfter(2 * MINUTE);
     }
-    const { length } = await at.records();
+    const { length } = await replica.records();
     expect(length).toBeGreaterThanOrEqual(100);
     expect(length).toBeLessThan(115);
   });
 
   it('keeps a tombstone that a fetching follower does not have yet', async () => {
-    const at = await new Replica().open(COMPACT);
-    for (const key of ['a', 'b']) await at.put(key, null);
-    await at.cleanAfter(HOUR);
-    await at.cleanAfter(DAY, { followersEndOffset: () => 1 });
-    expect([await at.records(), at.log.tombstonesExpiredTo]).toEqual([['b=null'], 1]);
+    const replica = await new Replica().open(COMPACT);
+    for (const key of ['a', 'b']) await replica.put(key, null);
+    await replica.cleanAfter(HOUR);
+    await replica.cleanAfter(DAY, { followersEndOffset: () => 1 });
+    expect([await replica.records(), replica.log.tombstonesExpiredTo]).toEqual([['b=null'], 1]);
   });
 
   it('resumes after tiered storage is switched off, and keeps tombstones while tiered records remain', async () => {
-    const at = await new Replica(new MemoryObjects()).open(TIERED);
-    await at.put('k', 'old');
-    await at.cleanAfter(DAY);
-    at.configure(COMPACT);
-    for (const value of ['1', null]) await at.put('k', value);
-    for (const ms of [DAY, DAY]) await at.cleanAfter(ms);
-    expect(await at.records()).toEqual(['k=old', 'k=null']);
-    await at.log.deleteRecordsBefore(1);
-    await at.cleanAfter(0);
-    expect([at.tier.isUsed, await at.records()]).toEqual([false, []]);
+    const replica = await new Replica(new MemoryObjects()).open(TIERED);
+    await replica.put('k', 'old');
+    await replica.cleanAfter(DAY);
+    replica.configure(COMPACT);
+    for (const value of ['1', null]) await replica.put('k', value);
+    for (const ms of [DAY, DAY]) await replica.cleanAfter(ms);
+    expect(await replica.records()).toEqual(['k=old', 'k=null']);
+    await replica.log.deleteRecordsBefore(1);
+    await replica.cleanAfter(0);
+    expect([replica.tier.isUsed, await replica.records()]).toEqual([false, []]);
   });
 
-  it('reads a checkpoint of the first format', () => {
+  it('reads a cleaner checkpoint in format version 1', () => {
     const bytes = Buffer.alloc(29);
     bytes[0] = 1;
     for (const [index, value] of [7n, 7n, 1000n].entries()) bytes.writeBigInt64BE(value, 5 + 8 * index);
@@ -295,40 +298,40 @@ describe('compaction', () => {
 });
 
 describe('disk space', () => {
-  it('follows the live data over many small segments, and the log opens again', async () => {
-    const at = await new Replica().open({ segmentBytes: 1 });
-    await at.put('first', '1');
-    for (let round = 0; round < 150; round++) await at.put('k', large(`${round}`, 9000));
-    at.configure(COMPACT);
+  it('stays proportional to the live data across many small segments, and the log can be reopened', async () => {
+    const replica = await new Replica().open({ segmentBytes: 1 });
+    await replica.put('first', '1');
+    for (let round = 0; round < 150; round++) await replica.put('k', large(`${round}`, 9000));
+    replica.configure(COMPACT);
     for (let round = 150; round < 300; round++) {
-      await at.put('k', large(`${round}`, 9000));
-      await at.cleanAfter(2 * MINUTE);
+      await replica.put('k', large(`${round}`, 9000));
+      await replica.cleanAfter(2 * MINUTE);
     }
-    expect(await at.diskBytes()).toBeLessThan(12_000);
-    const { sizeInBytes } = at.log;
-    at.world.crash();
-    await at.open();
-    expect([await at.records(), at.log.sizeInBytes]).toEqual([['first=1', 'k=299.'], sizeInBytes]);
+    expect(await replica.diskBytes()).toBeLessThan(12_000);
+    const { sizeInBytes } = replica.log;
+    replica.world.crash();
+    await replica.open();
+    expect([await replica.records(), replica.log.sizeInBytes]).toEqual([['first=1', 'k=299.'], sizeInBytes]);
   });
 
-  it('is freed by the next pass if a pass is interrupted', async () => {
-    const at = await new Replica().open(COMPACT);
-    for (const value of ['1', '2', '3']) await at.put('k', large(value, 20_000));
+  it('is freed by the next compaction pass if a pass is interrupted', async () => {
+    const replica = await new Replica().open(COMPACT);
+    for (const value of ['1', '2', '3']) await replica.put('k', large(value, 20_000));
     let chunks = 0;
-    await at.cleanAfter(HOUR, { pace: async () => void chunks++, isOver: () => chunks >= 2 });
-    expect(await at.records()).toEqual(['k=3...']);
-    await (await at.open()).cleanAfter(0);
-    expect(Math.max(await at.diskBytes(), at.log.sizeInBytes)).toBeLessThan(21_000);
+    await replica.cleanAfter(HOUR, { pace: async () => void chunks++, isOver: () => chunks >= 2 });
+    expect(await replica.records()).toEqual(['k=3...']);
+    await (await replica.open()).cleanAfter(0);
+    expect(Math.max(await replica.diskBytes(), replica.log.sizeInBytes)).toBeLessThan(21_000);
   });
 
   it.each<[string, (log: PartitionLog) => Promise<void>]>([
     ['a follower empties its log', (log) => log.truncateFullyAndStartAt(100)],
     ['closed segments are truncated', (log) => log.truncateTo(0)],
   ])('is freed when %s', async (_name, change) => {
-    const at = await new Replica().open({ segmentBytes: 1 });
-    for (const value of ['1', '2', '3']) await at.put('k', large(value, 20_000));
-    await change(at.log);
-    expect(await at.diskBytes()).toBeLessThan(1000);
+    const replica = await new Replica().open({ segmentBytes: 1 });
+    for (const value of ['1', '2', '3']) await replica.put('k', large(value, 20_000));
+    await change(replica.log);
+    expect(await replica.diskBytes()).toBeLessThan(1000);
   });
 });
 
@@ -352,7 +355,7 @@ describe('a new replica of a tiered log', () => {
     return follower;
   }
 
-  it('copies only the local part, and knows the rest as its leader does', async () => {
+  it('replicates only the local segments, and adopts the leader’s state for the tiered ones', async () => {
     const objects = new MemoryObjects();
     const leader = await tieredLeader(objects);
     const follower = await follow(leader, objects);
@@ -368,7 +371,7 @@ describe('a new replica of a tiered log', () => {
     expect((await follower.open()).log.logStartOffset).toBe(50);
   });
 
-  it("copies everything if its remote store lacks the leader's objects", async () => {
+  it("replicates the whole log if its remote store lacks the leader's objects", async () => {
     const leader = await tieredLeader(new MemoryObjects());
     const follower = await follow(leader, new MemoryObjects());
     expect([follower.tier.isUsed, follower.tier.canAdoptRemotePart]).toEqual([false, false]);

@@ -1,4 +1,4 @@
-/** A log whose files have lost records is not opened as a shorter one; accepted, it goes on without them, at its offsets. */
+/** A log that has lost records fails to open. Once the loss is accepted, it continues with its offsets unchanged. */
 import { mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,10 +7,10 @@ import { DEFAULT_LOG_CONFIG } from './index.js';
 import type { PartitionLog } from './index.js';
 import { DIRECTORY, ORDERS, ORDERS_LOCATION, readAll, TOPIC_ID, turn, World } from './test-support.js';
 
-const accepted = async (world: World): Promise<PartitionLog> =>
+const openAcceptingLoss = async (world: World): Promise<PartitionLog> =>
   (await world.manager()).openLog(ORDERS, DEFAULT_LOG_CONFIG, { acceptLoss: true });
 
-describe('over LevelDB, a log', () => {
+describe('a log stored in LevelDB', () => {
   let root: string;
   let world: World;
   beforeEach(async () => {
@@ -34,7 +34,7 @@ describe('over LevelDB, a log', () => {
     await writeFile(join(directory, name), bytes);
   }
 
-  it('with a flipped bit names the records that it has lost, each time', async () => {
+  it('reports the offsets lost to a flipped bit on every attempt to open it', async () => {
     await flip('b-end');
     for (let time = 0; time < 2; time++) {
       await expect(world.open()).rejects.toMatchObject({
@@ -45,9 +45,9 @@ describe('over LevelDB, a log', () => {
     }
   });
 
-  it('has all others once the loss is accepted, and goes on behind them', async () => {
+  it('keeps all other records and resumes appends once the loss is accepted', async () => {
     await flip('b-end');
-    let log = await accepted(world);
+    let log = await openAcceptingLoss(world);
     expect(await readAll(log)).toEqual(['a-end', 'c-end', 'd-end']);
     expect(world.append(log, ['e-end']).baseOffset).toBe(4);
     await world.stop();
@@ -56,18 +56,18 @@ describe('over LevelDB, a log', () => {
     expect(await log.verify()).toMatchObject({ corruption: undefined });
   });
 
-  it('gives no offset out again where its last records, or all of them, are lost', async () => {
+  it('does not reuse offsets after losing its last records or all of them', async () => {
     await flip('d-end');
-    expect(world.append(await accepted(world), ['e']).baseOffset).toBe(4);
+    expect(world.append(await openAcceptingLoss(world), ['e']).baseOffset).toBe(4);
     await world.stop();
     await rm(join(root, `orders-3.${TOPIC_ID}`), { recursive: true });
-    const log = await accepted(world);
+    const log = await openAcceptingLoss(world);
     expect(log).toMatchObject({ logStartOffset: 0, logEndOffset: 4 });
     expect(await readAll(log)).toEqual([]);
   });
 });
 
-it('a log with a damaged batch in a table keeps what is around it', async () => {
+it('keeps the records around corrupt batches in a table once the loss is accepted', async () => {
   const world = new World();
   const log = await world.open({ segmentBytes: 150 });
   for (const value of ['a', 'b', 'c', 'd', 'e']) await world.append(log, [value]).stable;
@@ -76,9 +76,9 @@ it('a log with a damaged batch in a table keeps what is around it', async () => 
   const keys = disk?.written.range({ chunkBytes: 1e6 }).map(({ key }) => key) ?? [];
   for (const key of keys.filter((each) => each.readUInt8(8) !== 0).slice(1, 3))
     disk?.corrupt(key, (value) => value.fill(0, 30));
-  const mended = await accepted(world);
-  expect(await readAll(mended)).toEqual(['a', 'd', 'e']);
-  expect(await mended.verify()).toMatchObject({ corruption: undefined, records: 3 });
+  const repaired = await openAcceptingLoss(world);
+  expect(await readAll(repaired)).toEqual(['a', 'd', 'e']);
+  expect(await repaired.verify()).toMatchObject({ corruption: undefined, records: 3 });
 });
 
 it('a log with a relaxed flush policy may be shorter after a crash, but not after a clean shutdown', async () => {
@@ -100,7 +100,7 @@ it('a log with a relaxed flush policy may be shorter after a crash, but not afte
   await expect(world.open(relaxed)).rejects.toMatchObject({ facts: { corrupt: true, lostFrom: 0 } });
 });
 
-describe('a log that is put aside', () => {
+describe('a deleted log that is kept for a grace period', () => {
   const HOUR_MS = 3_600_000;
   const setUp = async () => {
     const world = new World();
@@ -113,11 +113,11 @@ describe('a log that is put aside', () => {
   };
   const names = (world: World) =>
     world.memory.locations().filter((location) => location !== `${DIRECTORY}/checkpoints`);
-  const turns = async () => {
+  const flushEventLoop = async () => {
     for (let count = 0; count < 10; count++) await turn();
   };
 
-  it('is as it was when its partition is back, also after a restart', async () => {
+  it('is restored intact if its partition is reassigned to the broker, also after a restart', async () => {
     for (const restarts of [0, 1]) {
       const world = await setUp();
       world.time.advance(30 * HOUR_MS);
@@ -126,24 +126,24 @@ describe('a log that is put aside', () => {
       expect(log.logStartOffset).toBe(1);
       expect(await readAll(log)).toEqual(['b', 'c']);
       world.time.advance(60 * HOUR_MS);
-      await turns();
+      await flushEventLoop();
       expect(names(world)).toEqual([ORDERS_LOCATION]);
     }
   });
 
-  it('goes when its time is over, and not before', async () => {
+  it('is removed when the grace period ends, and not before', async () => {
     const world = await setUp();
     for (let hour = 0; hour < 49; hour++) world.time.advance(HOUR_MS);
-    await turns();
+    await flushEventLoop();
     expect(names(world)).toHaveLength(1);
     for (let hour = 0; hour < 3; hour++) world.time.advance(HOUR_MS);
-    await turns();
+    await flushEventLoop();
     expect(names(world)).toEqual([]);
     expect(await world.open()).toMatchObject({ logStartOffset: 0, logEndOffset: 0 });
   });
 });
 
-describe('with batches in files, a log', () => {
+describe('a log with batches in value files', () => {
   let root: string;
   let world: World;
   const filesOf = async (): Promise<string[]> => {
@@ -167,14 +167,14 @@ describe('with batches in files, a log', () => {
     await rm(root, { recursive: true, force: true });
   });
 
-  it('finds a flipped bit when it is read, and goes on without the record once the loss is accepted', async () => {
+  it('detects a flipped bit on read, and continues without that record once the loss is accepted', async () => {
     const [file = ''] = await filesOf();
     const bytes = await readFile(file);
     bytes.writeUInt8(bytes.readUInt8(bytes.indexOf('b-end')) ^ 1, bytes.indexOf('b-end'));
     await writeFile(file, bytes);
     await expect(readAll(await world.open())).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
     await world.stop();
-    const log = await accepted(world);
+    const log = await openAcceptingLoss(world);
     expect(await readAll(log)).toEqual(['a-end', 'c-end', 'd-end']);
     expect(await log.verify()).toMatchObject({ corruption: undefined });
   });
@@ -186,19 +186,19 @@ describe('with batches in files, a log', () => {
       await truncate(file, size);
       const lostFrom = size === 0 ? 0 : 1;
       for (let time = 0; time < 2; time++) await expect(world.open()).rejects.toMatchObject({ facts: { lostFrom } });
-      await accepted(world);
+      await openAcceptingLoss(world);
       const log = await world.reopen();
       expect(await readAll(log)).toEqual(['a-end'].slice(0, lostFrom));
       expect(log.logEndOffset).toBe(4);
     },
   );
 
-  it('says that a file is missing, and keeps its offsets once the loss is accepted', async () => {
+  it('reports a missing value file, and keeps its offsets once the loss is accepted', async () => {
     const [file = ''] = await filesOf();
     await rm(file);
     await expect(world.open().then(readAll)).rejects.toThrow(/orders-3 is damaged: .*value file 1 is missing/);
     await world.stop();
-    const log = await accepted(world);
+    const log = await openAcceptingLoss(world);
     expect(await readAll(log)).toEqual([]);
     expect(world.append(log, ['e-end']).baseOffset).toBe(4);
   });

@@ -1,4 +1,4 @@
-/** Records that wait for their time, and what retention leaves of the log around them. */
+/** Delayed records, and how retention and compaction treat them and their neighbours. */
 import { BatchBuilder, DELIVER_AT_HEADER, setMaxTimestamp } from '@barnabas/protocol';
 import type { CompressionType } from '@barnabas/protocol';
 import { KeyMap } from './compaction/key-map.js';
@@ -13,7 +13,7 @@ let config: Partial<LogConfig>;
 
 beforeEach(() => {
   world = new World();
-  // Each append closes the segment before it.
+  // Each append rolls the previous segment.
   config = { retentionMs: 7 * DAY, segmentBytes: 1 };
 });
 
@@ -34,25 +34,28 @@ async function retention(log: PartitionLog): Promise<string[]> {
   return readAll(log);
 }
 
-test.each(['none', 'gzip'] as const)('outlive the others by time; compression %s', async (compression) => {
-  const log = await world.open(config);
-  append(log, 'a');
-  append(log, 'reminder', { delayMs: 8 * DAY, compression });
-  append(log, 'b');
-  append(log, 'c');
-  world.time.advance(7 * DAY + HOUR);
-  append(log, 'd');
-  expect(await retention(log)).toEqual(['reminder', 'd']);
-  expect(log.logStartOffset).toBe(1);
-  // It is due, and there is time to work on it.
-  world.time.advance(DAY);
-  expect(await retention(log)).toEqual(['reminder', 'd']);
-  world.time.advance(DAY);
-  expect(await retention(log)).toEqual(['d']);
-  expect(log.logStartOffset).toBe(4);
-});
+test.each(['none', 'gzip'] as const)(
+  'retention.ms keeps a delayed record until after it is due (compression %s)',
+  async (compression) => {
+    const log = await world.open(config);
+    append(log, 'a');
+    append(log, 'reminder', { delayMs: 8 * DAY, compression });
+    append(log, 'b');
+    append(log, 'c');
+    world.time.advance(7 * DAY + HOUR);
+    append(log, 'd');
+    expect(await retention(log)).toEqual(['reminder', 'd']);
+    expect(log.logStartOffset).toBe(1);
+    // The record is due, and is kept a while longer so that consumers can process it.
+    world.time.advance(DAY);
+    expect(await retention(log)).toEqual(['reminder', 'd']);
+    world.time.advance(DAY);
+    expect(await retention(log)).toEqual(['d']);
+    expect(log.logStartOffset).toBe(4);
+  },
+);
 
-test('outlive the others also where their client has not counted them in the batch, as Kafka’s do not', async () => {
+test('retention keeps a delayed record even if the batch header omits the delay, as with Kafka clients', async () => {
   const log = await world.open(config);
   const now = world.time.now();
   const builder = new BatchBuilder({ compression: 'none', maxBytes: 10_000 });
@@ -68,7 +71,7 @@ test('outlive the others also where their client has not counted them in the bat
   expect(await retention(log)).toEqual(['reminder', 'c']);
 });
 
-test('outlive the others by size, and a restart in between', async () => {
+test('retention.bytes keeps a delayed record until after it is due, also across a restart', async () => {
   config = { ...config, retentionMs: -1, retentionBytes: 1 };
   let log = await world.open(config);
   append(log, 'reminder', { delayMs: HOUR });
@@ -84,7 +87,7 @@ test('outlive the others by size, and a restart in between', async () => {
   expect(log.logStartOffset).toBe(6);
 });
 
-test('are kept in a topic of LogAppendTime, which gives them its own time', async () => {
+test('a LogAppendTime topic retains a delayed record and stamps it with the append time', async () => {
   const log = await world.open({ ...config, messageTimestampType: 'LogAppendTime' });
   append(log, 'reminder', { delayMs: 8 * DAY });
   append(log, 'a');
@@ -96,7 +99,7 @@ test('are kept in a topic of LogAppendTime, which gives them its own time', asyn
   expect(await log.offsetForTimestamp(appended + 1, { maxOffset: 2 })).toBeUndefined();
 });
 
-test('compaction leaves them, and a topic that is compacted takes none that wait for longer than a week', async () => {
+test('a compacted topic keeps delayed records until they are due, and rejects delays over 7 days', async () => {
   const log = await world.open({ ...config, cleanupPolicy: ['compact'], minCleanableDirtyRatio: 0 });
   append(log, 'k');
   append(log, 'k', { delayMs: DAY });
@@ -113,7 +116,7 @@ test('compaction leaves them, and a topic that is compacted takes none that wait
   expect(() => append(log, 'k', { delayMs: 8 * DAY })).toThrow(/7 days.*cleanup.policy=delete/);
 });
 
-test('those that a deletion takes away before their time are counted', async () => {
+test('counts the delayed records below an offset that are not yet due', async () => {
   const log = await world.open(config);
   append(log, 'soon', { delayMs: HOUR });
   append(log, 'later', { delayMs: DAY });
@@ -126,7 +129,7 @@ test('those that a deletion takes away before their time are counted', async () 
   expect(await log.delayedRecordsBelow(4, world.time.now())).toBe(1);
 });
 
-test('a clock that is ahead keeps nothing', async () => {
+test('a future timestamp alone does not protect a record from retention.bytes', async () => {
   const log = await world.open({ ...config, retentionMs: -1, retentionBytes: 1 });
   world.time.advance(1000);
   const builder = new BatchBuilder({ maxBytes: 10_000 });
@@ -137,7 +140,7 @@ test('a clock that is ahead keeps nothing', async () => {
   expect(await retention(log)).toEqual(['b']);
 });
 
-test('a time ahead that no record waits for is refused', async () => {
+test('rejects a timestamp too far in the future if the record is not delayed', async () => {
   const log = await world.open(config);
   const builder = new BatchBuilder({ maxBytes: 10_000 });
   builder.tryAppend({ key: null, value: null, headers: [], timestamp: world.time.now() + 2 * HOUR });
@@ -145,7 +148,7 @@ test('a time ahead that no record waits for is refused', async () => {
   expect(() => log.appendAsLeader(batch, { leaderEpoch: 0, now: world.time.now() })).toThrow('is too far after');
 });
 
-test('the last record by time is found beside one that waits', async () => {
+test('the max timestamp lookup ignores the delivery time of delayed records', async () => {
   const log = await world.open(config);
   append(log, 'reminder', { delayMs: HOUR });
   world.time.advance(10);

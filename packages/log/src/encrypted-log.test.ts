@@ -1,4 +1,4 @@
-/** Logs over encrypted databases: no key and no value of a record is on the disk, and damage is told as in clear text. */
+/** Encrypted logs: no record key or value is on disk in clear text, and corruption is reported as usual. */
 import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -66,7 +66,7 @@ const history = async (log: PartitionLog) => {
 const values = Array.from({ length: 40 }, (_, at) => `diagnosis ${at} `.repeat(5));
 const hash = createHash('sha256').update(KEY).digest().subarray(0, 8);
 
-it('leave nothing to read on the disk, in the remote store and in the index of keys', async () => {
+it('an encrypted log leaves no clear text on disk, in the remote store or in the key index', async () => {
   const log = await open().open(CONFIG);
   await append(log, ...values);
   log.noteHighWatermark(40);
@@ -84,7 +84,7 @@ it('leave nothing to read on the disk, in the remote store and in the index of k
   expect(await history(again)).toBe(40);
 });
 
-it('of before are read on, and the index of their keys is made again', async () => {
+it('a log stays readable after encryption is enabled, and its key index is rebuilt', async () => {
   world = new World({ factory: levelStoreFactory, directory: root });
   await append(await world.open(CONFIG), ...values);
   await world.stop();
@@ -97,7 +97,7 @@ it('of before are read on, and the index of their keys is made again', async () 
   expect((await onDisk()).includes(hash)).toBe(false);
 });
 
-it('get from their journal what a crash has taken, from before they were encrypted too', async () => {
+it('an encrypted log replays its journal after a crash, including entries from before encryption', async () => {
   let keys = MasterKeys.none;
   world = new World({ encrypt: (stores) => encrypt(stores, keys), limits: JOURNAL });
   await append(await world.open(), ...values);
@@ -110,8 +110,8 @@ it('get from their journal what a crash has taken, from before they were encrypt
   expect(await readAll(await world.open())).toEqual([...values, ...values]);
 });
 
-it('name the records that damage has taken, and the key that is missing', async () => {
-  // Without a journal each batch is a write of its own, and the damage takes only one.
+it('an encrypted log reports the offsets lost to corruption, and the name of a missing key', async () => {
+  // Without a journal each batch is a separate write, so the corruption affects only one.
   await append(await open(KEYS, { journalBytes: 0 }).open({ segmentBytes: 1e6 }), ...values);
   await world.stop();
   const directory = join(root, `orders-3.${TOPIC_ID}`);

@@ -1,4 +1,4 @@
-/** A broker's logs over several directories: where each is, and what a missing disk means. */
+/** A broker with several log directories: placement of logs, and handling of a missing disk. */
 import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
 import { MemoryStoreFactory, StoreError } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG, openLogDisks } from './index.js';
@@ -48,7 +48,7 @@ async function write(logs: LogManager, partition: number, value: string) {
 const directoriesOf = async (logs: LogManager) =>
   Object.fromEntries((await logs.storedLogs()).map(({ partition, directory }) => [partition, directory.split('/')[1]]));
 
-test('new logs are spread evenly, also those made at once, and found again where they are', async () => {
+test('spreads concurrently created logs evenly over the directories, and finds them after a restart', async () => {
   const logs = await open('/a', '/b', '/c');
   await Promise.all([0, 1, 2, 3, 4, 5].map((partition) => write(logs, partition, `${partition}`)));
   const places = await directoriesOf(logs);
@@ -66,7 +66,7 @@ test('new logs are spread evenly, also those made at once, and found again where
   await again.close();
 });
 
-test('logs that are deleted or opened again do not count against their directory', async () => {
+test('does not count deleted or reopened logs when choosing a directory for a new log', async () => {
   const logs = await open('/a', '/b');
   for (const partition of [0, 1, 2, 3, 1, 1]) await write(logs, partition, 'x');
   await logs.deleteLog(TOPIC_ID, 1);
@@ -75,7 +75,7 @@ test('logs that are deleted or opened again do not count against their directory
   await logs.close();
 });
 
-test('a cordoned directory gets no new logs, and keeps those that it has', async () => {
+test('a cordoned directory gets no new logs, and keeps its existing ones', async () => {
   const logs = await open('/a', '/b');
   for (const partition of [0, 1]) await write(logs, partition, 'x');
   cordoned = ['/a'];
@@ -87,7 +87,7 @@ test('a cordoned directory gets no new logs, and keeps those that it has', async
   await logs.close();
 });
 
-test('a broker of one directory gets more and keeps its id; the new one takes new logs', async () => {
+test('keeps the directory ID when a log directory is added, and places new logs in the new one', async () => {
   const one = await open('/a');
   await write(one, 0, 'a');
   await write(one, 1, 'b');
@@ -100,9 +100,9 @@ test('a broker of one directory gets more and keeps its id; the new one takes ne
 });
 
 test.each([
-  ['is taken away', ['/a']],
+  ['is removed', ['/a']],
   ['is replaced by an empty one', ['/a', '/new']],
-])('the id is another one when a disk %s, and stays', async (_what, directories) => {
+])('assigns a new, stable directory ID when a disk %s', async (_what, directories) => {
   const before = await open('/a', '/b');
   await write(before, 0, 'a');
   await before.close();
@@ -113,7 +113,7 @@ test.each([
   }
 });
 
-test('the id changes if a journal without a ledger is damaged, because any log may have lost writes', async () => {
+test('changes the directory ID if a journal without a ledger is corrupt, as any log may have lost writes', async () => {
   hasLedger = false;
   const logs = await open('/a', '/b');
   for (const partition of [0, 1]) await write(logs, partition, 'a');
@@ -133,7 +133,7 @@ test('the id changes if a journal without a ledger is damaged, because any log m
   await again.close();
 });
 
-test('a log that was put aside is given back where it is', async () => {
+test('restores a log that was deleted with a grace period in its original directory', async () => {
   const logs = await open('/a', '/b');
   await write(logs, 0, 'kept');
   await write(logs, 1, 'other');
@@ -146,7 +146,7 @@ test('a log that was put aside is given back where it is', async () => {
   await again.close();
 });
 
-test('a log that is opened again while it is being deleted is found afterwards', async () => {
+test('registers a log that is reopened while it is being deleted', async () => {
   const logs = await open('/a', '/b');
   await write(logs, 0, 'gone');
   const deleting = logs.deleteLog(TOPIC_ID, 0);
@@ -158,7 +158,7 @@ test('a log that is opened again while it is being deleted is found afterwards',
   await logs.close();
 });
 
-test('a log in two directories is refused, with both named, and the directories are free again', async () => {
+test('fails to start if a log exists in two directories, names both, and releases their locks', async () => {
   for (const directory of ['/a', '/b']) {
     const logs = await open(directory);
     await write(logs, 0, directory);
@@ -181,7 +181,7 @@ test.each(['/a', '/b'])('an empty second copy of a log in %s is moved aside', as
   expect(await memory.list(empty)).toContainEqual(expect.stringContaining('.damaged-'));
 });
 
-test('a new log goes to another directory if its disk has failed', async () => {
+test('places a new log in another directory if the chosen disk has failed', async () => {
   const logs = await open('/a', '/b');
   const openStore = memory.open.bind(memory);
   memory.open = (location, options) =>
@@ -190,7 +190,7 @@ test('a new log goes to another directory if its disk has failed', async () => {
   expect(await directoriesOf(logs)).toEqual({ 0: 'a', 1: 'a', 2: 'a', 3: 'a' });
 });
 
-test('the loss of a log directory is noticed although another disk has fewer logs', async () => {
+test('reports a lost log instead of recreating it on a disk with fewer logs', async () => {
   const logs = await open('/a', '/b');
   cordoned = ['/a'];
   for (const partition of [0, 1]) (await write(logs, partition, 'a')).noteHighWatermark(1);

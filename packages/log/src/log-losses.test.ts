@@ -1,4 +1,4 @@
-/** A loss stays noticed until it is accepted, costs only the affected log, and never leads to a reused offset. */
+/** Data loss is reported until it is accepted, affects only the damaged log, and never causes offsets to be reused. */
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ describe('after the journal is lost', () => {
     for (const name of await files.list()) await files.remove(name);
   });
 
-  test('only a log that used it is offline, also after a clean restart', async () => {
+  test('only logs that used the journal are offline, also after a clean restart', async () => {
     for (const epoch of [2, 3]) {
       await expect(world.open()).rejects.toMatchObject({ facts: { corrupt: true, lostFrom: 1 } });
       expect(await readAll(await world.open({}, ARCHIVE))).toEqual(['flushed']);
@@ -42,7 +42,7 @@ describe('after the journal is lost', () => {
     expect([await readAll(log), log.logEndOffset]).toEqual([['flushed', 'new'], SKIPPED_OFFSETS + 2]);
   });
 
-  test('a follower keeps the records that it has', async () => {
+  test('a follower keeps the records that were already flushed', async () => {
     await expect(world.open()).rejects.toThrow('journal');
     await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
     expect(await readAll(await world.open())).toEqual(['flushed']);
@@ -66,7 +66,7 @@ describe('a log that ends below its high watermark', () => {
     return world;
   }
 
-  test('continues there after a clean shutdown, and far beyond it after a crash', async () => {
+  test('resumes at the high watermark after a clean shutdown, and far beyond it after a crash', async () => {
     expect((await accept(await shortened((world) => world.stop(1)))).logEndOffset).toBe(2);
     expect((await accept(await shortened((world) => world.crash()))).logEndOffset).toBe(2 + SKIPPED_OFFSETS);
   });
@@ -98,7 +98,7 @@ test.each([
   [1, 1 << 20],
   [3, 1 << 20],
   [2, 1],
-])('a flipped bit in the leader epoch of batch %d (to %d) costs no record', async (index, epoch) => {
+])('repairs a flipped bit in the leader epoch of batch %d (now %d) without losing records', async (index, epoch) => {
   const world = new World();
   const log = await world.open();
   for (const value of ['a', 'b', 'c', 'd']) await world.append(log, [value]).stable;
@@ -122,7 +122,7 @@ describe('a damaged checkpoint database', () => {
     ['an overwritten table', /\.ldb$/, (bytes) => bytes.fill(7), 0],
     ['an overwritten MANIFEST', /^MANIFEST/, (bytes) => bytes.fill(7), 2],
     ['an empty CURRENT', /^CURRENT/, () => Buffer.alloc(0), 2],
-  ])('with %s does not keep the logs from opening', async (_, file, change, highWatermark) => {
+  ])('with %s does not prevent the logs from opening', async (_, file, change, highWatermark) => {
     const root = await mkdtemp(join(tmpdir(), 'barnabas-checkpoints-'));
     const world = new World({ factory: levelStoreFactory, directory: root });
     try {

@@ -1,4 +1,4 @@
-/** One broker's logs together: directories, the lock, the cap on open databases, checkpoints, deletion. */
+/** The log manager: directories, locking, the limit on open databases, checkpoints and deletion. */
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,8 +14,8 @@ beforeEach(() => {
 
 const numbered = (partition: number): TopicPartition => ({ ...ORDERS, partition });
 
-describe('opening', () => {
-  it('gives the same log while it is open, also to calls at the same time', async () => {
+describe('opening a log', () => {
+  it('returns the same instance while the log is open, also to concurrent calls', async () => {
     const manager = await world.manager();
     const [first, second] = await Promise.all([world.open(), world.open()]);
     expect(first).toBe(second);
@@ -25,7 +25,7 @@ describe('opening', () => {
     expect(manager.log(TOPIC_ID, 4)).toBeUndefined();
   });
 
-  it('gives another log after a close, with what the first one had', async () => {
+  it('returns a new instance with the same records and high watermark after a close', async () => {
     const first = await world.open();
     await world.append(first, ['a']).stable;
     first.noteHighWatermark(1);
@@ -39,7 +39,7 @@ describe('opening', () => {
     expect(await readAll(second)).toEqual(['a']);
   });
 
-  it('gives another log after a close that the disk refused', async () => {
+  it('returns a working new instance after a close that failed with a disk error', async () => {
     const first = await world.open();
     await world.append(first, ['a']).stable;
     const manager = await world.manager();
@@ -53,7 +53,7 @@ describe('opening', () => {
     expect(await readAll(second)).toEqual(['a', 'c']);
   });
 
-  it('fails for a corrupt log and leaves the others alone', async () => {
+  it('fails for a corrupt log without affecting other logs', async () => {
     const good = await world.open({}, numbered(1));
     const bad = await world.open();
     for (const log of [good, bad]) for (const value of ['a', 'b']) await world.append(log, [value]).stable;
@@ -66,20 +66,20 @@ describe('opening', () => {
   });
 });
 
-describe('a stop in good order', () => {
-  it('is told to the next start, and only to that one', async () => {
+describe('a clean shutdown', () => {
+  it('is reported to the next start only', async () => {
     await world.append(await world.open(), ['a']).stable;
     expect((await world.manager()).cleanShutdownEpoch).toBe(-1);
     await world.stop(7);
     expect((await world.manager()).cleanShutdownEpoch).toBe(7);
-    // From here on a crash is a crash, whatever was written before.
+    // A crash after this start is unclean, whatever the previous shutdown recorded.
     world.crash();
     expect((await world.manager()).cleanShutdownEpoch).toBe(-1);
     await world.stop();
     expect((await world.manager()).cleanShutdownEpoch).toBe(-1);
   });
 
-  it('is none once a log has failed, which may have lost something', async () => {
+  it('is not recorded if a log has failed, because it may have lost records', async () => {
     const log = await world.open();
     world.memory.store(ORDERS_LOCATION)?.failNextWrite();
     await expect(world.append(log, ['a']).stable).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
@@ -89,8 +89,8 @@ describe('a stop in good order', () => {
   });
 });
 
-describe('the directory', () => {
-  it('is refused when it belongs to another cluster or node', async () => {
+describe('the log directory', () => {
+  it('is rejected if it belongs to another cluster or node', async () => {
     await world.open();
     await world.stop();
     for (const owner of [{ clusterId: 'cluster-b' }, { nodeId: 2 }]) {
@@ -102,7 +102,7 @@ describe('the directory', () => {
     expect(await world.open()).toBeDefined();
   });
 
-  it('is refused while another manager uses it', async () => {
+  it('is rejected while another log manager has locked it', async () => {
     await world.open();
     const other = new World({ factory: world.memory });
     await expect(other.manager()).rejects.toMatchObject({
@@ -111,7 +111,7 @@ describe('the directory', () => {
     });
   });
 
-  it('lists what is stored, so that strays can be found and removed', async () => {
+  it('lists its stored logs, so that stray ones can be found and deleted', async () => {
     const manager = await world.manager();
     const long = { topic: 'x'.repeat(249), topicId: 'C'.repeat(22), partition: 7 };
     const log = await world.open({}, long);
@@ -131,8 +131,8 @@ describe('the directory', () => {
   });
 });
 
-describe('deletion', () => {
-  it('takes the log away at once and its files later', async () => {
+describe('deleting a log', () => {
+  it('removes the log immediately, and its files after file.delete.delay.ms', async () => {
     const log = await world.open({ fileDeleteDelayMs: 1000 });
     await world.append(log, ['a']).stable;
     const manager = await world.manager();
@@ -149,7 +149,7 @@ describe('deletion', () => {
     expect(world.memory.locations()).toEqual([`${DIRECTORY}/checkpoints`]);
   });
 
-  it('leaves nothing behind for a topic made again, nor the old high watermark', async () => {
+  it('leaves no records or high watermark for a recreated partition', async () => {
     const log = await world.open();
     await world.append(log, ['a']).stable;
     log.noteHighWatermark(1);
@@ -160,7 +160,7 @@ describe('deletion', () => {
     expect([again.logEndOffset, again.highWatermark]).toEqual([0, 0]);
   });
 
-  it('is finished at the next start', async () => {
+  it('completes a pending file deletion at the next start', async () => {
     const log = await world.open({ fileDeleteDelayMs: 1e9 });
     await world.append(log, ['a']).stable;
     await (await world.manager()).deleteLog(TOPIC_ID, 3);
@@ -169,14 +169,14 @@ describe('deletion', () => {
     expect(world.memory.locations()).toEqual([`${DIRECTORY}/checkpoints`]);
   });
 
-  it('of what is not there does nothing', async () => {
+  it('does nothing if the log does not exist', async () => {
     await (await world.manager()).deleteLog(TOPIC_ID, 9);
     await (await world.manager()).closeLog(TOPIC_ID, 9);
   });
 });
 
 describe('checkpoints', () => {
-  it('are written in intervals and at close, and never lead above the log end', async () => {
+  it('are written periodically and on close, and never restore a high watermark above the log end', async () => {
     world = new World({ limits: { checkpointIntervalMs: 5000 } });
     let log = await world.open();
     await world.append(log, ['a']).stable;
@@ -198,7 +198,7 @@ describe('checkpoints', () => {
     expect(log.highWatermark).toBe(1);
   });
 
-  it('are written only where something changed', async () => {
+  it('are not rewritten if nothing has changed', async () => {
     const log = await world.open();
     await world.append(log, ['a']).stable;
     log.noteHighWatermark(1);
@@ -218,7 +218,7 @@ describe('open databases', () => {
   };
   const openNow = () => world.memory.locations().filter((location) => world.memory.store(location)).length - 1;
 
-  it('stay below the cap; logs work whether theirs is open or not', async () => {
+  it('stay within maxOpenDatabases while all logs remain readable and writable', async () => {
     world = new World({ limits: { maxOpenDatabases: 3, tailCacheBytes: 0 } });
     const logs = await open(10);
     const manager = await world.manager();
@@ -267,7 +267,7 @@ describe('open databases', () => {
     expect(await readAll(second)).toEqual(['b']);
   });
 
-  it('lose nothing by being closed between unsynced writes', async () => {
+  it('lose no records when they are closed between unsynced writes', async () => {
     world = new World({ limits: { maxOpenDatabases: 1 } });
     const logs = [
       await world.open({ flushMessages: 1000 }, numbered(0)),
@@ -282,7 +282,7 @@ describe('open databases', () => {
   });
 });
 
-describe('over LevelDB', () => {
+describe('logs stored in LevelDB', () => {
   let root: string;
   beforeEach(async () => {
     root = await mkdtemp(join(tmpdir(), 'barnabas-logs-'));
@@ -290,7 +290,7 @@ describe('over LevelDB', () => {
   afterEach(() => rm(root, { recursive: true, force: true }));
   const level = (limits = {}) => new World({ factory: levelStoreFactory, directory: root, limits });
 
-  it('stores, restarts, deletes and leaves only what it should', async () => {
+  it('survive a restart, and leave no files behind when deleted', async () => {
     world = level({ maxOpenDatabases: 2 });
     for (let partition = 0; partition < 4; partition++) {
       const log = await world.open({ fileDeleteDelayMs: 0 }, numbered(partition));
@@ -309,14 +309,14 @@ describe('over LevelDB', () => {
     expect((await readdir(root)).sort()).toEqual(['checkpoints', `orders-0.${TOPIC_ID}`, `orders-1.${TOPIC_ID}`]);
   });
 
-  it('refuses a second process', async () => {
+  it('cannot be opened by a second log manager', async () => {
     world = level();
     await world.open();
     await expect(level().manager()).rejects.toMatchObject({ message: expect.stringContaining('another process') });
     await world.stop();
   });
 
-  it('survives retention: disk space is given back, the rest is readable', async () => {
+  it('shrink under retention, and the remaining records stay readable', async () => {
     world = level({ tailCacheBytes: 0 });
     const log = await world.open({ segmentBytes: 100_000, retentionBytes: 300_000, retentionMs: -1 });
     for (let index = 0; index < 200; index++) await world.append(log, [String(index).padEnd(5000, '.')]).stable;
@@ -328,7 +328,7 @@ describe('over LevelDB', () => {
     await world.stop();
   });
 
-  it('can be dumped offline, batch by batch, with a verdict on each', async () => {
+  it('can be dumped offline, batch by batch', async () => {
     world = level();
     const log = await world.open({ segmentBytes: 150 });
     for (const value of ['a', 'b', 'c']) await world.append(log, [value]).stable;
@@ -351,7 +351,7 @@ describe('over LevelDB', () => {
     await expect(dump(join(root, 'nothing'))).rejects.toMatchObject({ kind: 'not-found' });
   });
 
-  it('names damage and gaps in a dump without stopping there', async () => {
+  it('can be dumped past corrupt batches and gaps, which the dump reports', async () => {
     world = level();
     const log = await world.open();
     for (const value of ['a', 'b', 'c', 'd', 'e']) await world.append(log, [value]).stable;
@@ -380,7 +380,7 @@ describe('over LevelDB', () => {
       ['corrupt', 5],
       ['corrupt', -1],
     ]);
-    // What a damaged batch covers is damaged, not missing.
+    // The offsets of a corrupt batch are not reported as a gap.
     expect(dumped.map((entry) => entry.kind === 'batch' && entry.gapBefore)).toEqual([
       false,
       false,

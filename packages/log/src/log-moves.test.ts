@@ -1,4 +1,4 @@
-/** A log moves from one directory of its broker to another while it is written and read. */
+/** Moving a log between a broker's log directories while it is written and read. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -37,7 +37,7 @@ function open(factory: StoreFactory, directories = ['/a', '/b']) {
   });
 }
 
-/** The memory stores with some calls changed. */
+/** The memory store factory with some methods overridden. */
 function changed(changes: Partial<StoreFactory>): StoreFactory {
   const unchanged: StoreFactory = memory;
   return new Proxy(unchanged, {
@@ -65,7 +65,7 @@ async function directoryOf(logs: LogManager): Promise<string[]> {
 const isIn = (logs: LogManager, directory: string) => async () =>
   JSON.stringify(await directoryOf(logs)) === JSON.stringify([directory]);
 
-test('a log that is written to moves with all that is known of it, and is found there afterwards', async () => {
+test('moves a log and its checkpoint during appends, and finds it in the new directory after a restart', async () => {
   const logs = await open(memory);
   const log = await written(logs, 'a', 'b', 'c');
   log.noteHighWatermark(3);
@@ -90,7 +90,7 @@ test('a log that is written to moves with all that is known of it, and is found 
   await again.close();
 });
 
-test('a log that is not open moves, and one that is not here yet is made where it is to go', async () => {
+test('moves a closed log, and creates a future log directly in its target directory', async () => {
   const logs = await open(memory);
   await written(logs, 'a');
   await logs.closeLog(TOPIC_ID, 0);
@@ -105,16 +105,16 @@ test('a log that is not open moves, and one that is not here yet is made where i
   await logs.close();
 });
 
-test('a disk that takes no copy leaves the log where it was, and usable', async () => {
-  let refused = false;
+test('leaves the log usable in its old directory if the copy fails', async () => {
+  let copyFailed = false;
   const copy = async () => {
-    refused = true;
+    copyFailed = true;
     throw new Error('the disk is full');
   };
   const logs = await open(changed({ copy }));
   const log = await written(logs, 'a');
   logs.moveLog(LOG, '/b');
-  await until(async () => refused);
+  await until(async () => copyFailed);
   await until(isIn(logs, '/a'));
   await append(log, 'b');
   expect(await readAll(log)).toEqual(['a', 'b']);
@@ -122,7 +122,7 @@ test('a disk that takes no copy leaves the log where it was, and usable', async 
   await logs.close();
 });
 
-test('a machine that dies while a log is copied has it where it was', async () => {
+test('keeps the log in its old directory after a crash during the copy', async () => {
   const copied = deferred<void>();
   const copy = async (from: string, to: string) => {
     await memory.copy(from, to);
@@ -141,7 +141,7 @@ test('a machine that dies while a log is copied has it where it was', async () =
   await again.close();
 });
 
-test('a machine that dies before the old copy is taken away has the log in its new directory', async () => {
+test('uses the new directory after a crash before the old copy is deleted', async () => {
   const removing = deferred<void>();
   const destroy = () => {
     removing.resolve();
@@ -159,10 +159,10 @@ test('a machine that dies before the old copy is taken away has the log in its n
   await again.close();
 });
 
-test('a disk that fails when the log has arrived: nothing is written anywhere until the next start', async () => {
+test('takes the log offline until a restart if the target disk fails while the move is committed', async () => {
   let copies = 0;
   const copy = async (from: string, to: string) => {
-    // The second one is the last before the new directory says that it has the log.
+    // The second copy is the last step before the target directory records that it owns the log.
     if (++copies === 2) memory.store('/b/checkpoints')?.failNextWrite({ applied: true });
     return memory.copy(from, to);
   };
@@ -180,7 +180,7 @@ test('a disk that fails when the log has arrived: nothing is written anywhere un
   await again.close();
 });
 
-test('LevelDB: a log with an index of its keys moves there and back while it is written and read', async () => {
+test('moves a LevelDB log with a key index back and forth during appends', async () => {
   const root = mkdtempSync(join(tmpdir(), 'barnabas-moves-'));
   const [a, b] = [join(root, 'a'), join(root, 'b')];
   const time = new VirtualTime();

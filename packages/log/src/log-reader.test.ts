@@ -7,7 +7,7 @@ beforeEach(() => {
   world = new World();
 });
 
-describe('reading', () => {
+describe('reading a log', () => {
   const open = async () => {
     const log = await world.open();
     for (const values of [['a', 'b', 'c'], ['d'], ['e', 'f'], ['g']]) world.append(log, values);
@@ -31,7 +31,7 @@ describe('reading', () => {
       return open();
     };
 
-    it('begins with the batch that holds the offset', async () => {
+    it('starts with the batch that contains the requested offset', async () => {
       const opened = await log();
       expect(await read(opened, { offset: 1 })).toEqual(['abcdefg', 7]);
       expect(await read(opened, { offset: 3 })).toEqual(['defg', 7]);
@@ -39,7 +39,7 @@ describe('reading', () => {
       expect(await read(opened, { offset: 7 })).toEqual(['', 7]);
     });
 
-    it('ends before the batch that reaches maxOffset', async () => {
+    it('stops before the batch that contains maxOffset', async () => {
       const opened = await log();
       expect(await read(opened, { maxOffset: 5 })).toEqual(['abcd', 4]);
       expect(await read(opened, { offset: 4, maxOffset: 5 })).toEqual(['', 4]);
@@ -47,7 +47,7 @@ describe('reading', () => {
       expect(await read(opened, { maxOffset: 1e9 })).toEqual(['abcdefg', 7]);
     });
 
-    it('keeps to maxBytes, but for the first batch where asked', async () => {
+    it('respects maxBytes, except for the first batch if minOneBatch is set', async () => {
       const opened = await log();
       const size = batchOf(['a', 'b', 'c']).length;
       expect(await read(opened, { maxBytes: size })).toEqual(['abc', 3]);
@@ -57,7 +57,7 @@ describe('reading', () => {
       expect(await read(opened, { offset: 1, maxBytes: size + batchOf(['d']).length })).toEqual(['abcd', 4]);
     });
 
-    it('refuses offsets that the log does not have', async () => {
+    it('rejects an offset outside the log with OFFSET_OUT_OF_RANGE', async () => {
       const opened = await log();
       for (const offset of [-1, 8]) {
         await expect(read(opened, { offset })).rejects.toMatchObject({
@@ -68,7 +68,7 @@ describe('reading', () => {
     });
   });
 
-  it('reads what is not on disk yet', async () => {
+  it('returns records that are not yet written to disk', async () => {
     const log = await open();
     const release = world.store().stallWrites();
     world.append(log, ['new']);
@@ -76,7 +76,7 @@ describe('reading', () => {
     release();
   });
 
-  it('does not read disk for what is in memory, and keeps memory to its cap', async () => {
+  it('serves recent batches from the tail cache, which stays within its size limit', async () => {
     world = new World({ limits: { tailCacheBytes: 1000 } });
     const log = await world.open();
     for (let index = 0; index < 100; index++) await world.append(log, [`value ${index}`]).stable;
@@ -88,7 +88,7 @@ describe('reading', () => {
   });
 });
 
-describe('looking up', () => {
+describe('offset lookups', () => {
   const T = 1_700_000_000_000;
 
   describe.each([100_000_000, 400])('with segments of %d bytes', (segmentBytes) => {
@@ -121,7 +121,7 @@ describe('looking up', () => {
       });
     });
 
-    it('finds the record at an offset, or the first behind it', async () => {
+    it('finds the first record at or after an offset', async () => {
       world = worldWithoutMemory();
       const log = await world.open({ segmentBytes });
       const find = (offset: number, maxOffset = 1e9) => log.recordAtOrAfter(offset, { maxOffset });
@@ -135,7 +135,7 @@ describe('looking up', () => {
       expect(await find(0)).toEqual({ offset: 0, timestamp: T + 10, leaderEpoch: 4 });
       expect(await find(1)).toEqual({ offset: 1, timestamp: -1, leaderEpoch: 4 });
       expect(await find(2)).toEqual({ offset: 2, timestamp: T + 20, leaderEpoch: 4 });
-      // A marker is no record.
+      // Transaction markers are skipped.
       expect(await find(3)).toEqual({ offset: 4, timestamp: T + 4, leaderEpoch: 6 });
       for (let offset = 4; offset < 30; offset++) expect((await find(offset))?.timestamp).toBe(T + offset);
       expect(await find(30)).toBeUndefined();
@@ -161,7 +161,7 @@ describe('looking up', () => {
     });
   });
 
-  it('knows where leader epochs end, also after a restart', async () => {
+  it('returns the end offset of each leader epoch, also after a restart', async () => {
     let log = await world.open();
     expect(log.endOffsetForEpoch(0)).toBeUndefined();
     for (const [leaderEpoch, value] of [

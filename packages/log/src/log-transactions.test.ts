@@ -1,4 +1,4 @@
-/** Transactions as one log knows them: how far committed readers may go, what they are spared, and which markers count. */
+/** Transactions in one log: the last stable offset, filtering of aborted records, and validation of markers. */
 import { BatchBuilder, MARKER_BATCH, markerRecord, readBatchHeader } from '@barnabas/protocol';
 import type { TransactionOutcome } from '@barnabas/protocol';
 import type { PartitionLog } from './index.js';
@@ -14,7 +14,7 @@ beforeEach(() => {
   world = worldWithoutMemory();
 });
 
-/** The coordinator has let the producer in. */
+/** Appends a record for a producer whose transaction the coordinator has verified. */
 function write(log: PartitionLog, value: string, producerEpoch: number, { producerId = 5, baseSequence = 0 } = {}) {
   const batch = batchOf([value], { producerId, producerEpoch, baseSequence, isTransactional: true });
   const inTransaction = { producerId, producerEpoch };
@@ -33,7 +33,7 @@ async function committed(log: PartitionLog): Promise<string[]> {
   return valuesOf(batches.filter((batch) => !readBatchHeader(batch).isControl));
 }
 
-test('the last stable offset is that of the first transaction whose marker is not committed', async () => {
+test('the last stable offset stays at the first transaction whose marker is above the high watermark', async () => {
   const log = await world.open();
   world.append(log, ['before']);
   write(log, 'one', 0);
@@ -46,7 +46,7 @@ test('the last stable offset is that of the first transaction whose marker is no
   ]);
 });
 
-test('an aborted transaction is left out, wherever its marker is', async () => {
+test('a read_committed read skips an aborted transaction, whichever segment holds its marker', async () => {
   let log = await world.open(SMALL);
   write(log, 'aborted', 0);
   for (let count = 0; count < 5; count++) world.append(log, [`${count}`]);
@@ -64,7 +64,7 @@ test('an aborted transaction is left out, wherever its marker is', async () => {
   expect(log.offline).toBeUndefined();
 });
 
-test('a damaged list of aborted transactions is derived again, whichever it is', async () => {
+test('rebuilds the corrupt list of aborted transactions of any segment', async () => {
   const kept = ['a', 'b', 'c'].map((value) => value.repeat(100));
   for (let damaged = 0; damaged < 3; damaged++) {
     world = worldWithoutMemory();
@@ -88,7 +88,7 @@ test('a damaged list of aborted transactions is derived again, whichever it is',
   }
 });
 
-test('what is deleted while it is read is not served, since what was aborted of it is gone', async () => {
+test('fails a read_committed read whose records, and their abort information, are deleted meanwhile', async () => {
   let log = await world.open(SMALL);
   write(log, 'aborted', 0);
   world.append(log, ['a'.repeat(200)]);
@@ -102,7 +102,7 @@ test('what is deleted while it is read is not served, since what was aborted of 
   expect(log.offline).toBeUndefined();
 });
 
-test('a marker that comes again ends nothing of the next transaction', async () => {
+test('a duplicate transaction marker does not end the next transaction', async () => {
   const log = await world.open();
   write(log, 'one', 0);
   end(log, 'commit', 1);
@@ -112,31 +112,31 @@ test('a marker that comes again ends nothing of the next transaction', async () 
   expect([log.logEndOffset, log.lastStableOffset(3)]).toEqual([3, 2]);
 });
 
-test('a producer is remembered for as long as its transaction is open', async () => {
+test('does not expire a producer while its transaction is open', async () => {
   const log = await world.open();
   write(log, 'slow', 0);
-  const look = async () => {
+  const countProducersAfterRetention = async () => {
     world.time.advance(2 * DAY_MS);
     await log.applyRetention({ now: world.time.now(), highWatermark: 0 });
     return log.producers().length;
   };
-  expect(await look()).toBe(1);
+  expect(await countProducersAfterRetention()).toBe(1);
   end(log, 'abort', 1);
-  expect(await look()).toBe(0);
+  expect(await countProducersAfterRetention()).toBe(0);
 });
 
-test('a transaction is forgotten once its marker is committed', async () => {
+test('stops tracking a transaction once the high watermark passes its marker', async () => {
   const log = await world.open();
   write(log, 'one', 0);
   end(log, 'commit', 1);
-  // An earlier high watermark shows whether the log still knows of it.
+  // Querying with an earlier high watermark shows whether the log still tracks the transaction.
   log.noteHighWatermark(1);
   expect(log.lastStableOffset(1)).toBe(0);
   log.noteHighWatermark(2);
   expect(log.lastStableOffset(1)).toBe(1);
 });
 
-describe('a marker of the producer itself', () => {
+describe('a commit marker written by the producer itself', () => {
   const producer = { producerId: 5, producerEpoch: 0 };
   const commit = (log: PartitionLog, baseSequence: number, { mayCommit = true, outcome = 'commit' } = {}) => {
     const builder = new BatchBuilder(MARKER_BATCH);
@@ -148,7 +148,7 @@ describe('a marker of the producer itself', () => {
   };
   const error = (errorName: string) => expect.objectContaining({ errorName });
 
-  test('commits with the next sequence, and its producer goes on in the same epoch', async () => {
+  test('commits with the next sequence number, and the producer continues in the same epoch', async () => {
     let log = await world.open();
     write(log, 'a', 0);
     expect(log.openTransactions()).toEqual([{ ...producer, firstOffset: 0 }]);
@@ -164,7 +164,7 @@ describe('a marker of the producer itself', () => {
     expect(await committed(log)).toEqual(['a', 'b']);
   });
 
-  test('that comes again commits nothing of the next transaction', async () => {
+  test('does not commit the next transaction when it is retried', async () => {
     const log = await world.open();
     write(log, 'a', 0);
     const first = commit(log, 1);
@@ -173,7 +173,7 @@ describe('a marker of the producer itself', () => {
     expect(await committed(log)).toEqual(['a']);
   });
 
-  test('is refused behind a gap, after an abort, with nothing open, and of whom the coordinator did not let', async () => {
+  test('is rejected after a sequence gap or an abort, without an open transaction, or without permission', async () => {
     const log = await world.open();
     expect(() => commit(log, 0)).toThrow(error('INVALID_TXN_STATE'));
     write(log, 'a', 0);
@@ -201,7 +201,7 @@ describe('a producer whose sequence numbers continue across transactions', () =>
   }
   const error = (errorName: string) => expect.objectContaining({ errorName });
 
-  test('may start anywhere in a new partition, and may then leave no gap', async () => {
+  test('may start at any sequence number in a new partition, but may not skip one afterwards', async () => {
     const log = await world.open();
     send(log, 3, 7);
     expect(send(log, 3, 7).duplicate).toBe(true);
@@ -223,7 +223,7 @@ describe('a producer whose sequence numbers continue across transactions', () =>
     expect(await committed(log)).toEqual(['1/0']);
   });
 
-  test('does not continue the sequence of its predecessor', async () => {
+  test('does not continue the sequence of the previous producer instance', async () => {
     const log = await world.open();
     for (const sequence of [0, 1]) send(log, 0, sequence);
     end(log, 'commit', 1);

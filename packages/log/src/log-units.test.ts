@@ -1,4 +1,4 @@
-/** The pure parts where a log's own tests do not reach every corner. */
+/** Unit tests of the pure components, for cases that the tests of a whole log do not reach. */
 import { SeededRandom } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
 import * as fc from 'fast-check';
@@ -14,8 +14,8 @@ import { searchFrom, TimeIndex } from './segments.js';
 const offset = fc.oneof(fc.nat(1000), fc.maxSafeNat());
 const int64 = fc.maxSafeInteger();
 
-describe('keys', () => {
-  it('sort by offset, and at one offset the segment end comes first', () => {
+describe('database keys', () => {
+  it('sort by offset, with a segment end before the batch at the same offset', () => {
     fc.assert(
       fc.property(offset, offset, (a, b) => {
         const [batchA, batchB] = [encodeKey(a, 'batch'), encodeKey(b, 'batchAfterSync')];
@@ -27,7 +27,7 @@ describe('keys', () => {
     );
   });
 
-  it('are refused when this version does not write them', () => {
+  it('are rejected if they have an unknown format or an invalid offset', () => {
     expect(decodeKey(Buffer.from('short'))).toBeUndefined();
     expect(decodeKey(Buffer.alloc(9, 0x77))).toBeUndefined();
     expect(() => encodeKey(-1, 'batch')).toThrow('safe integer');
@@ -35,7 +35,7 @@ describe('keys', () => {
   });
 });
 
-describe('segment ends', () => {
+describe('segment end records', () => {
   const segment = fc.record({
     baseOffset: int64,
     endOffset: int64,
@@ -66,7 +66,7 @@ describe('segment ends', () => {
     ),
   });
 
-  it('come back as they were, and not at all when a bit is flipped or bytes are missing', () => {
+  it('round-trip, and fail to decode after a flipped bit or truncation', () => {
     fc.assert(
       fc.property(end, fc.nat(), (original, random) => {
         const bytes = encodeSegmentEnd(original);
@@ -80,8 +80,8 @@ describe('segment ends', () => {
   });
 });
 
-describe('leader epochs', () => {
-  it('answer like a scan over all offsets', () => {
+describe('the leader epoch cache', () => {
+  it('returns the same epochs and end offsets as a scan of all offsets', () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ skip: fc.nat(2), records: fc.integer({ min: 1, max: 3 }) })),
@@ -110,7 +110,7 @@ describe('leader epochs', () => {
     );
   });
 
-  it('may begin where an epoch without records began', () => {
+  it('replaces an epoch without records by a later one that starts at the same offset', () => {
     const epochs = new LeaderEpochs([{ leaderEpoch: 1, startOffset: 0 }]);
     epochs.logStartMoved(5);
     epochs.appended(2, 5);
@@ -120,7 +120,7 @@ describe('leader epochs', () => {
 });
 
 describe('the time index', () => {
-  it('never points behind the first record at or after a time', () => {
+  it('never starts a search after the first record at or after the timestamp', () => {
     const batches = fc.array(fc.record({ timestamp: fc.nat(50), bytes: fc.integer({ min: 1, max: 2_000_000 }) }));
     fc.assert(
       fc.property(batches, fc.nat(55), (all, wanted) => {
@@ -140,11 +140,11 @@ describe('the time index', () => {
   });
 });
 
-describe('directory names', () => {
+describe('log directory names', () => {
   const topicName = fc.stringMatching(/^[A-Za-z0-9._-]{1,249}$/);
   const id = fc.stringMatching(/^[A-Za-z0-9_-]{16,36}$/);
 
-  it('come back as they were, however the topic is called', () => {
+  it('round-trip for any valid topic name', () => {
     fc.assert(
       fc.property(topicName, id, fc.nat(0x7fff_ffff), (topic, topicId, partition) => {
         const name = directoryName({ topic, topicId, partition });
@@ -160,7 +160,7 @@ describe('directory names', () => {
   });
 
   it.each(['checkpoints', 'orders-3', 'orders.AAAAAAAAAAAAAAAAAAAAAA', 'a-1.short', '-1.AAAAAAAAAAAAAAAAAAAAAA', ''])(
-    'do not take %p for a log',
+    'do not parse %p as a log directory',
     (name) => {
       expect(parseDirectoryName(name)).toBeUndefined();
     },
@@ -172,13 +172,13 @@ describe('directory names', () => {
     { ...ORDERS, topicId: 'a/b' + TOPIC_ID },
     { ...ORDERS, partition: -1 },
     { ...ORDERS, partition: 1.5 },
-  ])('are refused for %p', (partition) => {
+  ])('are rejected for the invalid partition %p', (partition) => {
     expect(() => directoryName(partition)).toThrow(expect.objectContaining({ errorName: 'INVALID_REQUEST' }));
   });
 });
 
 describe('the tail cache', () => {
-  it('keeps what is not written, drops the oldest first, and counts what it holds', () => {
+  it('never evicts unwritten batches, evicts the oldest first, and tracks its size', () => {
     const random = new SeededRandom(5);
     for (let run = 0; run < 50; run++) {
       const cache = new TailCache(1000);
@@ -213,7 +213,7 @@ describe('the tail cache', () => {
     }
   });
 
-  it('keeps few large batches once they are written, and the small ones of other logs', () => {
+  it('evicts a busy log’s large written batches without evicting the small batches of other logs', () => {
     const cache = new TailCache(64 * 1024 * 1024);
     const [slow, fast] = [cache.newTail(), cache.newTail()];
     const append = (tail: typeof slow, baseOffset: number, size: number) => {
@@ -229,7 +229,7 @@ describe('the tail cache', () => {
     expect([slow.startOffset, fast.startOffset]).toEqual([0, 16]);
   });
 
-  it('serves the same bytes that it was given', () => {
+  it('returns a cached batch unchanged', () => {
     const tail = new TailCache(1000).newTail();
     const bytes = batchOf(['hello']);
     tail.append({ header: readBatchHeader(bytes), bytes });

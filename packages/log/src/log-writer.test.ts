@@ -1,4 +1,4 @@
-/** When what was appended is on disk: the flush policy, and what waits for a slow disk. */
+/** When appends become durable: the flush policy, and backpressure from a slow disk. */
 import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
@@ -17,21 +17,21 @@ beforeEach(() => {
 });
 
 describe('the flush policy', () => {
-  it('coalesces what comes while a write is on its way, and syncs once for all of it', async () => {
+  it('coalesces appends that arrive during a write into one synced write', async () => {
     const log = await world.open();
     await world.append(log, ['first']).stable;
     const release = world.store().stallWrites();
     const slow = world.append(log, ['slow']);
     await turn();
-    const gathered = [...'abcdefgh'].map((value) => world.append(log, [value]).stable);
+    const coalesced = [...'abcdefgh'].map((value) => world.append(log, [value]).stable);
     const writes = countWrites();
     release();
-    await Promise.all([slow.stable, ...gathered]);
+    await Promise.all([slow.stable, ...coalesced]);
     expect(writes()).toEqual([{ operations: 8, sync: true }]);
     expect(log.recoveryPoint).toBe(10);
   });
 
-  it('bounds what it gathers', async () => {
+  it('limits a coalesced write to maxWriteBytes', async () => {
     world = new World({ limits: { maxWriteBytes: 200 } });
     const log = await world.open();
     await world.append(log, ['first']).stable;
@@ -42,14 +42,14 @@ describe('the flush policy', () => {
     expect(writes().reduce((sum, { operations }) => sum + operations, 0)).toBe(8);
   });
 
-  it('does not say stable before the sync is done', async () => {
+  it('does not report an append as durable if its sync fails', async () => {
     const log = await world.open();
     await world.append(log, ['a']).stable;
     world.store().failNextWrite({ applied: true });
     await expect(world.append(log, ['b']).stable).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
   });
 
-  it('syncs after flush.messages records, in between not', async () => {
+  it('syncs only after every flush.messages records', async () => {
     const log = await world.open({ flushMessages: 3 });
     for (const [value, expected] of [
       ['a', 0],
@@ -64,7 +64,7 @@ describe('the flush policy', () => {
     expect(await readAll(await world.open())).toEqual(['a', 'b', 'c']);
   });
 
-  it('syncs flush.ms after a write at the latest, also under steady appends', async () => {
+  it('syncs at most flush.ms after a write, even under continuous appends', async () => {
     const log = await world.open({ flushMessages: UNLIMITED, flushMs: 100 });
     await world.append(log, ['a']).stable;
     world.time.advance(99);
@@ -77,7 +77,7 @@ describe('the flush policy', () => {
     expect(log.recoveryPoint).toBeGreaterThanOrEqual(1);
   });
 
-  it('flushes when told', async () => {
+  it('syncs when flush() is called', async () => {
     const log = await world.open({ flushMessages: UNLIMITED });
     world.append(log, ['a']);
     await log.flush();
@@ -116,46 +116,46 @@ describe('large appends', () => {
     await world.append(log, [large]).stable;
   });
 
-  it('are written two at a time, and told in their order', async () => {
+  it('are written two at a time, and acknowledged in order', async () => {
     const release = world.store().stallWrites();
-    const told: number[] = [];
-    const begun = jest.spyOn(world.store(), 'changeFile');
+    const acknowledged: number[] = [];
+    const started = jest.spyOn(world.store(), 'changeFile');
     const appends = [1, 2, 3, 4].map(async (number) => {
       await turn();
       for (let waited = 1; waited < number; waited++) await turn();
       await world.append(log, [large]).stable;
-      told.push(number);
+      acknowledged.push(number);
     });
     for (let turns = 0; turns < 10; turns++) await turn();
-    expect(begun).toHaveBeenCalledTimes(2);
+    expect(started).toHaveBeenCalledTimes(2);
     release();
     await Promise.all(appends);
-    expect(begun).toHaveBeenCalledTimes(3);
-    expect(told).toEqual([1, 2, 3, 4]);
+    expect(started).toHaveBeenCalledTimes(3);
+    expect(acknowledged).toEqual([1, 2, 3, 4]);
     expect(log.recoveryPoint).toBe(5);
   });
 
-  it('are not told as stable behind one that is lost, and recovery cuts them off', async () => {
+  it('are not acknowledged after an earlier write fails, and recovery truncates them', async () => {
     const failFirst = world.store().stallWrites();
     world.store().failNextWrite();
     const lost = world.append(log, [large]).stable;
     await turn();
     const writeSecond = world.store().stallWrites();
-    const behind = world.append(log, [large]).stable;
-    const told = jest.fn();
-    behind.then(told, () => undefined);
+    const later = world.append(log, [large]).stable;
+    const acknowledged = jest.fn();
+    later.then(acknowledged, () => undefined);
     await turn();
     writeSecond();
     for (let turns = 0; turns < 5; turns++) await turn();
-    expect(told).not.toHaveBeenCalled();
+    expect(acknowledged).not.toHaveBeenCalled();
     failFirst();
     await expect(lost).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
-    await expect(behind).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
+    await expect(later).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
     world.crash();
     expect((await world.open()).logEndOffset).toBe(1);
   });
 
-  it('wait for one that ends a segment', async () => {
+  it('survive a crash when they are concurrent and span several segments', async () => {
     log = await world.reopen({ segmentBytes: 30_000 });
     const values = Array.from({ length: 12 }, (_, index) => `${index}`.padEnd(10_000, 'v'));
     await Promise.all(values.map((value) => world.append(log, [value]).stable));
@@ -164,12 +164,12 @@ describe('large appends', () => {
   });
 });
 
-test('a writer that is stopped between two writes tells of both, and rests when they have ended', async () => {
+test('a writer stopped between two in-flight writes settles both, and is idle only when both end', async () => {
   const writes: Deferred<void>[] = [];
   const write = () => {
-    const begun = deferred<void>();
-    writes.push(begun);
-    return begun.promise;
+    const started = deferred<void>();
+    writes.push(started);
+    return started.promise;
   };
   const error = new Error('the log is offline');
   const writer: LogWriter = new LogWriter(
@@ -198,12 +198,12 @@ test('a writer that is stopped between two writes tells of both, and rests when 
   writes[0]?.resolve();
   await first.stable;
   await expect(second.stable).rejects.toBe(error);
-  const rests = jest.fn();
-  const resting = writer.whenIdle().then(rests);
+  const onIdle = jest.fn();
+  const idle = writer.whenIdle().then(onIdle);
   await turn();
-  expect(rests).not.toHaveBeenCalled();
+  expect(onIdle).not.toHaveBeenCalled();
   writes[1]?.resolve();
-  await resting;
+  await idle;
 });
 
 function countWrites(): () => { operations: number; sync: boolean | 'this' }[] {

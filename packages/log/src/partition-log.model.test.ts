@@ -1,7 +1,7 @@
 /**
- * Random histories of a log against the simplest model of one: an array of records and a start.
- * After a crash of the machine the model says what must be there (all that was stable), what may be
- * (a prefix of the rest), and nothing else; reading checks every batch on the way.
+ * Checks random histories of a log against a simple model: an array of records and a log start offset.
+ * After a crash, the log must hold every durable record, may hold a prefix of the others, and must hold
+ * nothing else. Each read also validates every batch.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -26,7 +26,7 @@ type Step =
   | { readonly do: 'reopen' }
   | { readonly do: 'crash'; readonly seed: number; readonly holes: boolean };
 
-const share = fc.double({ min: 0, max: 1.1, noNaN: true });
+const fraction = fc.double({ min: 0, max: 1.1, noNaN: true });
 
 function steps(withCrashes: boolean): fc.Arbitrary<Step[]> {
   const append = fc.record({
@@ -38,9 +38,9 @@ function steps(withCrashes: boolean): fc.Arbitrary<Step[]> {
   const rare = [
     fc.record({ do: fc.constant('resend' as const) }),
     fc.record({ do: fc.constant('newEpoch' as const) }),
-    fc.record({ do: fc.constant('truncate' as const), to: share }),
+    fc.record({ do: fc.constant('truncate' as const), to: fraction }),
     fc.record({ do: fc.constant('restart' as const), at: fc.integer({ min: 0, max: 200 }) }),
-    fc.record({ do: fc.constant('deleteRecords' as const), before: share }),
+    fc.record({ do: fc.constant('deleteRecords' as const), before: fraction }),
     fc.record({ do: fc.constant('retain' as const) }),
     fc.record({ do: fc.constant('flush' as const) }),
     fc.record({ do: fc.constant('reopen' as const) }),
@@ -67,10 +67,10 @@ const end = (batch: ModelBatch): number => batch.baseOffset + batch.values.lengt
 class Model {
   batches: ModelBatch[] = [];
   logStartOffset = 0;
-  /** Where an empty log stands. */
+  /** The offset at which the log ends while it is empty. */
   beginning = 0;
   leaderEpoch = 0;
-  /** Everything below has been called stable. */
+  /** All offsets below this one were reported as durable. */
   stableTo = 0;
   #named = 0;
 
@@ -83,7 +83,7 @@ class Model {
     return `record ${this.#named++}`;
   }
 
-  cutTo(offset: number): void {
+  truncateTo(offset: number): void {
     this.batches = this.batches.filter((batch) => end(batch) <= offset);
     this.stableTo = Math.min(this.stableTo, this.logEndOffset);
   }
@@ -95,7 +95,7 @@ class Model {
     );
   }
 
-  /** The sequence of the one idempotent producer that comes next. */
+  /** The next sequence number of the single idempotent producer. */
   nextSequence(): number {
     const last = this.lastOfProducer();
     return last?.baseSequence === undefined ? 0 : last.baseSequence + last.values.length;
@@ -108,8 +108,8 @@ class Model {
 
 const PRODUCER = { producerId: 11, producerEpoch: 0 };
 
-/** Plays a history on a real log and the model; reads everything back after every step. */
-class Play {
+/** Runs a history against a real log and the model, and compares them. */
+class ModelRun {
   readonly model = new Model();
   readonly world: World;
   log: PartitionLog;
@@ -123,10 +123,10 @@ class Play {
     this.log = log;
   }
 
-  static async begin(config: Partial<LogConfig>, options: WorldOptions = {}): Promise<Play> {
+  static async begin(config: Partial<LogConfig>, options: WorldOptions = {}): Promise<ModelRun> {
     const limits = { tailCacheBytes: 400, maxWriteBytes: 300, ...options.limits };
     const world = new World({ ...options, limits });
-    return new Play(world, await world.open(config), config);
+    return new ModelRun(world, await world.open(config), config);
   }
 
   async step(step: Step): Promise<void> {
@@ -182,7 +182,7 @@ class Play {
     model.batches.push({ baseOffset: result.baseOffset, values, leaderEpoch, baseSequence });
     if (!wait) return;
     await result.stable;
-    // What a sync has covered must outlive the machine; what the policy leaves unsynced need not.
+    // Synced records must survive a crash. Records that the flush policy leaves unsynced need not.
     if (this.config.flushMessages === 1) model.stableTo = result.lastOffset + 1;
     else model.stableTo = Math.max(model.stableTo, this.log.recoveryPoint);
   }
@@ -202,7 +202,7 @@ class Play {
     await this.log.whenStable();
     await this.log.truncateTo(to);
     if (to < this.model.logStartOffset) return this.#restarted(to);
-    this.model.cutTo(to);
+    this.model.truncateTo(to);
     if (this.model.logEndOffset < this.model.logStartOffset) this.#restarted(this.model.logStartOffset);
   }
 
@@ -231,7 +231,7 @@ class Play {
     model.logStartOffset = Math.max(model.logStartOffset, before);
   }
 
-  /** Which segments go is retention's own business (retention.test.ts); that only whole old ones go is this test's. */
+  /** Checks only that the log start stays in bounds. partition-log.test.ts checks which segments are deleted. */
   async #retain(): Promise<void> {
     const { model } = this;
     await this.log.flush();
@@ -247,12 +247,12 @@ class Play {
     const { model } = this;
     this.world.crash({ random: new SeededRandom(seed), holes });
     this.log = await this.world.open(this.config);
-    // Everything stable is there, and of the rest a prefix; check() then compares the records.
+    // All durable records and a prefix of the others are present. check() then compares the records.
     expect(this.log.logEndOffset).toBeGreaterThanOrEqual(model.stableTo);
     expect(model.batches.map(end)).toEqual(
       this.log.logEndOffset === model.beginning ? expect.anything() : expect.arrayContaining([this.log.logEndOffset]),
     );
-    model.cutTo(this.log.logEndOffset);
+    model.truncateTo(this.log.logEndOffset);
     model.stableTo = model.logEndOffset;
   }
 }
@@ -263,52 +263,56 @@ const config = fc.record({
   retentionBytes: fc.constant(500),
 });
 
-/** None; one whose files come and go; one that has all. */
+/** No journal, a small journal whose files rotate, or one large enough for everything. */
 const journal = fc.record({
   minValueFileBytes: fc.constantFrom(1, 150, 1_000_000),
   journalBytes: fc.constantFrom(0, 2_000, 1_000_000),
   maxJournaledBytes: fc.constantFrom(150, 65_536),
 });
 
-/** Without a look after each step the disk stays further behind. */
-async function play(
+/** Without a check after each step, the disk lags further behind the appends. */
+async function runHistory(
   history: Step[],
   settings: Partial<LogConfig>,
-  looks: boolean,
+  checksEachStep: boolean,
   options?: WorldOptions,
 ): Promise<void> {
-  const game = await Play.begin(settings, options);
+  const modelRun = await ModelRun.begin(settings, options);
   try {
     for (const step of history) {
-      await game.step(step);
-      if (looks) await game.check();
+      await modelRun.step(step);
+      if (checksEachStep) await modelRun.check();
     }
-    await game.check();
-    await game.log.whenStable();
-    expect(await game.log.verify()).toMatchObject({ corruption: undefined });
-    expect(game.world.offline).toEqual([]);
+    await modelRun.check();
+    await modelRun.log.whenStable();
+    expect(await modelRun.log.verify()).toMatchObject({ corruption: undefined });
+    expect(modelRun.world.offline).toEqual([]);
   } finally {
-    await game.world.stop();
+    await modelRun.world.stop();
   }
 }
 
-describe('a partition log agrees with an array of records', () => {
-  it('over a memory store whose machine dies', async () => {
+describe('a partition log under random operations', () => {
+  it('matches a model on a memory store with crashes', async () => {
     await fc.assert(
-      fc.asyncProperty(steps(true), config, fc.boolean(), journal, (history, settings, looks, limits) =>
-        play(history, settings, looks, { limits }),
+      fc.asyncProperty(steps(true), config, fc.boolean(), journal, (history, settings, checksEachStep, limits) =>
+        runHistory(history, settings, checksEachStep, { limits }),
       ),
       { numRuns: 200 },
     );
   });
 
-  it('over LevelDB', async () => {
+  it('matches a model on LevelDB', async () => {
     const root = await mkdtemp(join(tmpdir(), 'barnabas-log-'));
     let run = 0;
     try {
       await fc.assert(
         fc.asyncProperty(steps(false), config, journal, (history, settings, limits) =>
-          play(history, settings, true, { limits, factory: levelStoreFactory, directory: join(root, String(run++)) }),
+          runHistory(history, settings, true, {
+            limits,
+            factory: levelStoreFactory,
+            directory: join(root, String(run++)),
+          }),
         ),
         { numRuns: 15 },
       );

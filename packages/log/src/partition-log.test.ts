@@ -1,4 +1,4 @@
-/** Changes of a log's shape: truncation, deletion of records, retention. */
+/** Operations that remove records from a log: truncation, record deletion and retention. */
 import { DEFAULT_LOG_CONFIG, UNLIMITED } from './index.js';
 import type { PartitionLog } from './index.js';
 import { rollingConfig } from './log-config.js';
@@ -10,13 +10,13 @@ beforeEach(() => {
 });
 
 describe('truncation', () => {
-  it('holds up flushes, by flush.ms or by a call of flush(), until it is done', async () => {
+  it('delays timed and explicit flushes until the truncation completes', async () => {
     const log = await world.open({ flushMessages: UNLIMITED, flushMs: 100 });
     for (const value of ['a', 'b', 'c']) await world.append(log, [value]).stable;
     const release = world.store().stallWrites();
     const truncated = log.truncateTo(1);
     await turn();
-    // What has been taken away is on the disk; what would be synced now would not be for a long time.
+    // Let the truncation reach the disk, and stall any flush that starts now.
     release();
     const releaseFlushes = world.store().stallWrites();
     world.time.advance(100);
@@ -32,7 +32,7 @@ describe('truncation', () => {
     expect(await readAll(await world.open())).toEqual(['a', 'd']);
   });
 
-  it('drops whole batches, their epochs and their bytes, durably', async () => {
+  it('durably removes whole batches together with their leader epochs and size', async () => {
     let log = await world.open({ segmentBytes: 300 });
     for (let index = 0; index < 20; index++) world.append(log, [`${index}a`, `${index}b`], { leaderEpoch: index >> 2 });
     await log.whenStable();
@@ -48,7 +48,7 @@ describe('truncation', () => {
     expect((await readAll(log)).slice(-2)).toEqual(['7b', 'new']);
   });
 
-  it('does nothing at or above the log end', async () => {
+  it('does nothing when truncating at or above the log end offset', async () => {
     const log = await world.open();
     await world.append(log, ['a', 'b']).stable;
     await log.truncateTo(2);
@@ -56,7 +56,7 @@ describe('truncation', () => {
     expect(log.logEndOffset).toBe(2);
   });
 
-  it('can empty the log and start it at any offset, below and above the old ones', async () => {
+  it('can empty the log and restart it at any lower or higher offset', async () => {
     let log = await world.open();
     await world.append(log, ['a', 'b'], { leaderEpoch: 3 }).stable;
     for (const offset of [1000, 7, 0]) {
@@ -70,7 +70,7 @@ describe('truncation', () => {
     }
   });
 
-  it('moves a noted high watermark down with the log', async () => {
+  it('lowers the high watermark to the new log end offset', async () => {
     const log = await world.open();
     await world.append(log, ['a', 'b']).stable;
     await world.append(log, ['c']).stable;
@@ -114,7 +114,7 @@ describe('retention', () => {
     expect(await readAll(log)).toEqual(left);
   });
 
-  it('empties a log whose every record is old, and keeps its end, epochs and producers', async () => {
+  it('empties a fully expired log, and keeps its end offset and leader epoch', async () => {
     let log = await world.open({ retentionMs: DAY });
     await fill(log, 5);
     world.append(log, ['p'], { producerId: 5, producerEpoch: 0, baseSequence: 0, leaderEpoch: 2 });
@@ -128,7 +128,7 @@ describe('retention', () => {
     expect(log.endOffsetForEpoch(2)).toEqual({ leaderEpoch: 2, endOffset: 6 });
   });
 
-  it('deletes by size until the rest fits', async () => {
+  it('deletes old segments until the log is down to retention.bytes', async () => {
     const log = await world.open({ segmentBytes: 500, retentionBytes: 2000, retentionMs: -1 });
     await fill(log, 100);
     await log.applyRetention({ now: world.time.now(), highWatermark: 100 });
@@ -137,7 +137,7 @@ describe('retention', () => {
     expect(await readAll(log)).toHaveLength(100 - log.logStartOffset);
   });
 
-  it('keeps everything where nothing limits it, or where the policy is to compact', async () => {
+  it('deletes nothing if retention is unlimited or cleanup.policy is compact', async () => {
     const log = await world.open({ segmentBytes: 500, retentionMs: -1 });
     await fill(log, 20);
     world.time.advance(1000 * DAY);
@@ -147,7 +147,7 @@ describe('retention', () => {
     expect(log.logStartOffset).toBe(0);
   });
 
-  it('closes segments after segment.ms', async () => {
+  it('rolls segments after segment.ms', async () => {
     const log = await world.open({ segmentMs: 5000, retentionMs: 5000 });
     await fill(log, 20);
     await log.applyRetention({ now: world.time.now(), highWatermark: 20 });
@@ -155,7 +155,7 @@ describe('retention', () => {
     expect(log.logStartOffset).toBeLessThan(20);
   });
 
-  it('closes segments earlier by a part of segment.jitter.ms, another for each log', async () => {
+  it('rolls segments earlier by a random part of segment.jitter.ms that differs per log', async () => {
     const closings = [0, 1, 2, 3].map((partition) => {
       const { segmentMs } = rollingConfig(
         { ...DEFAULT_LOG_CONFIG, segmentMs: 5000, segmentJitterMs: 4000 },
@@ -183,7 +183,7 @@ describe('retention', () => {
     expect(log.logStartOffset).toBe(1);
   });
 
-  it('frees the room of records that are all deleted, although nothing closes their segment', async () => {
+  it('frees the active segment once all of its records are deleted', async () => {
     const log = await world.open();
     await fill(log, 10);
     expect(log.sizeInBytes).toBeGreaterThan(0);
@@ -192,7 +192,7 @@ describe('retention', () => {
     expect(world.append(log, ['next']).baseOffset).toBe(10);
   });
 
-  it('moves the log start up to any offset, durably, and not down', async () => {
+  it('durably advances the log start offset, and never lowers it', async () => {
     let log = await world.open({ segmentBytes: 300 });
     await fill(log, 10);
     await log.deleteRecordsBefore(4);
@@ -208,23 +208,23 @@ describe('retention', () => {
     expect(world.append(log, ['next']).baseOffset).toBe(10);
   });
 
-  it('deletes a segment only once its end is on disk, which says where the log goes on', async () => {
+  it('keeps the log end offset if it crashes while deleting a segment whose end is not yet on disk', async () => {
     let log = await world.open({ segmentBytes: 300 });
     const first = world.append(log, ['0', '1', '2'], { timestamps: [1, 2, 3] });
     await first.stable;
-    // The write that would close the segment does not come to an end.
+    // The write that would close the segment never completes.
     jest.spyOn(world.store(), 'write').mockImplementationOnce(() => new Promise(() => {}));
     world.append(log, ['x'.repeat(300)]);
     void log.deleteRecordsBefore(3).catch(() => {});
     for (let count = 0; count < 10; count++) await turn();
-    // Every deletion that was begun outlives the machine.
+    // Every deletion that has started survives the crash.
     world.crash({ random: { below: (bound) => bound - 1, float: () => 0 } });
     log = await world.open();
     expect([log.logStartOffset, log.logEndOffset]).toEqual([3, 3]);
     expect(world.append(log, ['next']).baseOffset).toBe(3);
   });
 
-  it('deletes nothing below a log start that is not on disk, also where retention comes in between', async () => {
+  it('deletes no data until the new log start offset is on disk, even with concurrent retention', async () => {
     const log = await world.open({ segmentBytes: 300 });
     await fill(log, 40);
     const { written } = world.store().disk;
@@ -239,7 +239,7 @@ describe('retention', () => {
     expect(written.size).toBeLessThan(size);
   });
 
-  it('says that records are deleted once that is on disk, also while a call that deletes more is under way', async () => {
+  it('acknowledges a record deletion only once it is durable, even during a larger concurrent deletion', async () => {
     const log = await world.open();
     await fill(log, 10);
     const release = world.store(`${world.directory}/checkpoints`).stallWrites();

@@ -1,4 +1,4 @@
-/** What a log makes of what it finds on disk: torn tails are cut, everything else is named and not served. */
+/** Log recovery: a torn tail is truncated, and any other corruption is reported and never served. */
 import { SeededRandom } from '@barnabas/common';
 import type { Random } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -44,7 +44,7 @@ async function fill(log: PartitionLog, count: number): Promise<void> {
 
 const values = (count: number) => Array.from({ length: count }, (_, index) => `value ${index}`);
 
-async function offlineAt(promise: Promise<unknown>, offset: number): Promise<void> {
+async function expectOfflineAt(promise: Promise<unknown>, offset: number): Promise<void> {
   const error: unknown = await promise.then(
     () => undefined,
     (reason: unknown) => reason,
@@ -57,38 +57,38 @@ async function offlineAt(promise: Promise<unknown>, offset: number): Promise<voi
   });
 }
 
-/** A crash that loses nothing of what was handed to the disk. */
-const KEEPS_ALL: Random = { below: (bound) => bound - 1, float: () => 0 };
+/** A crash that keeps every write that was submitted to the disk. */
+const KEEP_ALL_WRITES: Random = { below: (bound) => bound - 1, float: () => 0 };
 
 describe('recovery after a crash', () => {
-  it('reads no further back than the last segment end', async () => {
+  it('scans only the batches after the last closed segment', async () => {
     let log = await world.open({ segmentBytes: 400 });
     await fill(log, 40);
     const lastEnd = keys().findLast((key) => key.kind === 'segmentEnd');
     world.crash();
-    // Recovery does not look at damage far back: a read of that batch finds it.
+    // Recovery does not notice corruption in older segments. A read of that batch does.
     disk().corrupt(batchKey(0), flip);
     log = await world.open({ segmentBytes: 400 });
     expect(lastEnd?.offset).toBeGreaterThan(30);
     expect(await readAll(log, lastEnd?.offset)).toEqual(values(40).slice(lastEnd?.offset));
-    await offlineAt(readAll(log), 0);
+    await expectOfflineAt(readAll(log), 0);
   });
 
-  it('tells of a damaged batch as one that is stored, and what to do', async () => {
+  it('reports a corrupt stored batch with the cause and the remedy', async () => {
     const log = await world.open();
     await fill(log, 2);
     world.crash();
     disk().corrupt(batchKey(0), flip);
-    const refused: unknown = await world.open().then(
+    const failure: unknown = await world.open().then(
       () => undefined,
       (error: unknown) => error,
     );
-    expect(refused).toMatchObject({
+    expect(failure).toMatchObject({
       message: expect.stringMatching(/the stored batch is damaged .* CRC.*in-sync replica/),
     });
   });
 
-  it('finds nothing to recover after a clean stop', async () => {
+  it('writes nothing when the log is opened after a clean shutdown', async () => {
     const log = await world.open();
     await fill(log, 5);
     await world.stop();
@@ -101,10 +101,10 @@ describe('recovery after a crash', () => {
     await fill(await world.open(), 5);
     world.crash();
     disk().corrupt(batchKey(4), flip);
-    await offlineAt(world.open(), 4);
+    await expectOfflineAt(world.open(), 4);
   });
 
-  it('cuts a torn last batch of a relaxed log, says so, and appends there', async () => {
+  it('truncates a torn last batch under a relaxed flush policy, warns, and resumes appends there', async () => {
     let log = await world.open();
     await fill(log, 5);
     world.crash();
@@ -118,7 +118,7 @@ describe('recovery after a crash', () => {
     expect(await readAll(await world.open())).toEqual([...values(4), 'again']);
   });
 
-  it('cuts a last batch of which only a part is there', async () => {
+  it('truncates a partially written last batch', async () => {
     const log = await world.open();
     await fill(log, 3);
     world.crash();
@@ -126,13 +126,13 @@ describe('recovery after a crash', () => {
     expect((await world.open(RELAXED)).logEndOffset).toBe(2);
   });
 
-  it('does not cut a last batch that is known to be synced', async () => {
+  it('does not truncate a corrupt last batch that is known to be synced', async () => {
     const log = await world.open();
     await fill(log, 3);
     await world.stop();
     disk().corrupt(batchKey(2), flip);
     const reopened = await world.open();
-    await offlineAt(readAll(reopened), 2);
+    await expectOfflineAt(readAll(reopened), 2);
   });
 
   it.each([
@@ -144,10 +144,10 @@ describe('recovery after a crash', () => {
     await log.flush();
     world.crash();
     disk().corrupt(batchKey(3), flip);
-    await offlineAt(world.open(config), 3);
-    // And it stays as it is: nothing was cut, nothing made up.
+    await expectOfflineAt(world.open(config), 3);
+    // The log is unchanged: nothing was truncated or added.
     expect(keys().map(({ offset }) => offset)).toEqual([0, 1, 2, 3, 4, 5]);
-    await offlineAt(world.open(config), 3);
+    await expectOfflineAt(world.open(config), 3);
   });
 
   it('goes offline for a missing batch that was synced', async () => {
@@ -156,10 +156,10 @@ describe('recovery after a crash', () => {
     world.crash();
     const key = batchKey(3);
     disk().written.apply([{ type: 'del', key }]);
-    await offlineAt(world.open(), 3);
+    await expectOfflineAt(world.open(), 3);
   });
 
-  it('cuts at a hole among writes that were never synced', async () => {
+  it('truncates at the first gap among unsynced writes', async () => {
     const log = await world.open({ flushMessages: UNLIMITED });
     await fill(log, 6);
     world.crash({ random: new SeededRandom(1), holes: true });
@@ -172,7 +172,7 @@ describe('recovery after a crash', () => {
     expect(keys()).toHaveLength(hole);
   });
 
-  it('never trusts a segment end above a hole: everything before it was synced first', async () => {
+  it('never recovers a closed segment with a gap, because a segment is synced before it is closed', async () => {
     const config = { flushMessages: UNLIMITED, segmentBytes: 300 };
     const random = new SeededRandom(99);
     for (let run = 0; run < 30; run++) {
@@ -184,7 +184,7 @@ describe('recovery after a crash', () => {
     }
   });
 
-  it('goes offline for a hole below what was synced, even if nothing synced it since', async () => {
+  it('goes offline for a gap below an offset that a later batch marks as synced', async () => {
     const log = await world.open({ flushMessages: UNLIMITED });
     await fill(log, 3);
     await log.flush();
@@ -193,23 +193,23 @@ describe('recovery after a crash', () => {
     world.crash();
     // Offset 3 was written when everything before it was synced, so 1 cannot be missing.
     disk().written.apply([{ type: 'del', key: batchKey(1) }]);
-    await offlineAt(world.open(), 1);
+    await expectOfflineAt(world.open(), 1);
   });
 
-  it('goes offline for a key or a batch that stands in the wrong place', async () => {
+  it('goes offline for a batch stored under the wrong offset, or an unknown database key', async () => {
     const log = await world.open();
     await fill(log, 4);
     world.crash();
     const value = disk().written.get(batchKey(1)) ?? Buffer.alloc(0);
     disk().written.apply([{ type: 'put', key: batchKey(2), value }]);
-    await offlineAt(world.open(), 2);
+    await expectOfflineAt(world.open(), 2);
     disk().written.apply([{ type: 'put', key: Buffer.from('nonsense'), value }]);
     await expect(world.open()).rejects.toMatchObject({
       message: expect.stringContaining('does not recognize the key'),
     });
   });
 
-  it('goes offline for epochs that go back', async () => {
+  it('goes offline if leader epochs decrease', async () => {
     const log = await world.open();
     await world.append(log, ['a'], { leaderEpoch: 5 }).stable;
     await world.append(log, ['b'], { leaderEpoch: 5 }).stable;
@@ -219,15 +219,15 @@ describe('recovery after a crash', () => {
       return value;
     });
     disk().written.apply([{ type: 'put', key: encodeKey(2, 'batch'), value: Buffer.alloc(0) }]);
-    await offlineAt(world.open(), 1);
+    await expectOfflineAt(world.open(), 1);
   });
 
-  it('says when records that consumers saw are missing', async () => {
+  it('reports missing records below the high watermark', async () => {
     const log = await world.open();
     await fill(log, 3);
     log.noteHighWatermark(3);
     await (await world.manager()).checkpoint();
-    world.memory.disk('/logs/checkpoints')?.crash(KEEPS_ALL);
+    world.memory.disk('/logs/checkpoints')?.crash(KEEP_ALL_WRITES);
     await world.stop();
     disk().written.apply([
       { type: 'del', key: batchKey(2) },
@@ -242,12 +242,12 @@ describe('recovery after a crash', () => {
   });
 });
 
-describe('damaged segment ends', () => {
+describe('corrupt segment end records', () => {
   it.each([
     ['the last', -1],
     ['an older one', 3],
     ['the first', 0],
-  ])('are derived again from batches: %s', async (_which, index) => {
+  ])('are rebuilt from the batches (%s)', async (_which, index) => {
     const config = { segmentBytes: 400 };
     let log = await world.open(config);
     for (let offset = 0; offset < 30; offset++) {
@@ -271,7 +271,7 @@ describe('damaged segment ends', () => {
     expect(await log.verify()).toEqual({ batches: 30, records: 30, bytes: size, corruption: undefined });
   });
 
-  it('do not hide where a log begins', async () => {
+  it('do not change the log start offset', async () => {
     let log = await world.open();
     await fill(log, 2);
     await log.truncateFullyAndStartAt(500);
@@ -282,7 +282,7 @@ describe('damaged segment ends', () => {
     expect([log.logStartOffset, log.logEndOffset]).toEqual([500, 502]);
   });
 
-  it('are found in long chains, of which few are read', async () => {
+  it('a log of 400 segments is read and checked for retention with few segment end lookups', async () => {
     const config = { segmentBytes: 100 };
     let log = await world.open(config);
     await fill(log, 400);
@@ -296,13 +296,13 @@ describe('damaged segment ends', () => {
   });
 });
 
-describe('corruption found later', () => {
-  it('is never served: the read names it, and the log is offline from then on', async () => {
+describe('corruption in an open log', () => {
+  it('is never served: the read reports its offset, and the log goes offline', async () => {
     const log = await world.open();
     await fill(log, 6);
     disk().corrupt(batchKey(3), flip);
     expect(await readAll(log, 0, { maxOffset: 3 })).toEqual(values(3));
-    await offlineAt(log.read({ offset: 0, maxBytes: 1e6, maxOffset: 6, minOneBatch: true }), 3);
+    await expectOfflineAt(log.read({ offset: 0, maxBytes: 1e6, maxOffset: 6, minOneBatch: true }), 3);
     expect(log.offline?.facts).toMatchObject({ offset: 3 });
     expect(world.offline).toHaveLength(1);
     expect(() => world.append(log, ['more'])).toThrow(log.offline);
@@ -311,25 +311,25 @@ describe('corruption found later', () => {
     await expect(log.applyRetention({ now: 0, highWatermark: 6 })).rejects.toBe(log.offline);
   });
 
-  it('is found in a batch that holds the offset further down', async () => {
+  it('is detected when the read starts in the middle of the corrupt batch', async () => {
     const log = await world.open();
     await world.append(log, ['a', 'b', 'c']).stable;
     await fill(log, 1);
     disk().corrupt(batchKey(0), flip);
-    await offlineAt(log.read({ offset: 1, maxBytes: 1, maxOffset: 4, minOneBatch: true }), 0);
+    await expectOfflineAt(log.read({ offset: 1, maxBytes: 1, maxOffset: 4, minOneBatch: true }), 0);
   });
 
-  it('is found where a batch has vanished, at the offset itself and behind it', async () => {
+  it('is detected when a batch is missing, whether the read starts at it or before it', async () => {
     for (const offset of [2, 3]) {
       world = new World({ limits: { tailCacheBytes: 0 } });
       const log = await world.open();
       await fill(log, 5);
       disk().written.apply([{ type: 'del', key: batchKey(3) }]);
-      await offlineAt(log.read({ offset, maxBytes: 1e6, maxOffset: 5, minOneBatch: true }), 3);
+      await expectOfflineAt(log.read({ offset, maxBytes: 1e6, maxOffset: 5, minOneBatch: true }), 3);
     }
   });
 
-  it('is found by verify, wherever it is', async () => {
+  it('is detected by verify() at any position', async () => {
     for (const damaged of [0, 7, 19]) {
       world = new World({ limits: { tailCacheBytes: 0 } });
       const log = await world.open({ segmentBytes: 300 });
@@ -342,19 +342,19 @@ describe('corruption found later', () => {
     }
   });
 
-  it('is found for every single flipped bit of a batch', async () => {
+  it('is detected for every single-bit flip in a batch', async () => {
     const log = await world.open();
     await fill(log, 3);
     const original = Buffer.from(disk().written.get(batchKey(1)) ?? Buffer.alloc(0));
     world.crash();
     for (let bit = 0; bit < original.length * 8; bit++) {
-      // The leader epoch lies outside the CRC, as in Kafka: what stands there is checked to be in order.
+      // As in Kafka, the CRC does not cover the leader epoch. Only the order of epochs is checked.
       const byte = bit >> 3;
       if (byte >= 12 && byte < 16) continue;
       const damaged = Buffer.from(original);
       damaged.writeUInt8(damaged.readUInt8(byte) ^ (1 << (bit & 7)), byte);
       disk().corrupt(batchKey(1), () => damaged);
-      await offlineAt(world.open(), 1);
+      await expectOfflineAt(world.open(), 1);
     }
     disk().corrupt(batchKey(1), () => original);
     expect(await readAll(await world.open())).toEqual(values(3));
@@ -362,7 +362,7 @@ describe('corruption found later', () => {
 });
 
 describe('a failing disk', () => {
-  it('takes the log offline; a restart finds a whole log without what was not acknowledged', async () => {
+  it('takes the log offline, and a restart recovers it without the unacknowledged records', async () => {
     let log = await world.open();
     await fill(log, 3);
     world.store().failNextWrite();
@@ -380,7 +380,7 @@ describe('a failing disk', () => {
     expect(await readAll(log)).toEqual(values(3));
   });
 
-  it('may have written what it said it did not: then a restart finds that too, whole', async () => {
+  it('may persist a write that it reported as failed, which a restart then recovers in full', async () => {
     const log = await world.open();
     await fill(log, 2);
     world.store().failNextWrite({ applied: true });

@@ -47,7 +47,7 @@ export function valuesOf(batches: readonly Buffer[]): string[] {
   return batches.flatMap((batch) => decodeRecords(batch).map((record) => String(record.value)));
 }
 
-/** Everything from an offset on, record by record, read in steps of `maxBytes`. */
+/** Reads the values of all records from an offset, in steps of `maxBytes`. */
 export async function readAll(
   log: PartitionLog,
   from = log.logStartOffset,
@@ -82,7 +82,7 @@ export class World {
   readonly offline: BarnabasError[] = [];
   readonly warnings: string[] = [];
   #manager: LogManager | undefined;
-  #life = 0;
+  #generation = 0;
 
   constructor(private readonly options: WorldOptions = {}) {}
 
@@ -91,7 +91,7 @@ export class World {
   }
 
   async manager(owner: { readonly clusterId?: string; readonly nodeId?: number } = {}): Promise<LogManager> {
-    const life = this.#life;
+    const generation = this.#generation;
     const logger: Logger = { ...silentLogger, warn: (message) => this.warnings.push(message) };
     this.#manager ??= await openLogManager({
       clock: this.time,
@@ -109,7 +109,7 @@ export class World {
         ? {}
         : { remote: new RemoteStore({ objects: this.options.objects, clusterId: 'cluster-a', metrics: noMetrics }) }),
       // Ignore callbacks from a crashed broker.
-      onOffline: (_log, error) => life === this.#life && this.offline.push(error),
+      onOffline: (_log, error) => generation === this.#generation && this.offline.push(error),
     });
     return this.#manager;
   }
@@ -129,11 +129,11 @@ export class World {
     return this.open(config);
   }
 
-  /** The machine dies: unsynced writes are lost, and the next open makes a new log manager. */
+  /** Simulates a machine crash: unsynced writes are lost, and the next open creates a new log manager. */
   crash(how: { readonly random?: Parameters<MemoryStore['crash']>[0]; readonly holes?: boolean } = {}): void {
     this.memory.crash(how.random, { holes: how.holes ?? false });
     this.#manager = undefined;
-    this.#life++;
+    this.#generation++;
   }
 
   /** The open memory store of the partition. */

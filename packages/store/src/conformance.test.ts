@@ -1,4 +1,4 @@
-/** What types.ts promises, checked against every implementation. */
+/** The guarantees in types.ts, checked against every implementation. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -52,7 +52,7 @@ describe.each<[string, () => StoreFactory]>([
     await rm(root, { recursive: true, force: true });
   });
 
-  it('gets what was put, and nothing for what was not', async () => {
+  it('returns a stored value, and undefined for a missing key', async () => {
     await store.write([put('a', '1'), put('empty', '')], { sync: false });
     expect(String(await store.get(Buffer.from('a')))).toBe('1');
     expect((await store.get(Buffer.from('empty')))?.length).toBe(0);
@@ -74,7 +74,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(entries.map(({ key }) => key.toString('hex'))).toEqual(['7f', '80', 'ff', 'ff00']);
   });
 
-  it('copies what it is given before write returns', async () => {
+  it('copies keys and values before write() returns', async () => {
     const value = Buffer.from('before');
     const writing = store.write([{ type: 'put', key: Buffer.from('k'), value }], { sync: true });
     value.fill('x');
@@ -82,7 +82,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(String(await store.get(Buffer.from('k')))).toBe('before');
   });
 
-  it('reads ranges in both directions, half open, limited, keys only', async () => {
+  it('reads half-open ranges forward and in reverse, with a limit or with keys only', async () => {
     await store.write([put('a', '1'), put('b', '2'), put('c', '3'), put('d', '4')], { sync: false });
     const range = { gte: Buffer.from('b'), lt: Buffer.from('d') };
     expect(await all(store, range)).toEqual(['b=2', 'c=3']);
@@ -93,7 +93,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await all(store, { gte: Buffer.from('x') })).toEqual([]);
   });
 
-  it('ends a chunk with the entry that reaches its bytes, and says when the range is done', async () => {
+  it('ends a chunk at the entry that reaches chunkBytes, and reports when the range is exhausted', async () => {
     await store.write([put('a', '12345'), put('b', '1'), put('c', '1'), put('d', '123456789')], { sync: false });
     const read = async (options: Partial<ReadOptions>, chunkBytes: number) => {
       const { entries, done } = await store.readChunk({ ...options, chunkBytes });
@@ -107,7 +107,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await read({ gte: Buffer.from('x') }, 1)).toEqual([0, true]);
   });
 
-  it('iterates over the range as it stood at the beginning', async () => {
+  it('iterates over a snapshot taken when the read started', async () => {
     await store.write([put('a', '1'), put('b', '2'), put('c', '3')], { sync: false });
     const seen: string[] = [];
     for await (const chunk of store.read({ chunkBytes: 1 })) {
@@ -117,13 +117,13 @@ describe.each<[string, () => StoreFactory]>([
     expect(seen).toEqual(['a=1', 'b=2', 'c=3']);
   });
 
-  it('reads more entries than one trip carries', async () => {
+  it('reads a range with more entries than one database call returns', async () => {
     const operations = Array.from({ length: 3000 }, (_, index) => put(String(index).padStart(5, '0'), 'v'));
     await store.write(operations, { sync: false });
     expect(await all(store, { chunkBytes: 1_000_000 })).toHaveLength(3000);
   });
 
-  it('clears a range, gives the space back and measures it', async () => {
+  it('clears a range, and reports a smaller size after compaction', async () => {
     const value = 'x'.repeat(1000);
     for (let index = 0; index < 300; index++) await store.write([put(`k${1000 + index}`, value)], { sync: false });
     await store.compactRange({});
@@ -135,7 +135,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await store.approximateSize({})).toBeLessThan(before / 2);
   });
 
-  it('keeps what was written across close and open', async () => {
+  it('keeps its entries after it is closed and reopened', async () => {
     await store.write([put('a', '1')], { sync: false });
     await store.write([put('b', '2')], { sync: true });
     await store.write([], { sync: true });
@@ -145,7 +145,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await all(store)).toEqual(['a=1', 'b=2']);
   });
 
-  it('refuses every call once closed, and closes twice quietly', async () => {
+  it('rejects every call after close(), and ignores a second close()', async () => {
     await store.close();
     await store.close();
     expect(await kindOf(store.get(Buffer.from('a')))).toBe('closed');
@@ -158,7 +158,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await kindOf(store.approximateSize({}))).toBe('closed');
   });
 
-  it('refuses to open twice, to open what is missing, to destroy what is open', async () => {
+  it('rejects opening a store twice, opening a missing store, and destroying an open store', async () => {
     expect(await kindOf(factory.open(at('a')))).toBe('locked');
     expect(await kindOf(factory.destroy(at('a')))).toBe('locked');
     expect(await kindOf(factory.open(at('missing'), { createIfMissing: false }))).toBe('not-found');
@@ -180,7 +180,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await all(store)).toEqual(['a=1']);
   });
 
-  it('copies a store that is in use, and all of it once it is closed', async () => {
+  it('copies an open store, and completes the copy once the store is closed', async () => {
     const value = 'x'.repeat(1000);
     for (let index = 0; index < 100; index++) await store.write([put(`k${1000 + index}`, value)], { sync: false });
     await factory.copy(at('a'), at('copy'));
@@ -196,18 +196,18 @@ describe.each<[string, () => StoreFactory]>([
     expect(await all(store)).toEqual(['k1000=new', ...rest]);
   });
 
-  it('opens a picture of a store that changes nothing', async () => {
+  it('opens a read-only snapshot whose writes do not reach the store', async () => {
     await store.write([put('a', '1')], { sync: true });
     await store.close();
-    const picture = await factory.openReadOnly(at('a'));
-    await picture.write([put('b', '2')], { sync: true });
-    expect(await all(picture)).toEqual(['a=1', 'b=2']);
-    await picture.close();
+    const snapshot = await factory.openReadOnly(at('a'));
+    await snapshot.write([put('b', '2')], { sync: true });
+    expect(await all(snapshot)).toEqual(['a=1', 'b=2']);
+    await snapshot.close();
     store = await factory.open(at('a'));
     expect(await all(store)).toEqual(['a=1']);
   });
 
-  it('agrees with a sorted map on any sequence of operations', async () => {
+  it('behaves like a sorted map under any sequence of operations', async () => {
     const key = fc.constantFrom('a', 'b', 'bb', 'c', 'd', 'e');
     const operation = fc.oneof(
       fc.record({ do: fc.constant('put' as const), key, value: fc.string({ maxLength: 4 }) }),

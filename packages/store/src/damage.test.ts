@@ -1,4 +1,4 @@
-/** A database whose files are damaged is not opened as a shorter one, and opens with the rest once its owner says so. */
+/** A database with corrupt files fails to open instead of silently losing data. Salvage recovers the rest. */
 import { appendFile, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -42,7 +42,7 @@ describe('a damaged database', () => {
   const all = (...but: number[]) =>
     Array.from({ length: COUNT }, (_, i) => i).flatMap((i) => (but.includes(i) ? [] : [keyOf(i)]));
 
-  it('is refused for a write that has changed, with its neighbours, and keeps all others', async () => {
+  it('fails to open with a corrupt write, reports the adjacent keys, and salvages all other writes', async () => {
     await flip(/\.log$/, 'value-20-end');
     const error = await levelStoreFactory.open(location).catch((caught: unknown) => caught);
     expect(error).toMatchObject({ kind: 'corrupt', message: expect.stringMatching(/bytes \d+ to \d+ of \d+\.log/) });
@@ -55,7 +55,7 @@ describe('a damaged database', () => {
     expect((await readdir(location)).filter((name) => name.endsWith('.damaged'))).toHaveLength(1);
   });
 
-  it.each([0, 13, 39])('loses only operation %d of a write over several blocks to a flipped bit', async (lost) => {
+  it.each([0, 13, 39])('loses only operation %d of a multi-block write to a flipped bit', async (lost) => {
     const store = await levelStoreFactory.open(location);
     await store.clear({});
     const puts = all().map(
@@ -74,11 +74,11 @@ describe('a damaged database', () => {
   });
 
   it.each([
-    ['the list of files has changed', () => flip(/^MANIFEST/, 'leveldb.')],
-    ['the list of files cannot be found', async () => rm(await nameOf(/^CURRENT$/))],
-    ['CURRENT names nothing', async () => writeFile(await nameOf(/^CURRENT$/), 'nonsense')],
-  ])('is refused when %s, and loses nothing by it', async (_, damage) => {
-    // A table, too, without which an empty directory is a new database.
+    ['the MANIFEST is corrupt', () => flip(/^MANIFEST/, 'leveldb.')],
+    ['CURRENT is missing', async () => rm(await nameOf(/^CURRENT$/))],
+    ['CURRENT is invalid', async () => writeFile(await nameOf(/^CURRENT$/), 'nonsense')],
+  ])('fails to open when %s, and salvage recovers everything', async (_, damage) => {
+    // Opening once creates a table. Without a table, the directory would look like a new database.
     expect(await keys()).toEqual(all());
     await damage();
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
@@ -119,14 +119,14 @@ describe('a damaged database', () => {
     expect((await readdir(location)).filter((name) => name.endsWith('.damaged'))).not.toEqual([]);
   });
 
-  it.each([0, 41])('is created again if a power cut left %d zeros as its first MANIFEST', async (length) => {
+  it.each([0, 41])('is recreated if a power cut left %d zeros as its first MANIFEST', async (length) => {
     for (const name of await readdir(location)) await rm(join(location, name));
     await writeFile(join(location, 'CURRENT'), 'MANIFEST-000001\n');
     await writeFile(join(location, 'MANIFEST-000001'), Buffer.alloc(length));
     expect(await keys()).toEqual([]);
   });
 
-  it('leaves no directory when it is missing and may not be created', async () => {
+  it('creates no directory when it is missing and createIfMissing is false', async () => {
     await rm(location, { recursive: true });
     await expect(levelStoreFactory.open(location, { createIfMissing: false })).rejects.toMatchObject({
       kind: 'not-found',
@@ -134,7 +134,7 @@ describe('a damaged database', () => {
     expect(await readdir(join(location, '..'))).toEqual([]);
   });
 
-  it('is refused when its write-ahead file is missing', async () => {
+  it('fails to open when its write-ahead file is missing', async () => {
     await rm(await nameOf(/\.log$/));
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
     await levelStoreFactory.salvage?.(location);

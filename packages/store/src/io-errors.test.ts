@@ -1,4 +1,4 @@
-/** What stores do when the operating system fails a call, or files are missing or truncated. */
+/** Store behaviour when a system call fails, or when files are missing or truncated. */
 import { mkdtemp, open, readdir, rm, stat, truncate } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -40,7 +40,7 @@ function intercepting(factory: StoreFactory, wrap: (file: ValueFile, name: strin
   return factory;
 }
 
-describe('on disk', () => {
+describe('a store on disk', () => {
   let root: string;
   let location: string;
   let store: KeyValueStore | undefined;
@@ -58,7 +58,7 @@ describe('on disk', () => {
       .sort()
       .map((name) => join(location, name));
 
-  it('a failed sync is final until the store is reopened', async () => {
+  it('rejects all writes after a failed sync until the store is reopened', async () => {
     store = await levelStoreFactory.open(location);
     await store.write([put(1)], { sync: false });
     jest.mocked(files.syncLogFiles).mockRejectedValueOnce(errno('EIO'));
@@ -71,7 +71,7 @@ describe('on disk', () => {
     expect(await keysOf(store)).toEqual([1, 3]);
   });
 
-  it('syncs the names of a new database, and of the log file that a synced write went to', async () => {
+  it('syncs the directory entries of a new database and of a new write-ahead file', async () => {
     const synced = jest.mocked(files.syncFile).mockClear();
     store = await levelStoreFactory.open(location, { writeBufferBytes: 64 * 1024 });
     expect(synced.mock.calls.map(([path]) => path)).toEqual([root, location]);
@@ -103,7 +103,7 @@ describe('on disk', () => {
     }
   });
 
-  it('a truncated table or a missing manifest is damage, and salvage keeps the rest', async () => {
+  it('reports a truncated table or a missing manifest as corruption, and salvage keeps the rest', async () => {
     const [first = ''] = await withTables();
     await truncate(first, 100);
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
@@ -129,7 +129,7 @@ describe('on disk', () => {
     ['one in the middle is missing', 1, undefined, { gte: keyOf(2), lt: keyOf(4) }],
     ['the last is missing', 2, undefined, { gte: keyOf(4) }],
     ['one is truncated', 1, 100, { gte: keyOf(3), lt: keyOf(4) }],
-  ])('a store does not open, and names the lost keys, if of its value files %s', async (_, at, cut, lostKeys) => {
+  ])('fails to open and reports the lost keys if, among its value files, %s', async (_, at, cut, lostKeys) => {
     await (await withFiles(3)).close();
     const path = (await pathsOf('.values'))[at] ?? '';
     await (cut === undefined ? rm(path) : truncate(path, (await stat(path)).size - cut));
@@ -140,7 +140,7 @@ describe('on disk', () => {
     expect(error).toHaveProperty('lostKeys', lostKeys);
   });
 
-  it('a read names the lost keys of a value file that disappears while the store is open', async () => {
+  it('a read reports the lost keys of a value file that disappears while the store is open', async () => {
     store = await withFiles(3);
     await rm((await pathsOf('.values'))[1] ?? '');
     await expect(store.get(keyOf(3))).rejects.toMatchObject({ lostKeys: { gte: keyOf(2), lt: keyOf(4) } });
@@ -166,14 +166,14 @@ it.each([
   errno('EMFILE'),
   errno('ENFILE'),
   Object.assign(new Error('IO error: /logs/a/LOCK: Too many open files'), { code: 'LEVEL_LOCKED' }),
-])('%s is transient', (error) => {
+])('classifies %s as a transient lack of resources', (error) => {
   expect(toStoreError(error, '/logs/a').kind).toBe('no-resources');
 });
 
 describe('value files in memory', () => {
   const APPEND = { sync: true, appends: true } as const;
 
-  it('stay open in a bounded number, whether they are written or read', async () => {
+  it('use a bounded number of file handles for both writes and reads', async () => {
     let openFiles = 0;
     const counted = (file: ValueFile): ValueFile => {
       openFiles++;
@@ -205,7 +205,7 @@ describe('value files in memory', () => {
     expect((await recovered.get(keyOf(11)))?.length).toBe(400_000);
   });
 
-  it('are missed if the last one disappears after a crash', async () => {
+  it('are reported as lost if the last one disappears after a crash', async () => {
     const memory = new MemoryStoreFactory();
     await (await withValueFiles(memory).open('/s')).write([put(1)], APPEND);
     memory.crash();
@@ -213,7 +213,7 @@ describe('value files in memory', () => {
     await expect(withValueFiles(memory).open('/s')).rejects.toMatchObject({ lostKeys: { gte: keyOf(1) } });
   });
 
-  it('hold everything on disk that is visible after a failed sync and a reopen', async () => {
+  it('make every visible entry durable when the store is reopened after a failed sync', async () => {
     const memory = new MemoryStoreFactory();
     let failures = 1;
     const failingOnce = (file: ValueFile, name: string): ValueFile => ({

@@ -1,4 +1,4 @@
-/** What only a store on disk can show: its errors, and that another process respects its lock. */
+/** Behaviour specific to a store on disk: its errors, and locking against other processes. */
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ describe('LevelStore', () => {
   });
   afterEach(() => rm(root, { recursive: true, force: true }));
 
-  it('says that another process has it open', async () => {
+  it('locks the database against other processes', async () => {
     const store = await levelStoreFactory.open(join(root, 'a'));
     const script = `
       const { ClassicLevel } = require(process.argv[1]);
@@ -37,7 +37,7 @@ describe('LevelStore', () => {
     await store.close();
   });
 
-  it('says that the location is a file, or lies beneath one', async () => {
+  it('reports not-a-directory if the location or one of its parents is a file', async () => {
     await writeFile(join(root, 'file'), 'x');
     for (const location of [join(root, 'file'), join(root, 'file', 'below')]) {
       await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'not-a-directory' });
@@ -45,7 +45,7 @@ describe('LevelStore', () => {
     }
   });
 
-  it('says that the database is damaged', async () => {
+  it('reports a corrupt MANIFEST or CURRENT file', async () => {
     const location = join(root, 'a');
     const store = await levelStoreFactory.open(location);
     await store.write([put('a', '1')], { sync: true });
@@ -57,14 +57,14 @@ describe('LevelStore', () => {
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
   });
 
-  it('takes replaced values off the disk while others are written, also when it is closed meanwhile', async () => {
+  it('compaction removes overwritten values from disk despite concurrent writes and close()', async () => {
     const location = join(root, 'a');
     for (let round = 0; round < 10; round++) {
       let store = await levelStoreFactory.open(location);
       await store.write([put('a', `secret ${round}`)], { sync: false });
       await store.compactRange({});
       await store.write([put('a', 'new')], { sync: false });
-      // The second waits for the first, and takes the begin of the compaction along.
+      // The second write waits for the first, and is batched with the start of the compaction.
       const writes = [store.write([put('b', '1')], { sync: 'this' }), store.write([put('b', '2')], { sync: false })];
       const compaction = store.compactRange({});
       await Promise.all([...writes, store.close(), compaction]);
@@ -77,21 +77,21 @@ describe('LevelStore', () => {
     }
   });
 
-  it('takes an empty directory for a new store and, read-only, for no store', async () => {
+  it('treats an empty directory as a new store, or as not found when opened read-only', async () => {
     await mkdir(join(root, 'empty'));
     await expect(levelStoreFactory.openReadOnly(join(root, 'empty'))).rejects.toMatchObject({ kind: 'not-found' });
     const store = await levelStoreFactory.open(join(root, 'empty'));
     await store.close();
   });
 
-  it('reads a picture of a damaged or running store without touching its files', async () => {
+  it('reads a snapshot of a running store without modifying its files', async () => {
     const location = join(root, 'a');
     const store = await levelStoreFactory.open(location);
     await store.write([put('a', '1')], { sync: true });
     const before = await contents(location);
-    const picture = await levelStoreFactory.openReadOnly(location);
-    expect(String(await picture.get(Buffer.from('a')))).toBe('1');
-    await picture.close();
+    const snapshot = await levelStoreFactory.openReadOnly(location);
+    expect(String(await snapshot.get(Buffer.from('a')))).toBe('1');
+    await snapshot.close();
     expect(await contents(location)).toEqual(before);
     await store.close();
   });
@@ -112,16 +112,16 @@ describe('LevelStore', () => {
     await reopened.close();
   });
 
-  it('is complete after unsynced writes that span several log files and a sync', async () => {
+  it('keeps all unsynced writes that span several write-ahead files after a sync', async () => {
     const store = await levelStoreFactory.open(join(root, 'a'), { writeBufferBytes: 64 * 1024 });
     const value = 'x'.repeat(40_000);
     for (let index = 0; index < 8; index++) await store.write([put(`k${index}`, value)], { sync: false });
     await store.write([put('last', '')], { sync: true });
-    // What the operating system would find if it died now: the files as they are.
-    const picture = await levelStoreFactory.openReadOnly(join(root, 'a'));
-    const { entries } = await picture.readChunk({ keysOnly: true, chunkBytes: 1_000_000 });
+    // The snapshot holds what a process crash would leave: the files as they are now.
+    const snapshot = await levelStoreFactory.openReadOnly(join(root, 'a'));
+    const { entries } = await snapshot.readChunk({ keysOnly: true, chunkBytes: 1_000_000 });
     expect(entries).toHaveLength(9);
-    await picture.close();
+    await snapshot.close();
     await store.close();
   });
 });

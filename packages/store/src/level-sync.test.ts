@@ -1,4 +1,4 @@
-/** When a LevelStore syncs which files: the one promise of the port that no test without a power cut can see from outside. */
+/** Which files a LevelStore syncs, and when. Without these spies, only a power cut would reveal a missing sync. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,13 +13,13 @@ jest.mock('./write-ahead-files.js', () => {
 
 const put = (key: string) => ({ type: 'put', key: Buffer.from(key), value: Buffer.from('v') }) as const;
 
-it('syncs by LevelDB’s flag while nothing unsynced is before, and file by file otherwise', async () => {
+it('uses LevelDB’s sync flag if all earlier writes are synced, and otherwise syncs each log file', async () => {
   const root = await mkdtemp(join(tmpdir(), 'barnabas-sync-'));
   const store = await levelStoreFactory.open(join(root, 'a'));
   const byFile = jest.mocked(files.syncLogFiles);
   const byFlag = jest.spyOn(ClassicLevel.prototype, 'batch');
-  const did = () => {
-    // Of batch's three signatures the types keep the one without arguments.
+  const takeSyncCalls = () => {
+    // Of the three overloads of batch(), the mock's type keeps only the one without arguments.
     const [, options] = (byFlag.mock.lastCall ?? []) as readonly unknown[] as [unknown?, { sync: boolean }?];
     const seen = [byFlag.mock.calls.length, options?.sync, byFile.mock.calls.length];
     byFlag.mockClear();
@@ -29,18 +29,18 @@ it('syncs by LevelDB’s flag while nothing unsynced is before, and file by file
 
   // A process that was killed may have left unsynced writes in this database, so the first sync covers its files.
   await store.write([put('a')], { sync: true });
-  expect(did()).toEqual([1, false, 1]);
+  expect(takeSyncCalls()).toEqual([1, false, 1]);
   await store.write([put('b')], { sync: true });
   await store.sync();
-  expect(did()).toEqual([1, true, 0]);
+  expect(takeSyncCalls()).toEqual([1, true, 0]);
   await store.write([put('c')], { sync: false });
-  expect(did()).toEqual([1, false, 0]);
+  expect(takeSyncCalls()).toEqual([1, false, 0]);
   await store.write([put('d')], { sync: true });
-  expect(did()).toEqual([1, false, 1]);
+  expect(takeSyncCalls()).toEqual([1, false, 1]);
   await store.clear({ lt: Buffer.from('b') });
   await store.sync();
   await store.sync();
-  expect(did()).toEqual([0, undefined, 1]);
+  expect(takeSyncCalls()).toEqual([0, undefined, 1]);
 
   // A write that begins during a sync may reach its file after it.
   await store.write([put('e')], { sync: false });
@@ -48,7 +48,7 @@ it('syncs by LevelDB’s flag while nothing unsynced is before, and file by file
   await store.write([put('f')], { sync: false });
   await syncing;
   await store.sync();
-  expect(did()).toEqual([2, false, 2]);
+  expect(takeSyncCalls()).toEqual([2, false, 2]);
 
   await store.close();
   byFlag.mockRestore();

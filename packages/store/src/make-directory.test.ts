@@ -3,14 +3,14 @@ import type { DirectoryCalls } from './make-directory.js';
 
 const failure = (code: string): Error => Object.assign(new Error(code), { code });
 
-/** Directories by path, on a disk that has space for some more. `log` has the successful calls. */
-function disk(room: number): DirectoryCalls & { readonly log: string[] } {
+/** A fake disk with space for a limited number of directories. `log` records the successful calls. */
+function disk(capacity: number): DirectoryCalls & { readonly log: string[] } {
   const made = ['/'];
   const log: string[] = [];
   const make = async (directory: string): Promise<void> => {
     if (made.includes(directory)) throw failure('EEXIST');
     if (!made.includes(directory.slice(0, directory.lastIndexOf('/')) || '/')) throw failure('ENOENT');
-    if (made.length > room) throw failure('ENOSPC');
+    if (made.length > capacity) throw failure('ENOSPC');
     made.push(directory);
     log.push(`make ${directory}`);
   };

@@ -14,8 +14,8 @@ async function keys(store: MemoryStore): Promise<string> {
   return entries.map(({ key }) => String(key)).join('');
 }
 
-describe('MemoryStore, when the machine dies', () => {
-  it('loses all unsynced writes without a random source, and the store is gone', async () => {
+describe('MemoryStore in a simulated crash', () => {
+  it('loses all unsynced writes and closes, if no random source is given', async () => {
     const factory = new MemoryStoreFactory();
     const store = await factory.open('d');
     await store.write([put('a')], { sync: true });
@@ -25,7 +25,7 @@ describe('MemoryStore, when the machine dies', () => {
     expect(await keys(await factory.open('d'))).toBe('a');
   });
 
-  it('keeps a prefix of the unsynced writes, every prefix for some seed, whole writes only', async () => {
+  it('keeps a random prefix of the unsynced writes, and never part of a write', async () => {
     const seen = new Set<string>();
     const random = new SeededRandom(7);
     for (let run = 0; run < 60; run++) {
@@ -41,7 +41,7 @@ describe('MemoryStore, when the machine dies', () => {
     expect([...seen].sort()).toEqual(['a', 'abc', 'abcde', 'abcdefg']);
   });
 
-  it('loses unsynced writes from the middle when asked for holes', async () => {
+  it('loses any subset of the unsynced writes with the holes option', async () => {
     const seen = new Set<string>();
     const random = new SeededRandom(7);
     for (let run = 0; run < 60; run++) {
@@ -54,7 +54,7 @@ describe('MemoryStore, when the machine dies', () => {
     expect(seen.size).toBe(8);
   });
 
-  it('never loses what was synced', async () => {
+  it('never loses a synced write', async () => {
     const step = fc.record({ key: fc.constantFrom(...'abcdef'), sync: fc.boolean() });
     await fc.assert(
       fc.asyncProperty(fc.array(step), fc.integer(), async (steps, seed) => {
@@ -76,7 +76,7 @@ describe('MemoryStore, when the machine dies', () => {
   });
 });
 
-describe('MemoryStore, told to misbehave', () => {
+describe('MemoryStore fault injection', () => {
   it('fails the next write once, before or after it took effect', async () => {
     const store = await new MemoryStoreFactory().open('d');
     store.failNextWrite();
@@ -87,7 +87,7 @@ describe('MemoryStore, told to misbehave', () => {
     expect(await keys(store)).toBe('bc');
   });
 
-  it('holds writes back until released; a crash meanwhile loses them', async () => {
+  it('stalls writes until released, and loses them in a crash meanwhile', async () => {
     const factory = new MemoryStoreFactory();
     const store = await factory.open('d');
     const release = store.stallWrites();
@@ -101,14 +101,14 @@ describe('MemoryStore, told to misbehave', () => {
     await writing;
     const releaseAgain = store.stallWrites();
     const lost = store.write([put('b')], { sync: true });
-    const refused = expect(lost).rejects.toMatchObject({ kind: 'closed' });
+    const rejection = expect(lost).rejects.toMatchObject({ kind: 'closed' });
     store.crash();
     releaseAgain();
-    await refused;
+    await rejection;
     expect(await keys(await factory.open('d'))).toBe('a');
   });
 
-  it('rots a value for the running process and for the next one', async () => {
+  it('corrupts a value both for the running process and after a restart', async () => {
     const factory = new MemoryStoreFactory();
     const store = await factory.open('d');
     await store.write([put('a', 'xyz')], { sync: true });

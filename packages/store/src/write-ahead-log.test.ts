@@ -1,4 +1,4 @@
-/** What is found in a write-ahead file: each flipped bit, and no fault in what a machine that died leaves. */
+/** Reading write-ahead files: every flipped bit is detected, and the remains of a crash are not corruption. */
 import { SeededRandom } from '@barnabas/common';
 import type { Random } from '@barnabas/common';
 import { readLog, writeLog } from './write-ahead-log.js';
@@ -8,7 +8,7 @@ const BLOCK = 32 * 1024;
 /** Written by LevelDB 1.20: a write of sequence 1 with one entry, `a` = `1`. */
 const BY_LEVELDB = Buffer.from('e99f78191100010100000000000000010000000101610131', 'hex');
 
-/** Without empty sectors. */
+/** Returns data without any all-zero sector. */
 function bytes(random: Random, length: number): Buffer {
   const pattern = Buffer.from(Array.from({ length: 251 }, () => 1 + random.below(255)));
   return Buffer.alloc(length, pattern);
@@ -22,14 +22,14 @@ function someRecords(random: Random): Buffer[] {
 }
 
 const kindsOf = (file: Buffer) => readLog(file).faults.map(({ kind }) => kind);
-/** How many records are read; -1 if they are not the first of those written. */
+/** The number of records read, or -1 if they are not a prefix of those written. */
 function countOf(file: Buffer, written: readonly Buffer[]): number {
   const { records } = readLog(file);
   return records.every((record, index) => written[index]?.equals(record.bytes) === true) ? records.length : -1;
 }
 
 describe('a write-ahead file', () => {
-  it('of LevelDB is read and written byte for byte', () => {
+  it('matches LevelDB’s format byte for byte', () => {
     const { records, faults } = readLog(BY_LEVELDB);
     expect(faults).toEqual([]);
     expect(records).toHaveLength(1);
@@ -37,14 +37,14 @@ describe('a write-ahead file', () => {
     expect(writeLog(records.map((record) => record.bytes))).toEqual(BY_LEVELDB);
   });
 
-  it.each([1, 2, 3, 4, 5, 6])('is read as it was written (seed %i)', (seed) => {
+  it.each([1, 2, 3, 4, 5, 6])('round-trips random records (seed %i)', (seed) => {
     const written = someRecords(new SeededRandom(seed));
     const file = writeLog(written);
     expect(kindsOf(file)).toEqual([]);
     expect(countOf(file, written)).toBe(written.length);
   });
 
-  it.each([0, 1, 6, 7, 8])('has a record that leaves %i bytes of its block', (left) => {
+  it.each([0, 1, 6, 7, 8])('round-trips a record that leaves %i bytes free in its block', (left) => {
     const first = Buffer.alloc(BLOCK - 7 - left, 1);
     const written = [first, Buffer.from('second')];
     const file = writeLog(written);
@@ -52,7 +52,7 @@ describe('a write-ahead file', () => {
     expect(countOf(file, written)).toBe(2);
   });
 
-  it.each([1, 2, 3, 4])('cut off anywhere has a torn end and nothing worse (seed %i)', (seed) => {
+  it.each([1, 2, 3, 4])('is torn, never corrupt, when truncated at any byte (seed %i)', (seed) => {
     const random = new SeededRandom(seed);
     const written = someRecords(random);
     const file = writeLog(written);
@@ -67,10 +67,10 @@ describe('a write-ahead file', () => {
     }
   });
 
-  it.each([1, 2, 3, 4])('with one flipped bit is damaged, and keeps all other records (seed %i)', (seed) => {
+  it.each([1, 2, 3, 4])('is corrupt after one flipped bit, and keeps all other records (seed %i)', (seed) => {
     const random = new SeededRandom(seed);
     const written = someRecords(random);
-    // Empty sectors are what unsynced writes look like too.
+    // An all-zero sector is indistinguishable from an unsynced write.
     if (seed % 2 === 0) written.push(Buffer.alloc(16_000), Buffer.alloc(9_000));
     const file = writeLog(written);
     for (let round = 0; round < 8; round++) {
@@ -102,7 +102,7 @@ describe('a write-ahead file', () => {
     }
   });
 
-  it('has lost writes if a page was written while it was half full', () => {
+  it('reports lost writes if a page reached the disk only half full', () => {
     const file = writeLog(Array.from({ length: 40 }, () => Buffer.alloc(193, 1)));
     for (let from = 0; from < 4096; from += 200)
       expect(kindsOf(Buffer.from(file).fill(0, from, 4096))).toEqual(['lost']);
@@ -114,13 +114,13 @@ describe('a write-ahead file', () => {
     expect(kindsOf(file)).toEqual(['damaged']);
   });
 
-  it('with pages that were never written between others has lost them', () => {
+  it('reports lost writes if unwritten pages lie between written ones', () => {
     const file = writeLog(Array.from({ length: 200 }, (_, index) => Buffer.alloc(300, 1 + (index % 200))));
     file.fill(0, 8192, 12_288);
     expect(kindsOf(file)).toEqual(['lost']);
   });
 
-  it('with other bytes in place of a record is damaged, the last one included', () => {
+  it('is corrupt if any record, including the last, is overwritten', () => {
     const file = writeLog([Buffer.from('first'), Buffer.from('second'), Buffer.from('third')]);
     for (const text of ['first', 'third']) {
       const changed = Buffer.from(file);

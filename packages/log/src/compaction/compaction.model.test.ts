@@ -1,12 +1,12 @@
 /**
- * Random histories of a compacted log against an array of all records that were ever appended: segments
- * close, passes run with small maps and odd high watermarks, appends and reads go on under them, the log
- * is cut, and the machine dies at any point of a pass and loses any part of what was not synced.
+ * Checks random histories of a compacted log against an array of all records ever appended. Segments roll, passes
+ * run with small key maps and arbitrary high watermarks, appends and reads run concurrently, the log is truncated,
+ * and the machine crashes at any point of a pass and loses any subset of the unsynced writes.
  *
- *   CM1  what is read was appended, where it was appended, and batches cover every offset
- *   CM2  the last record of each key is there; of a tombstone, nothing older is there if it is gone
- *   CM3  below what a finished pass calls clean, no record is there that a later one there supersedes
- *   CM4  a tombstone does not go before its time
+ *   CM1  every record read was appended at that offset, and batches cover every offset
+ *   CM2  the last record of each key is present; if a tombstone is gone, so are all older records of its key
+ *   CM3  below the clean offset of a finished pass, no record is superseded by another one below that offset
+ *   CM4  a tombstone is not removed before delete.retention.ms
  */
 import { SeededRandom } from '@barnabas/common';
 import { BatchBuilder, decodeRecords } from '@barnabas/protocol';
@@ -25,14 +25,14 @@ type Step =
   | { readonly do: 'deleteRecords'; readonly before: number }
   | { readonly do: 'crash'; readonly seed: number; readonly holes: boolean };
 
-const share = fc.double({ min: 0, max: 1, noNaN: true });
+const fraction = fc.double({ min: 0, max: 1, noNaN: true });
 const steps: fc.Arbitrary<Step[]> = fc.array(
   fc.oneof(
     {
       weight: 8,
       arbitrary: fc.record({
         do: fc.constant('put' as const),
-        // Even numbers put, odd ones delete.
+        // An even number writes a value, an odd number a tombstone.
         keys: fc.array(fc.integer({ min: 0, max: 11 }), { minLength: 1, maxLength: 6 }),
         producer: fc.boolean(),
       }),
@@ -41,7 +41,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
     { weight: 1, arbitrary: fc.record({ do: fc.constant('wait' as const), ms: fc.integer({ min: 0, max: 1_500 }) }) },
     {
       weight: 4,
-      arbitrary: fc.record({ do: fc.constant('compact' as const), upTo: share, meanwhile: fc.boolean() }),
+      arbitrary: fc.record({ do: fc.constant('compact' as const), upTo: fraction, meanwhile: fc.boolean() }),
     },
     {
       weight: 2,
@@ -52,8 +52,8 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
         holes: fc.boolean(),
       }),
     },
-    { weight: 1, arbitrary: fc.record({ do: fc.constant('truncate' as const), to: share }) },
-    { weight: 1, arbitrary: fc.record({ do: fc.constant('deleteRecords' as const), before: share }) },
+    { weight: 1, arbitrary: fc.record({ do: fc.constant('truncate' as const), to: fraction }) },
+    { weight: 1, arbitrary: fc.record({ do: fc.constant('deleteRecords' as const), before: fraction }) },
     {
       weight: 1,
       arbitrary: fc.record({ do: fc.constant('crash' as const), seed: fc.integer(), holes: fc.boolean() }),
@@ -62,7 +62,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
   { minLength: 5, maxLength: 50, size: 'max' },
 );
 
-interface Written {
+interface WrittenRecord {
   readonly offset: number;
   readonly key: string;
   readonly value: string | null;
@@ -71,17 +71,17 @@ interface Written {
 const DELETE_RETENTION_MS = 1_000;
 const PRODUCER = { producerId: 3, producerEpoch: 0 };
 
-class Play {
+class ModelRun {
   readonly world: World;
   readonly keys: KeyMap;
   log!: PartitionLog;
-  written: Written[] = [];
+  written: WrittenRecord[] = [];
   cleanedTo = 0;
-  /** High watermarks that passes were given: a replica does not truncate below, short of an unclean election. */
+  /** The largest high watermark given to a pass. Only an unclean election truncates a replica below it. */
   committedTo = 0;
-  /** As far as a pass may have got that did not live to say so. */
-  mayBeCleanTo = 0;
-  /** Offset to the time at which a pass first called it clean. */
+  /** The highest offset that a pass may have cleaned before a crash interrupted it. */
+  maxPossibleCleanedTo = 0;
+  /** For each offset, the time at which a pass first reported it as clean. */
   readonly cleanAt = new Map<number, number>();
   #names = 0;
   #sequence = 0;
@@ -109,7 +109,7 @@ class Play {
         this.put(step.keys, step.producer);
         return;
       case 'roll':
-        // Closing closes the segment; everything is on disk then.
+        // Closing the log rolls the segment and syncs everything.
         await this.world.stop();
         await this.open();
         return;
@@ -175,8 +175,8 @@ class Play {
     }
   }
 
-  async #read(): Promise<Map<number, Written>> {
-    const found = new Map<number, Written>();
+  async #read(): Promise<Map<number, WrittenRecord>> {
+    const found = new Map<number, WrittenRecord>();
     const maxOffset = this.log.logEndOffset;
     for (let offset = this.log.logStartOffset; offset < maxOffset; ) {
       const from = offset;
@@ -209,17 +209,17 @@ class Play {
       },
     });
     expect(result.cleanedTo).toBeGreaterThanOrEqual(this.cleanedTo);
-    expect(result.cleanedTo).toBeLessThanOrEqual(Math.max(highWatermark, this.mayBeCleanTo));
+    expect(result.cleanedTo).toBeLessThanOrEqual(Math.max(highWatermark, this.maxPossibleCleanedTo));
     this.#cleaned(result.cleanedTo, now);
   }
 
   #cleaned(cleanedTo: number, now: number): void {
     this.cleanedTo = cleanedTo;
-    this.mayBeCleanTo = Math.max(cleanedTo, this.mayBeCleanTo);
+    this.maxPossibleCleanedTo = Math.max(cleanedTo, this.maxPossibleCleanedTo);
     for (let offset = 0; offset < cleanedTo; offset++) if (!this.cleanAt.has(offset)) this.cleanAt.set(offset, now);
   }
 
-  /** The machine dies at some point of a pass. What the pass had finished by then is not known. */
+  /** Crashes the machine during a pass. How far the pass got is unknown. */
   async #compactAndDie(after: number, seed: number, holes: boolean): Promise<void> {
     await this.log.flush();
     this.committedTo = this.log.logEndOffset;
@@ -240,7 +240,7 @@ class Play {
     for (let offset = 0; offset < this.log.logEndOffset; offset++) {
       if (!this.cleanAt.has(offset)) this.cleanAt.set(offset, now);
     }
-    this.mayBeCleanTo = Math.max(this.mayBeCleanTo, this.log.logEndOffset);
+    this.maxPossibleCleanedTo = Math.max(this.maxPossibleCleanedTo, this.log.logEndOffset);
     await this.#crash(seed, holes);
   }
 
@@ -256,7 +256,7 @@ class Play {
     await this.log.whenStable();
     const isEmptied = to < this.log.logStartOffset;
     await this.log.truncateTo(to);
-    // The log now ends at the start of the batch that held the offset; below its log start it was emptied.
+    // The log now ends where the batch with that offset began. Truncating below the log start empties the log.
     this.#cut(this.log.logEndOffset);
     if (!isEmptied) return;
     this.written = [];
@@ -267,16 +267,16 @@ class Play {
   #cut(logEndOffset: number): void {
     this.written = this.written.filter(({ offset }) => offset < logEndOffset);
     this.cleanedTo = Math.min(this.cleanedTo, logEndOffset);
-    this.mayBeCleanTo = Math.min(this.mayBeCleanTo, logEndOffset);
+    this.maxPossibleCleanedTo = Math.min(this.maxPossibleCleanedTo, logEndOffset);
     this.committedTo = Math.min(this.committedTo, logEndOffset);
     for (const offset of [...this.cleanAt.keys()]) if (offset >= logEndOffset) this.cleanAt.delete(offset);
     this.#sequence = 0;
-    // A new producer: what the log still knows of the old one does not matter to it.
+    // Use a new producer, so that the remaining state of the old one does not matter.
     PRODUCER.producerId++;
   }
 
   #logConfig(): Partial<LogConfig> {
-    const { mapKeys: _keys, journalBytes: _bytes, minValueFileBytes: _filed, ...config } = this.config;
+    const { mapKeys: _keys, journalBytes: _bytes, minValueFileBytes: _valueFileBytes, ...config } = this.config;
     return { cleanupPolicy: ['compact'], deleteRetentionMs: DELETE_RETENTION_MS, ...config };
   }
 }
@@ -289,20 +289,20 @@ const settings = fc.record({
   minValueFileBytes: fc.constantFrom(1, 150, 1_000_000),
 });
 
-test('a compacted log is what is left of an array of records', async () => {
+test('a compacted log matches a model under random appends, compactions, truncations and crashes', async () => {
   await fc.assert(
     fc.asyncProperty(steps, settings, async (history, config) => {
-      const play = await new Play(config).open();
+      const run = await new ModelRun(config).open();
       try {
         for (const step of history) {
-          await play.step(step);
-          await play.check();
+          await run.step(step);
+          await run.check();
         }
-        await play.log.flush();
-        expect(await play.log.verify()).toMatchObject({ corruption: undefined });
-        expect(play.world.offline).toEqual([]);
+        await run.log.flush();
+        expect(await run.log.verify()).toMatchObject({ corruption: undefined });
+        expect(run.world.offline).toEqual([]);
       } finally {
-        await play.world.stop();
+        await run.world.stop();
       }
     }),
     { numRuns: Number(process.env['COMPACTION_RUNS'] ?? 150) },

@@ -29,8 +29,8 @@ function batchOf(
   return builder.build({ producerId, producerEpoch, baseSequence, isTransactional });
 }
 
-/** A log whose segments close when the test says so. */
-class Bench {
+/** A log whose segments roll only when the test requests it. */
+class CompactedLog {
   readonly world = new World();
   log!: PartitionLog;
   keys = new KeyMap(1 << 16);
@@ -49,7 +49,7 @@ class Bench {
     this.log.appendAsLeader(batchOf(pairs, batch), { leaderEpoch, now: this.world.time.now() });
   }
 
-  /** Closing a log closes its segment. */
+  /** Closing a log rolls its active segment. */
   async roll(config: Partial<LogConfig> = {}): Promise<void> {
     await this.reopen(config);
   }
@@ -87,405 +87,418 @@ class Bench {
   }
 }
 
-const benches: Bench[] = [];
-async function bench(config: Partial<LogConfig> = {}): Promise<Bench> {
-  const made = await new Bench().open(config);
-  benches.push(made);
-  return made;
+const openLogs: CompactedLog[] = [];
+async function openLog(config: Partial<LogConfig> = {}): Promise<CompactedLog> {
+  const created = await new CompactedLog().open(config);
+  openLogs.push(created);
+  return created;
 }
 afterEach(async () => {
-  for (const { world } of benches.splice(0)) await world.stop();
+  for (const { world } of openLogs.splice(0)) await world.stop();
 });
 
-test('the last record of each key stays, where it was', async () => {
-  const at = await bench();
-  at.put([
+test('keeps the last record of each key at its original offset', async () => {
+  const fixture = await openLog();
+  fixture.put([
     ['a', '1'],
     ['b', '1'],
     ['a', '2'],
   ]);
-  at.put([['c', '1']]);
-  at.put([
+  fixture.put([['c', '1']]);
+  fixture.put([
     ['b', '2'],
     ['a', '3'],
   ]);
-  await at.roll();
-  at.put([['c', '2']]);
-  expect(await at.compact()).toMatchObject({ cleanedTo: 6, passes: 1, recordsRemoved: 3 });
-  // c's later record is in the active segment, which no pass has looked at.
-  expect(await at.records()).toEqual(['3:c=1', '4:b=2', '5:a=3', '6:c=2']);
-  expect([at.log.logStartOffset, at.log.logEndOffset]).toEqual([0, 7]);
-  expect(await at.log.verify()).toMatchObject({ corruption: undefined, records: 4 });
+  await fixture.roll();
+  fixture.put([['c', '2']]);
+  expect(await fixture.compact()).toMatchObject({ cleanedTo: 6, passes: 1, recordsRemoved: 3 });
+  // The later record of c is in the active segment, which compaction does not read.
+  expect(await fixture.records()).toEqual(['3:c=1', '4:b=2', '5:a=3', '6:c=2']);
+  expect([fixture.log.logStartOffset, fixture.log.logEndOffset]).toEqual([0, 7]);
+  expect(await fixture.log.verify()).toMatchObject({ corruption: undefined, records: 4 });
 });
 
-test('batches that lose nothing keep their bytes, and those that lose all become one', async () => {
-  const at = await bench();
-  at.put([['keep', '1']]);
-  for (let round = 0; round < 20; round++) at.put([['x', String(round)]]);
-  at.put([['y', '1']]);
-  await at.roll();
-  const before = await at.batches();
-  await at.compact();
-  const after = await at.batches();
+test('keeps untouched batches byte for byte, and merges emptied batches into one', async () => {
+  const fixture = await openLog();
+  fixture.put([['keep', '1']]);
+  for (let round = 0; round < 20; round++) fixture.put([['x', String(round)]]);
+  fixture.put([['y', '1']]);
+  await fixture.roll();
+  const before = await fixture.batches();
+  await fixture.compact();
+  const after = await fixture.batches();
   expect(after).toHaveLength(4);
   expect(after[0]).toEqual(before[0]);
   expect(readBatchHeader(after[1] as Buffer)).toMatchObject({ baseOffset: 1, lastOffset: 19, recordCount: 0 });
   expect(after.slice(2)).toEqual(before.slice(20));
-  // Keys are those that were: none was added.
-  expect((await at.log.read({ offset: 10, maxOffset: 30, maxBytes: 1, minOneBatch: true })).nextOffset).toBe(20);
+  // A read inside the merged batch continues at the next original batch.
+  expect((await fixture.log.read({ offset: 10, maxOffset: 30, maxBytes: 1, minOneBatch: true })).nextOffset).toBe(20);
 });
 
-test('what has no records left is of one epoch, and epochs end where they ended', async () => {
-  const at = await bench();
-  for (const leaderEpoch of [0, 0, 3, 3]) at.put([['x', '1']], { leaderEpoch });
-  at.put([['x', '2']], { leaderEpoch: 4 });
-  await at.roll();
-  await at.compact();
-  expect((await at.batches()).map((batch) => readBatchHeader(batch).lastOffset)).toEqual([1, 3, 4]);
-  await at.reopen();
-  expect([0, 3, 4].map((epoch) => at.log.endOffsetForEpoch(epoch)?.endOffset)).toEqual([2, 4, 5]);
+test('does not merge emptied batches across leader epochs, so that epoch end offsets are preserved', async () => {
+  const fixture = await openLog();
+  for (const leaderEpoch of [0, 0, 3, 3]) fixture.put([['x', '1']], { leaderEpoch });
+  fixture.put([['x', '2']], { leaderEpoch: 4 });
+  await fixture.roll();
+  await fixture.compact();
+  expect((await fixture.batches()).map((batch) => readBatchHeader(batch).lastOffset)).toEqual([1, 3, 4]);
+  await fixture.reopen();
+  expect([0, 3, 4].map((epoch) => fixture.log.endOffsetForEpoch(epoch)?.endOffset)).toEqual([2, 4, 5]);
 });
 
-test('nothing at or above the high watermark is touched, or counts', async () => {
-  const at = await bench();
-  at.put([['a', '1']]);
-  await at.roll();
-  at.put([['a', '2']]);
-  await at.roll();
-  await at.compact(1);
-  expect(await at.records()).toEqual(['0:a=1', '1:a=2']);
-  expect(at.plan(1)).toBeUndefined();
-  await at.compact(2);
-  expect(await at.records()).toEqual(['1:a=2']);
+test('ignores records at or above the high watermark when compacting', async () => {
+  const fixture = await openLog();
+  fixture.put([['a', '1']]);
+  await fixture.roll();
+  fixture.put([['a', '2']]);
+  await fixture.roll();
+  await fixture.compact(1);
+  expect(await fixture.records()).toEqual(['0:a=1', '1:a=2']);
+  expect(fixture.plan(1)).toBeUndefined();
+  await fixture.compact(2);
+  expect(await fixture.records()).toEqual(['1:a=2']);
 });
 
-test('tombstones stay for delete.retention.ms after the pass that met them, and then go with what they deleted', async () => {
-  const at = await bench({ deleteRetentionMs: HOUR_MS });
-  at.put([
+test('removes a tombstone delete.retention.ms after the pass that first saw it', async () => {
+  const fixture = await openLog({ deleteRetentionMs: HOUR_MS });
+  fixture.put([
     ['a', '1'],
     ['b', '1'],
   ]);
-  at.put([['a', null]]);
-  await at.roll({ deleteRetentionMs: HOUR_MS });
-  await at.compact();
-  expect(await at.records()).toEqual(['1:b=1', '2:a=null']);
-  at.put([['c', '1']]);
-  await at.roll({ deleteRetentionMs: HOUR_MS });
-  at.world.time.advance(HOUR_MS - 1);
-  await at.compact();
-  expect(await at.records()).toEqual(['1:b=1', '2:a=null', '3:c=1']);
-  at.put([['d', '1']]);
-  await at.roll({ deleteRetentionMs: HOUR_MS });
-  at.world.time.advance(1);
-  await at.compact();
-  expect(await at.records()).toEqual(['1:b=1', '3:c=1', '4:d=1']);
+  fixture.put([['a', null]]);
+  await fixture.roll({ deleteRetentionMs: HOUR_MS });
+  await fixture.compact();
+  expect(await fixture.records()).toEqual(['1:b=1', '2:a=null']);
+  fixture.put([['c', '1']]);
+  await fixture.roll({ deleteRetentionMs: HOUR_MS });
+  fixture.world.time.advance(HOUR_MS - 1);
+  await fixture.compact();
+  expect(await fixture.records()).toEqual(['1:b=1', '2:a=null', '3:c=1']);
+  fixture.put([['d', '1']]);
+  await fixture.roll({ deleteRetentionMs: HOUR_MS });
+  fixture.world.time.advance(1);
+  await fixture.compact();
+  expect(await fixture.records()).toEqual(['1:b=1', '3:c=1', '4:d=1']);
 });
 
-test('a tombstone does not go in the pass that takes away what it deletes, whatever its time', async () => {
-  const at = await bench({ deleteRetentionMs: 0 });
-  at.put([['a', '1']]);
-  at.put([['a', null]]);
-  await at.roll({ deleteRetentionMs: 0 });
-  await at.compact();
-  expect(await at.records()).toEqual(['1:a=null']);
+test('keeps a tombstone during the pass that removes its key’s records, even with delete.retention.ms=0', async () => {
+  const fixture = await openLog({ deleteRetentionMs: 0 });
+  fixture.put([['a', '1']]);
+  fixture.put([['a', null]]);
+  await fixture.roll({ deleteRetentionMs: 0 });
+  await fixture.compact();
+  expect(await fixture.records()).toEqual(['1:a=null']);
 });
 
-test('a producer is known by its last batch, though it has no records left', async () => {
-  const at = await bench();
-  for (let sequence = 0; sequence < 3; sequence++) at.put([['x', '1']], { producerId: 9, baseSequence: sequence });
-  at.put([['x', '2']]);
-  await at.roll();
-  await at.compact();
-  const headers = (await at.batches()).map((batch) => readBatchHeader(batch));
+test('keeps a producer’s last batch as an empty batch, to preserve its sequence number', async () => {
+  const fixture = await openLog();
+  for (let sequence = 0; sequence < 3; sequence++) fixture.put([['x', '1']], { producerId: 9, baseSequence: sequence });
+  fixture.put([['x', '2']]);
+  await fixture.roll();
+  await fixture.compact();
+  const headers = (await fixture.batches()).map((batch) => readBatchHeader(batch));
   expect(headers.map(({ lastOffset, producerId, recordCount }) => [lastOffset, producerId, recordCount])).toEqual([
     [1, -1, 0],
     [2, 9, 0],
     [3, -1, 1],
   ]);
-  // A follower that fetches all of it knows the producer too.
-  const follower = await at.world.open(COMPACT, { topic: 'orders', topicId: 'BBBBBBBBBBBBBBBBBBBBBB', partition: 0 });
-  follower.appendAsFollower(Buffer.concat(await at.batches()));
+  // A follower that replicates the compacted log also learns the producer's state.
+  const follower = await fixture.world.open(COMPACT, {
+    topic: 'orders',
+    topicId: 'BBBBBBBBBBBBBBBBBBBBBB',
+    partition: 0,
+  });
+  follower.appendAsFollower(Buffer.concat(await fixture.batches()));
   await follower.whenStable();
   expect([follower.logEndOffset, follower.stableEndOffset, follower.recoveryPoint]).toEqual([4, 4, 4]);
-  // What has no records is on its disk too before it says so.
-  const idle = await at.world.open(COMPACT, { topic: 'orders', topicId: 'CCCCCCCCCCCCCCCCCCCCCC', partition: 0 });
-  idle.appendAsFollower((await at.batches())[0] as Buffer);
+  // A follower also syncs an empty batch before it reports the batch as durable.
+  const idle = await fixture.world.open(COMPACT, { topic: 'orders', topicId: 'CCCCCCCCCCCCCCCCCCCCCC', partition: 0 });
+  idle.appendAsFollower((await fixture.batches())[0] as Buffer);
   await idle.whenStable();
   expect([idle.stableEndOffset, idle.recoveryPoint]).toEqual([2, 2]);
   const next = batchOf([['x', '3']], { producerId: 9, baseSequence: 3 });
   expect(follower.appendAsLeader(next, { leaderEpoch: 0, now: NOW })).toMatchObject({ baseOffset: 4 });
-  // Once it has written again, the old batch says nothing any more.
-  at.put([['y', '1']], { producerId: 9, baseSequence: 3 });
-  await at.roll();
-  await at.compact();
-  expect((await at.batches()).map((batch) => readBatchHeader(batch).lastOffset)).toEqual([2, 3, 4]);
+  // After the producer writes again, the empty batch is no longer needed.
+  fixture.put([['y', '1']], { producerId: 9, baseSequence: 3 });
+  await fixture.roll();
+  await fixture.compact();
+  expect((await fixture.batches()).map((batch) => readBatchHeader(batch).lastOffset)).toEqual([2, 3, 4]);
 });
 
-test('what a transaction wrote counts like any other record, if it was committed', async () => {
-  const at = await bench();
+test('compacts committed transactional records like any others, and removes aborted ones', async () => {
+  const fixture = await openLog();
   const write = (pairs: readonly Pair[], producerEpoch: number, baseSequence = 0): void => {
     const batch = batchOf(pairs, { producerId: 5, producerEpoch, baseSequence, isTransactional: true });
-    at.log.appendAsLeader(batch, { leaderEpoch: 0, now: NOW, origin: 'coordinator' });
+    fixture.log.appendAsLeader(batch, { leaderEpoch: 0, now: NOW, origin: 'coordinator' });
   };
   const end = (outcome: 'commit' | 'abort', producerEpoch: number): void => {
     const marker = markerOf({ outcome, producerId: 5, producerEpoch, timestamp: NOW });
-    at.log.appendAsLeader(marker, { leaderEpoch: 0, now: NOW, origin: 'coordinator' });
+    fixture.log.appendAsLeader(marker, { leaderEpoch: 0, now: NOW, origin: 'coordinator' });
   };
-  at.put([
+  fixture.put([
     ['a', 'old'],
     ['b', 'kept'],
   ]);
   write([['a', 'new']], 0);
   end('commit', 1);
   write([['b', 'aborted']], 1);
-  at.put([['c', 'within']]);
+  fixture.put([['c', 'within']]);
   write([['c', 'aborted']], 1, 1);
-  await at.roll();
+  await fixture.roll();
   end('abort', 2);
   write([['a', 'undecided']], 2);
-  await at.roll();
-  // The marker of what was aborted is in the next segment.
-  expect(at.log.lastStableOffset(at.log.logEndOffset)).toBe(8);
-  expect(await at.compact(7)).toMatchObject({ cleanedTo: 7, recordsRemoved: 3 });
+  await fixture.roll();
+  // The abort marker is in the next segment.
+  expect(fixture.log.lastStableOffset(fixture.log.logEndOffset)).toBe(8);
+  expect(await fixture.compact(7)).toMatchObject({ cleanedTo: 7, recordsRemoved: 3 });
   const kept = ['1:b=kept', '2:a=new', '5:c=within', '8:a=undecided'];
   const plain = async () => {
-    const records = (await at.batches())
+    const records = (await fixture.batches())
       .filter((batch) => !readBatchHeader(batch).isControl)
       .flatMap((batch) => decodeRecords(batch));
     return records.map(({ offset, key, value }) => `${offset}:${String(key)}=${String(value)}`);
   };
   expect(await plain()).toEqual(kept);
-  expect((await at.batches()).filter((batch) => readBatchHeader(batch).isControl)).toHaveLength(2);
-  await at.reopen();
-  expect(at.log.lastStableOffset(at.log.logEndOffset)).toBe(8);
-  // Who copies the log as it is now knows the same.
-  const follower = await at.world.open(COMPACT, { topic: 'orders', topicId: 'BBBBBBBBBBBBBBBBBBBBBB', partition: 0 });
-  follower.appendAsFollower(Buffer.concat(await at.batches()));
+  expect((await fixture.batches()).filter((batch) => readBatchHeader(batch).isControl)).toHaveLength(2);
+  await fixture.reopen();
+  expect(fixture.log.lastStableOffset(fixture.log.logEndOffset)).toBe(8);
+  // A follower that replicates the compacted log computes the same last stable offset.
+  const follower = await fixture.world.open(COMPACT, {
+    topic: 'orders',
+    topicId: 'BBBBBBBBBBBBBBBBBBBBBB',
+    partition: 0,
+  });
+  follower.appendAsFollower(Buffer.concat(await fixture.batches()));
   expect(follower.lastStableOffset(follower.logEndOffset)).toBe(8);
   end('commit', 3);
-  await at.roll();
-  await at.compact();
+  await fixture.roll();
+  await fixture.compact();
   expect(await plain()).toEqual(['1:b=kept', '5:c=within', '8:a=undecided']);
 });
 
-test('a record without a key is refused, and one from before goes', async () => {
-  const at = await bench({ cleanupPolicy: ['delete'] });
-  at.put([
+test('rejects a record without a key, and removes one written before the topic was compacted', async () => {
+  const fixture = await openLog({ cleanupPolicy: ['delete'] });
+  fixture.put([
     [null, 'old'],
     ['a', '1'],
   ]);
-  await at.roll();
+  await fixture.roll();
   expect(() =>
-    at.put([
+    fixture.put([
       ['b', '1'],
       [null, '1'],
     ]),
   ).toThrow('without a key');
-  expect(at.log.logEndOffset).toBe(2);
-  await at.compact();
-  expect(await at.records()).toEqual(['1:a=1']);
+  expect(fixture.log.logEndOffset).toBe(2);
+  await fixture.compact();
+  expect(await fixture.records()).toEqual(['1:a=1']);
 });
 
-test('a map too small for all keys makes several passes of it', async () => {
-  const at = await bench();
+test('compacts in several passes if the key map cannot hold all keys', async () => {
+  const fixture = await openLog();
   const pairs = Array.from({ length: 100 }, (_, index): Pair => [`k${index % 40}`, String(index)]);
-  for (let index = 0; index < 100; index += 7) at.put(pairs.slice(index, index + 7));
-  await at.roll();
-  at.keys = new KeyMap(0);
-  const { passes } = await at.compact();
+  for (let index = 0; index < 100; index += 7) fixture.put(pairs.slice(index, index + 7));
+  await fixture.roll();
+  fixture.keys = new KeyMap(0);
+  const { passes } = await fixture.compact();
   expect(passes).toBeGreaterThan(5);
-  expect(await at.records()).toEqual(pairs.map(([key, value], index) => `${index}:${key}=${value}`).slice(60));
+  expect(await fixture.records()).toEqual(pairs.map(([key, value], index) => `${index}:${key}=${value}`).slice(60));
 });
 
-test('records of min.compaction.lag.ms stay; those of max.compaction.lag.ms are due whatever the ratio', async () => {
-  const at = await bench();
-  const now = at.world.time.now();
+test('waits for min.compaction.lag.ms, and compacts after max.compaction.lag.ms at any dirty ratio', async () => {
+  const fixture = await openLog();
+  const now = fixture.world.time.now();
   const lags = { minCompactionLagMs: HOUR_MS, maxCompactionLagMs: 3 * HOUR_MS, minCleanableDirtyRatio: 1 };
-  at.put(
+  fixture.put(
     [
       ['a', '1'],
       ['a', '2'],
     ],
     { timestamp: now },
   );
-  await at.roll(lags);
-  expect(at.plan()).toBeUndefined();
-  at.world.time.advance(HOUR_MS);
-  expect(at.plan()).toEqual({ from: 0, to: 2, dirtyRatio: 1, isDue: false });
-  at.world.time.advance(2 * HOUR_MS + 1);
-  expect(at.plan()).toMatchObject({ isDue: true });
+  await fixture.roll(lags);
+  expect(fixture.plan()).toBeUndefined();
+  fixture.world.time.advance(HOUR_MS);
+  expect(fixture.plan()).toEqual({ from: 0, to: 2, dirtyRatio: 1, isDue: false });
+  fixture.world.time.advance(2 * HOUR_MS + 1);
+  expect(fixture.plan()).toMatchObject({ isDue: true });
 });
 
-test('max.compaction.lag.ms closes a segment that nothing else would', async () => {
-  const at = await bench({ maxCompactionLagMs: HOUR_MS });
-  at.put([['a', '1']], { timestamp: at.world.time.now() });
-  at.world.time.advance(HOUR_MS + 1);
-  await at.log.applyRetention({ now: at.world.time.now(), highWatermark: 1 });
-  expect(at.plan()).toMatchObject({ to: 1 });
+test('rolls the active segment after max.compaction.lag.ms', async () => {
+  const fixture = await openLog({ maxCompactionLagMs: HOUR_MS });
+  fixture.put([['a', '1']], { timestamp: fixture.world.time.now() });
+  fixture.world.time.advance(HOUR_MS + 1);
+  await fixture.log.applyRetention({ now: fixture.world.time.now(), highWatermark: 1 });
+  expect(fixture.plan()).toMatchObject({ to: 1 });
 });
 
-test('the ratio is of dirty bytes to all that may be compacted', async () => {
-  const at = await bench({ minCleanableDirtyRatio: 0.5 });
-  at.put([['a', 'x'.repeat(1000)]]);
-  await at.roll({ minCleanableDirtyRatio: 0.5 });
-  expect(at.plan()).toMatchObject({ dirtyRatio: 1, isDue: true });
-  await at.compact();
-  expect(at.plan()).toBeUndefined();
-  at.put([['b', 'x'.repeat(400)]]);
-  await at.roll({ minCleanableDirtyRatio: 0.5 });
-  expect(at.plan()).toMatchObject({ from: 1, to: 2, isDue: false });
-  at.put([['b', 'x'.repeat(900)]]);
-  await at.roll({ minCleanableDirtyRatio: 0.5 });
-  expect(at.plan()).toMatchObject({ from: 1, to: 3, isDue: true });
+test('computes the dirty ratio as dirty bytes over all cleanable bytes', async () => {
+  const fixture = await openLog({ minCleanableDirtyRatio: 0.5 });
+  fixture.put([['a', 'x'.repeat(1000)]]);
+  await fixture.roll({ minCleanableDirtyRatio: 0.5 });
+  expect(fixture.plan()).toMatchObject({ dirtyRatio: 1, isDue: true });
+  await fixture.compact();
+  expect(fixture.plan()).toBeUndefined();
+  fixture.put([['b', 'x'.repeat(400)]]);
+  await fixture.roll({ minCleanableDirtyRatio: 0.5 });
+  expect(fixture.plan()).toMatchObject({ from: 1, to: 2, isDue: false });
+  fixture.put([['b', 'x'.repeat(900)]]);
+  await fixture.roll({ minCleanableDirtyRatio: 0.5 });
+  expect(fixture.plan()).toMatchObject({ from: 1, to: 3, isDue: true });
 });
 
-test('a topic that is not compacted is not', async () => {
-  const at = await bench({ cleanupPolicy: ['delete'] });
-  at.put([
+test('does not compact a topic with cleanup.policy=delete', async () => {
+  const fixture = await openLog({ cleanupPolicy: ['delete'] });
+  fixture.put([
     ['a', '1'],
     ['a', '2'],
   ]);
-  await at.roll({ cleanupPolicy: ['delete'] });
-  expect(at.plan()).toBeUndefined();
-  expect(await at.compact()).toMatchObject({ passes: 0 });
+  await fixture.roll({ cleanupPolicy: ['delete'] });
+  expect(fixture.plan()).toBeUndefined();
+  expect(await fixture.compact()).toMatchObject({ passes: 0 });
 });
 
-test('sizes and the largest timestamp are those of what is left, also after opening again', async () => {
-  const at = await bench();
-  at.put([['a', 'x'.repeat(500)]], { timestamp: 9_000 });
-  at.put([['b', '1']], { timestamp: 5_000 });
-  await at.roll();
-  at.put([['a', '2']], { timestamp: 7_000 });
-  await at.roll();
-  const before = at.log.sizeInBytes;
-  await at.compact();
-  const after = at.log.sizeInBytes;
+test('updates the log size and the max timestamp after compaction, also across a crash', async () => {
+  const fixture = await openLog();
+  fixture.put([['a', 'x'.repeat(500)]], { timestamp: 9_000 });
+  fixture.put([['b', '1']], { timestamp: 5_000 });
+  await fixture.roll();
+  fixture.put([['a', '2']], { timestamp: 7_000 });
+  await fixture.roll();
+  const before = fixture.log.sizeInBytes;
+  await fixture.compact();
+  const after = fixture.log.sizeInBytes;
   expect(after).toBeLessThan(before - 400);
-  expect(await at.log.offsetOfMaxTimestamp()).toMatchObject({ offset: 2, timestamp: 7_000 });
-  at.world.crash();
-  await at.open();
-  expect(at.log.sizeInBytes).toBe(after);
-  expect(await at.log.offsetOfMaxTimestamp()).toMatchObject({ offset: 2, timestamp: 7_000 });
-  expect(await at.log.offsetForTimestamp(4_000, { maxOffset: 3 })).toMatchObject({ offset: 1 });
-  expect(await at.log.recordAtOrAfter(0, { maxOffset: 3 })).toMatchObject({ offset: 1, timestamp: 5_000 });
-  expect(await at.log.offsetForTimestamp(6_000, { maxOffset: 3 })).toMatchObject({ offset: 2 });
+  expect(await fixture.log.offsetOfMaxTimestamp()).toMatchObject({ offset: 2, timestamp: 7_000 });
+  fixture.world.crash();
+  await fixture.open();
+  expect(fixture.log.sizeInBytes).toBe(after);
+  expect(await fixture.log.offsetOfMaxTimestamp()).toMatchObject({ offset: 2, timestamp: 7_000 });
+  expect(await fixture.log.offsetForTimestamp(4_000, { maxOffset: 3 })).toMatchObject({ offset: 1 });
+  expect(await fixture.log.recordAtOrAfter(0, { maxOffset: 3 })).toMatchObject({ offset: 1, timestamp: 5_000 });
+  expect(await fixture.log.offsetForTimestamp(6_000, { maxOffset: 3 })).toMatchObject({ offset: 2 });
 });
 
-test('what is clean is remembered, and forgotten where the log is cut', async () => {
-  const at = await bench();
-  at.put([
+test('persists the clean offset, and lowers it when the log is truncated', async () => {
+  const fixture = await openLog();
+  fixture.put([
     ['a', '1'],
     ['b', '1'],
   ]);
-  at.put([['c', '1']]);
-  await at.roll();
-  await at.compact();
-  await at.reopen();
-  expect(at.plan()).toBeUndefined();
-  // In the middle of a batch: the batch goes, and with it that it is clean.
-  await at.log.truncateTo(1);
-  expect(at.log.logEndOffset).toBe(0);
-  at.put([['a', '2']]);
-  await at.roll();
-  expect(at.plan()).toMatchObject({ from: 0, to: 1 });
-  await at.compact();
-  await at.log.truncateFullyAndStartAt(10);
-  at.put([
+  fixture.put([['c', '1']]);
+  await fixture.roll();
+  await fixture.compact();
+  await fixture.reopen();
+  expect(fixture.plan()).toBeUndefined();
+  // Truncating inside a batch removes the whole batch, and its offsets become dirty again.
+  await fixture.log.truncateTo(1);
+  expect(fixture.log.logEndOffset).toBe(0);
+  fixture.put([['a', '2']]);
+  await fixture.roll();
+  expect(fixture.plan()).toMatchObject({ from: 0, to: 1 });
+  await fixture.compact();
+  await fixture.log.truncateFullyAndStartAt(10);
+  fixture.put([
     ['a', '3'],
     ['a', '4'],
   ]);
-  await at.roll();
-  expect(at.plan()).toMatchObject({ from: 10, to: 12 });
+  await fixture.roll();
+  expect(fixture.plan()).toMatchObject({ from: 10, to: 12 });
 });
 
-test('a pass during which the log is cut gives up', async () => {
-  const at = await bench();
-  at.put([['a', '1']]);
-  await at.roll();
-  at.put([['a', '2']]);
-  await at.roll();
+test('aborts a compaction pass if the log is truncated during it', async () => {
+  const fixture = await openLog();
+  fixture.put([['a', '1']]);
+  await fixture.roll();
+  fixture.put([['a', '2']]);
+  await fixture.roll();
   let paced = 0;
-  const result = await at.log.compact({
-    now: at.world.time.now(),
+  const result = await fixture.log.compact({
+    now: fixture.world.time.now(),
     highWatermark: 2,
-    keys: at.keys,
-    // Behind the reading of keys and before anything goes: the record that supersedes the first goes.
-    pace: () => (paced++ === 0 ? at.log.truncateTo(1) : Promise.resolve()),
+    keys: fixture.keys,
+    // After the keys are read and before any record is removed, truncate the record that supersedes the first.
+    pace: () => (paced++ === 0 ? fixture.log.truncateTo(1) : Promise.resolve()),
   });
   expect(result).toMatchObject({ cleanedTo: 0, recordsRemoved: 0 });
-  expect(await at.records()).toEqual(['0:a=1']);
+  expect(await fixture.records()).toEqual(['0:a=1']);
 });
 
-test('retention may drop segments under a pass', async () => {
+test('allows retention to delete segments during a compaction pass', async () => {
   const policy = { cleanupPolicy: ['compact', 'delete'] as const, retentionMs: HOUR_MS };
-  const at = await bench(policy);
-  at.put(
+  const fixture = await openLog(policy);
+  fixture.put(
     [
       ['a', '1'],
       ['b', '1'],
     ],
     { timestamp: 1_000 },
   );
-  await at.roll(policy);
-  at.put([['a', '2']], { timestamp: at.world.time.now() });
-  await at.roll(policy);
+  await fixture.roll(policy);
+  fixture.put([['a', '2']], { timestamp: fixture.world.time.now() });
+  await fixture.roll(policy);
   let paced = 0;
-  const now = at.world.time.now();
+  const now = fixture.world.time.now();
   const pace = async (): Promise<void> => {
-    if (paced++ === 1) await at.log.applyRetention({ now, highWatermark: 3 });
+    if (paced++ === 1) await fixture.log.applyRetention({ now, highWatermark: 3 });
   };
-  await at.log.compact({ now, highWatermark: 3, keys: at.keys, pace });
-  expect(at.log.logStartOffset).toBe(2);
-  expect(await at.records()).toEqual(['2:a=2']);
-  expect(await at.log.verify()).toMatchObject({ corruption: undefined });
+  await fixture.log.compact({ now, highWatermark: 3, keys: fixture.keys, pace });
+  expect(fixture.log.logStartOffset).toBe(2);
+  expect(await fixture.records()).toEqual(['2:a=2']);
+  expect(await fixture.log.verify()).toMatchObject({ corruption: undefined });
 });
 
-test('a read that meets a rewrite is repeated, and finds no corruption', async () => {
-  const at = await bench();
+test('retries a read that races with a segment rewrite, instead of reporting corruption', async () => {
+  const fixture = await openLog();
   for (let round = 0; round < 4; round++)
-    at.put([
+    fixture.put([
       ['x', String(round)],
       ['x', 'later'],
     ]);
-  await at.roll();
-  const store = at.world.store();
-  // The read has looked for what begins at offset 1 and is about to look for the batch around it.
+  await fixture.roll();
+  const store = fixture.world.store();
+  // The read has looked for a batch that starts at offset 1, and is about to look for the one that contains it.
   const readChunk = store.readChunk.bind(store);
   let compacted: Promise<unknown> | undefined;
   let reads = 0;
   jest.spyOn(store, 'readChunk').mockImplementation(async (options) => {
-    const isSecondLook = options.reverse === true && reads++ === 0;
-    if (isSecondLook) await (compacted = at.compact());
+    const isReverseLookup = options.reverse === true && reads++ === 0;
+    if (isReverseLookup) await (compacted = fixture.compact());
     return readChunk(options);
   });
-  const { batches, nextOffset } = await at.log.read({ offset: 1, maxOffset: 8, maxBytes: 1 << 20, minOneBatch: true });
+  const { batches, nextOffset } = await fixture.log.read({
+    offset: 1,
+    maxOffset: 8,
+    maxBytes: 1 << 20,
+    minOneBatch: true,
+  });
   expect(compacted).toBeDefined();
   expect([batches.length, nextOffset]).toEqual([2, 8]);
-  expect(at.world.offline).toEqual([]);
+  expect(fixture.world.offline).toEqual([]);
 });
 
-test('a damaged batch takes the log offline and nothing away', async () => {
-  const at = await bench();
-  at.put([['a', '1']]);
-  at.put([['a', '2']]);
-  await at.roll();
-  const [entry] = (await at.world.store().readChunk({ limit: 1, chunkBytes: 1 })).entries;
+test('fails compaction and takes the log offline when a batch is corrupt', async () => {
+  const fixture = await openLog();
+  fixture.put([['a', '1']]);
+  fixture.put([['a', '2']]);
+  await fixture.roll();
+  const [entry] = (await fixture.world.store().readChunk({ limit: 1, chunkBytes: 1 })).entries;
   if (entry === undefined) throw new Error('the log is empty');
   entry.value.writeUInt8(0xff, 65);
-  await at.world.store().write([{ type: 'put', key: entry.key, value: entry.value }], { sync: true });
-  await expect(at.compact()).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
-  expect(at.log.offline).toBeDefined();
+  await fixture.world.store().write([{ type: 'put', key: entry.key, value: entry.value }], { sync: true });
+  await expect(fixture.compact()).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
+  expect(fixture.log.offline).toBeDefined();
 });
 
 test.each([
-  ['cut short', Buffer.alloc(12)],
+  ['truncated', Buffer.alloc(12)],
   ['of a later version', Buffer.concat([Buffer.from([9]), Buffer.alloc(12)])],
   ['damaged', Buffer.concat([Buffer.from([1, 0, 0, 0, 1]), Buffer.alloc(8)])],
-])('a checkpoint that is %s says that nothing is clean', (_name, bytes) => {
+])('treats the whole log as dirty if the cleaner checkpoint is %s', (_name, bytes) => {
   expect(decodeCleanerCheckpoint(bytes)).toEqual(NEVER_CLEANED);
 });
 
-test('a key map tells keys apart and knows when it is full', () => {
+test('the key map distinguishes keys and reports when it is full', () => {
   const map = new KeyMap(24 * 64);
   let count = 0;
   for (; !map.isFull; count++) map.put(Buffer.from(`k${count}`), count);

@@ -1,4 +1,4 @@
-/** The mark of a key index, which tells the next opening what it need not index again: never above what was cut. */
+/** The mark is the offset up to which a key index is complete. It must never stay above a truncation point. */
 import { BarnabasError } from '@barnabas/protocol';
 import { MemoryStoreFactory } from '@barnabas/store';
 import type { KeyValueStore } from '@barnabas/store';
@@ -9,17 +9,17 @@ import { MARK_KEY, decodeMark } from './index-entries.js';
 
 const LOCATION = '/index';
 
-/** An index over a log that only knows its end, and a store that can refuse. */
+/** A key index over a fake log that has only an end offset, with a store that can be made to fail. */
 class Setup {
   readonly factory = new MemoryStoreFactory();
   logEndOffset = 5;
   /** Thrown by the next reads of the log. */
-  unreadable: Error | undefined;
-  isStuck = false;
+  readError: Error | undefined;
+  isDestroyFailing = false;
   readonly store: KeyIndexStore = {
     use: async (work) => work(await this.open()),
     destroy: async () => {
-      if (this.isStuck) throw new Error('the files cannot be removed');
+      if (this.isDestroyFailing) throw new Error('the files cannot be removed');
       await this.factory.store(LOCATION)?.close();
       await this.factory.destroy(LOCATION);
     },
@@ -30,7 +30,7 @@ class Setup {
       store: this.store,
       log: () => ({ logStartOffset: 0, logEndOffset: this.logEndOffset }),
       read: async ({ offset }) => {
-        if (this.unreadable !== undefined) throw this.unreadable;
+        if (this.readError !== undefined) throw this.readError;
         return { batches: [batchOf(['v'], { baseOffset: offset })], nextOffset: offset + 1 };
       },
       onFailure: () => undefined,
@@ -46,7 +46,7 @@ class Setup {
     return decodeMark(store, await store.get(MARK_KEY));
   }
 
-  /** With its mark at the end of the log. */
+  /** Opens an index whose mark is at the log end. */
   async openIndexed(): Promise<KeyIndex> {
     const first = this.newIndex();
     await first.open();
@@ -58,24 +58,24 @@ class Setup {
     return index;
   }
 
-  /** As where the remote store does not answer: the index gives up, while the log goes on. */
-  async giveUp(index: KeyIndex): Promise<void> {
-    this.unreadable = new BarnabasError('KAFKA_STORAGE_ERROR', 'the remote store failed');
+  /** Simulates an unreachable remote store: indexing fails while the log keeps growing. */
+  async failIndexing(index: KeyIndex): Promise<void> {
+    this.readError = new BarnabasError('KAFKA_STORAGE_ERROR', 'the remote store failed');
     this.logEndOffset++;
     await expect(index.caughtUp(this.logEndOffset)).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
   }
 }
 
-describe('the mark of a key index', () => {
-  it('is lowered before the log is cut, also by an index that has given up', async () => {
+describe('the indexed offset (mark) of a key index', () => {
+  it('is lowered before the log is truncated, even if indexing has failed', async () => {
     const setup = new Setup();
     const index = await setup.openIndexed();
-    await setup.giveUp(index);
+    await setup.failIndexing(index);
     await index.hold(2);
     expect(await setup.mark()).toBe(2);
   });
 
-  it('goes with the index where it cannot be lowered', async () => {
+  it('is deleted with the whole index if it cannot be lowered', async () => {
     const setup = new Setup();
     const index = await setup.openIndexed();
     (await setup.open()).failNextWrite();
@@ -85,10 +85,10 @@ describe('the mark of a key index', () => {
     await index.caughtUp(setup.logEndOffset);
   });
 
-  it('keeps the log from being cut where neither is possible, each time that it is tried', async () => {
+  it('blocks every truncation attempt if it can be neither lowered nor deleted', async () => {
     const setup = new Setup();
     const index = await setup.openIndexed();
-    setup.isStuck = true;
+    setup.isDestroyFailing = true;
     for (let times = 0; times < 2; times++) {
       (await setup.open()).failNextWrite();
       await expect(index.hold(2)).rejects.toThrow('cannot be removed');
@@ -98,11 +98,11 @@ describe('the mark of a key index', () => {
   });
 });
 
-test('an index that has given up tries again at each read, and is built again once the fault is over', async () => {
+test('a failed key index retries on each read, and is rebuilt once the fault clears', async () => {
   const setup = new Setup();
   const index = await setup.openIndexed();
-  for (let times = 0; times < 3; times++) await setup.giveUp(index);
-  setup.unreadable = undefined;
+  for (let times = 0; times < 3; times++) await setup.failIndexing(index);
+  setup.readError = undefined;
   const { life } = index;
   await index.caughtUp(setup.logEndOffset);
   expect(index.life).toBe(life + 1);

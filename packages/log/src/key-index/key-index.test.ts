@@ -1,4 +1,4 @@
-/** Conditional appends and histories of keys, judged against what a scan of the log says. */
+/** Conditional appends and key histories, checked against a scan of the log. */
 import { BatchBuilder, buildTransactionMarker, decodeRecords } from '@barnabas/protocol';
 import type { ProducerState } from '@barnabas/protocol';
 import { KeyMap } from '../index.js';
@@ -18,7 +18,7 @@ function batch(records: readonly (readonly [string, string | null])[], state?: P
 
 const expectKey = (key: string, lastOffset: number): AppendCondition => ({ keys: [{ key: bytes(key), lastOffset }] });
 
-describe('a log with an index of its keys', () => {
+describe('a log with a key index', () => {
   let world: World;
   beforeEach(() => {
     world = new World();
@@ -32,7 +32,7 @@ describe('a log with an index of its keys', () => {
     state?: ProducerState,
   ) => log.appendAsLeader(batch(records, state), { leaderEpoch: Math.max(0, log.latestEpoch), now: 1, condition });
 
-  const learnAndAppend = async (
+  const lookUpAndAppend = async (
     log: PartitionLog,
     records: readonly (readonly [string, string | null])[],
     condition: AppendCondition,
@@ -75,7 +75,7 @@ describe('a log with an index of its keys', () => {
     return found;
   }
 
-  it('judges the end offset in any log, and appends nothing where it is another', async () => {
+  it('rejects a conditional append whose expected end offset does not match, even without an index', async () => {
     const log = await world.open();
     append(log, [['a', '1']], { endOffset: 0, keys: [] });
     expect(() => append(log, [['a', '2']], { endOffset: 0, keys: [] })).toThrow(conflict(1));
@@ -83,34 +83,34 @@ describe('a log with an index of its keys', () => {
     expect(append(log, [['a', '2']], { endOffset: 1, keys: [] }).baseOffset).toBe(1);
   });
 
-  it('judges the last offset of each key, also of keys that were written without a condition', async () => {
+  it('checks the expected last offset of each key, including keys written unconditionally', async () => {
     const log = await world.open(INDEXED);
     append(log, [
       ['a', '1'],
       ['b', '1'],
     ]);
-    await expect(learnAndAppend(log, [['a', 'x']], expectKey('a', -1))).rejects.toEqual(conflict(0, 0));
-    expect((await learnAndAppend(log, [['a', '2']], expectKey('a', 0))).baseOffset).toBe(2);
+    await expect(lookUpAndAppend(log, [['a', 'x']], expectKey('a', -1))).rejects.toEqual(conflict(0, 0));
+    expect((await lookUpAndAppend(log, [['a', '2']], expectKey('a', 0))).baseOffset).toBe(2);
     append(log, [['a', '3']]);
-    await expect(learnAndAppend(log, [['a', 'x']], expectKey('a', 2))).rejects.toEqual(conflict(3, 0));
+    await expect(lookUpAndAppend(log, [['a', 'x']], expectKey('a', 2))).rejects.toEqual(conflict(3, 0));
     const both = { keys: [...expectKey('a', 3).keys, ...expectKey('b', 0).keys] };
-    await expect(learnAndAppend(log, [['a', 'x']], both)).rejects.toEqual(conflict(1, 1));
-    expect((await learnAndAppend(log, [['c', '1']], expectKey('c', -1))).baseOffset).toBe(4);
+    await expect(lookUpAndAppend(log, [['a', 'x']], both)).rejects.toEqual(conflict(1, 1));
+    expect((await lookUpAndAppend(log, [['c', '1']], expectKey('c', -1))).baseOffset).toBe(4);
   });
 
-  it('recognises a retry of what it has appended, and refuses one of what it has not', async () => {
+  it('deduplicates a retried conditional append, and rejects the same append from another producer', async () => {
     const log = await world.open(INDEXED);
     const state = { producerId: 7, producerEpoch: 0, baseSequence: 0 };
-    const first = await learnAndAppend(log, [['a', '1']], expectKey('a', -1), state);
-    const again = await learnAndAppend(log, [['a', '1']], expectKey('a', -1), state);
+    const first = await lookUpAndAppend(log, [['a', '1']], expectKey('a', -1), state);
+    const again = await lookUpAndAppend(log, [['a', '1']], expectKey('a', -1), state);
     expect([again.duplicate, again.baseOffset]).toEqual([true, first.baseOffset]);
-    const other = learnAndAppend(log, [['a', '1']], expectKey('a', -1), { ...state, producerId: 8 });
+    const other = lookUpAndAppend(log, [['a', '1']], expectKey('a', -1), { ...state, producerId: 8 });
     await expect(other).rejects.toEqual(conflict(0, 0));
-    // The refused batch has used no sequence.
-    await learnAndAppend(log, [['a', '2']], expectKey('a', 0), { ...state, producerId: 8 });
+    // The rejected batch did not consume a sequence number.
+    await lookUpAndAppend(log, [['a', '2']], expectKey('a', 0), { ...state, producerId: 8 });
   });
 
-  it('wants an index for keys, and a lookup before the append', async () => {
+  it('requires key.index.enable and a prior key lookup for a condition on keys', async () => {
     const plain = await world.open();
     await expect(plain.learnKeys([bytes('a')])).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
     expect(() => append(plain, [['a', '1']], expectKey('a', -1))).toThrow(/key\.index\.enable/);
@@ -118,7 +118,7 @@ describe('a log with an index of its keys', () => {
     expect(() => append(plain, [['a', '1']], expectKey('a', -1))).toThrow(/key lookup/);
   });
 
-  it('is built for what is there when it is turned on, and goes when it is turned off', async () => {
+  it('indexes existing records when the index is enabled, and deletes the index when it is disabled', async () => {
     const log = await world.open();
     for (let index = 0; index < 40; index++) append(log, [[`key-${index % 3}`, `v${index}`]]);
     log.configure({ ...log.config, ...INDEXED });
@@ -129,24 +129,24 @@ describe('a log with an index of its keys', () => {
     await expect(history(off, 'key-1')).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
   });
 
-  it('counts records of open transactions, and not those of aborted ones', async () => {
+  it('counts records of open transactions in a key condition, but not those of aborted ones', async () => {
     const log = await world.open(INDEXED);
     append(log, [['a', '1']]);
     const state = { producerId: 5, producerEpoch: 0, baseSequence: 0 };
     const options = { leaderEpoch: 0, now: 1 } as const;
     const inTransaction = { producerId: 5, producerEpoch: 0 };
     log.appendAsLeader(batch([['a', 'undecided']], state, { isTransactional: true }), { ...options, inTransaction });
-    await expect(learnAndAppend(log, [['a', 'x']], expectKey('a', 0))).rejects.toEqual(conflict(1, 0));
+    await expect(lookUpAndAppend(log, [['a', 'x']], expectKey('a', 0))).rejects.toEqual(conflict(1, 0));
     log.appendAsLeader(abortMarker(5, 1), { ...options, origin: 'coordinator' });
-    expect((await learnAndAppend(log, [['a', '2']], expectKey('a', 0))).baseOffset).toBe(3);
+    expect((await lookUpAndAppend(log, [['a', '2']], expectKey('a', 0))).baseOffset).toBe(3);
     log.noteHighWatermark(log.logEndOffset);
     expect(await history(log, 'a')).toEqual(['1@0', '2@3']);
   });
 
-  it('forgets a tombstone that compaction takes out', async () => {
+  it('treats a key as absent after compaction removes its tombstone', async () => {
     const log = await world.open({ ...INDEXED, cleanupPolicy: ['compact'], deleteRetentionMs: 0, segmentMs: 1 });
     const compactAll = async (): Promise<void> => {
-      // Closes the segment.
+      // Rolls the segment.
       world.time.advance(10_000);
       const at = { now: world.time.now(), highWatermark: log.logEndOffset };
       await log.applyRetention(at);
@@ -163,12 +163,12 @@ describe('a log with an index of its keys', () => {
       await compactAll();
     }
     expect([await scan(log, 'a'), await scan(log, 'b')]).toEqual([[], []]);
-    // Who begins now sees nothing; who looked before has seen the tombstone.
-    expect((await learnAndAppend(log, [['a', '2']], expectKey('a', -1))).baseOffset).toBe(6);
-    expect((await learnAndAppend(log, [['b', '2']], expectKey('b', 3))).baseOffset).toBe(7);
+    // A client that reads now finds no record; one that read earlier saw the tombstone. Both may append.
+    expect((await lookUpAndAppend(log, [['a', '2']], expectKey('a', -1))).baseOffset).toBe(6);
+    expect((await lookUpAndAppend(log, [['b', '2']], expectKey('b', 3))).baseOffset).toBe(7);
   });
 
-  it('misses nothing after a crash that took the end of the log and not that of the index', async () => {
+  it('keeps the index correct after a crash that loses the end of the log but not of the index', async () => {
     const config = { ...INDEXED, flushMessages: 1_000, flushMs: 1_000_000 };
     let log = await world.open(config);
     append(log, [['a', '0']]);
@@ -189,48 +189,51 @@ describe('a log with an index of its keys', () => {
     expect(await history(log, 'lost')).toEqual([]);
   });
 
-  // Each step may be met by any other; the log itself is the oracle.
-  it.each([1, 2, 3, 4])('agrees with a scan after any change of the log (seed %i)', async (seed) => {
-    let state = seed * 7919;
-    const below = (count: number): number => {
-      state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fff_ffff;
-      return (state >>> 8) % count;
-    };
-    const config: Partial<LogConfig> = { ...INDEXED, cleanupPolicy: ['compact'], deleteRetentionMs: 0, segmentMs: 1 };
-    const keys = ['a', 'b', 'c', 'd'];
-    let log = await world.open(config);
-    for (let step = 0; step < 60; step++) {
-      const act = below(12);
-      if (act < 7) {
+  // Any step may follow any other. A scan of the log is the oracle.
+  it.each([1, 2, 3, 4])(
+    'matches a scan of the log after random appends, truncations and crashes (seed %i)',
+    async (seed) => {
+      let state = seed * 7919;
+      const below = (count: number): number => {
+        state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fff_ffff;
+        return (state >>> 8) % count;
+      };
+      const config: Partial<LogConfig> = { ...INDEXED, cleanupPolicy: ['compact'], deleteRetentionMs: 0, segmentMs: 1 };
+      const keys = ['a', 'b', 'c', 'd'];
+      let log = await world.open(config);
+      for (let step = 0; step < 60; step++) {
+        const action = below(12);
+        if (action < 7) {
+          const key = keys[below(4)] ?? 'a';
+          const last = (await scan(log, key)).at(-1);
+          const lastOffset = last === undefined ? -1 : Number(last.split('@')[1]);
+          await log.learnKeys([bytes(key)]);
+          if (lastOffset >= 0)
+            expect(() => append(log, [[key, 'x']], expectKey(key, -1))).toThrow(conflict(lastOffset, 0));
+          append(log, [[key, below(6) === 0 ? null : `v${step}`]], expectKey(key, lastOffset));
+        } else if (action === 7 && log.logEndOffset > log.logStartOffset) {
+          await log.truncateTo(log.logEndOffset - 1 - below(Math.min(4, log.logEndOffset - log.logStartOffset)));
+        } else if (action === 8 && log.logEndOffset > 3) {
+          await log.deleteRecordsBefore(Math.min(log.logEndOffset, log.logStartOffset + below(4)));
+        } else if (action === 9) {
+          log = await world.reopen(config);
+          const options = { keys: new KeyMap(100_000), now: world.time.now() + step, highWatermark: log.logEndOffset };
+          await log.compact({ ...options, pace: async () => undefined });
+        } else if (action === 10) {
+          await log.flush();
+          world.crash();
+          log = await world.open(config);
+        } else {
+          append(log, [
+            [keys[below(4)] ?? 'a', `v${step}`],
+            [keys[below(4)] ?? 'a', `w${step}`],
+          ]);
+        }
         const key = keys[below(4)] ?? 'a';
-        const last = (await scan(log, key)).at(-1);
-        const lastOffset = last === undefined ? -1 : Number(last.split('@')[1]);
-        await log.learnKeys([bytes(key)]);
-        if (lastOffset >= 0)
-          expect(() => append(log, [[key, 'x']], expectKey(key, -1))).toThrow(conflict(lastOffset, 0));
-        append(log, [[key, below(6) === 0 ? null : `v${step}`]], expectKey(key, lastOffset));
-      } else if (act === 7 && log.logEndOffset > log.logStartOffset) {
-        await log.truncateTo(log.logEndOffset - 1 - below(Math.min(4, log.logEndOffset - log.logStartOffset)));
-      } else if (act === 8 && log.logEndOffset > 3) {
-        await log.deleteRecordsBefore(Math.min(log.logEndOffset, log.logStartOffset + below(4)));
-      } else if (act === 9) {
-        log = await world.reopen(config);
-        const options = { keys: new KeyMap(100_000), now: world.time.now() + step, highWatermark: log.logEndOffset };
-        await log.compact({ ...options, pace: async () => undefined });
-      } else if (act === 10) {
-        await log.flush();
-        world.crash();
-        log = await world.open(config);
-      } else {
-        append(log, [
-          [keys[below(4)] ?? 'a', `v${step}`],
-          [keys[below(4)] ?? 'a', `w${step}`],
-        ]);
+        expect(await history(log, key)).toEqual(await scan(log, key));
       }
-      const key = keys[below(4)] ?? 'a';
-      expect(await history(log, key)).toEqual(await scan(log, key));
-    }
-  });
+    },
+  );
 });
 
 function abortMarker(producerId: number, producerEpoch: number): Buffer {

@@ -1,4 +1,4 @@
-/** What leaves the disk for a remote store: it reads as before, over crashes, cuts, retention and other leaders. */
+/** Tiered segments stay readable across crashes, truncation, retention and leader changes. */
 import { SeededRandom } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
 import { MemoryObjects } from '@barnabas/store';
@@ -6,7 +6,7 @@ import type { LogTier, PartitionLog } from '../index.js';
 import { readAll, World } from '../test-support.js';
 
 const CONFIG = { segmentBytes: 300, remoteStorageEnable: true, localRetentionBytes: 0 };
-const unpaced = () => Promise.resolve();
+const unthrottled = () => Promise.resolve();
 
 let objects: MemoryObjects;
 let world: World;
@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 
 const tierOf = (log: PartitionLog) => log.tier as LogTier;
-const copy = (log: PartitionLog, maxOffset = log.logEndOffset) => tierOf(log).copy({ maxOffset, pace: unpaced });
+const copy = (log: PartitionLog, maxOffset = log.logEndOffset) => tierOf(log).copy({ maxOffset, pace: unthrottled });
 const release = (log: PartitionLog) =>
   tierOf(log).applyLocalRetention({ now: world.time.now(), highWatermark: log.logEndOffset });
 
@@ -27,26 +27,26 @@ async function fill(log: PartitionLog, count: number, leaderEpoch = 0): Promise<
   return values;
 }
 
-it('reads what has left the disk as before, from any offset, also after a crash', async () => {
+it('reads tiered records from any offset, also after a restart or a crash', async () => {
   let log = await world.open(CONFIG);
   const values = await fill(log, 40);
   expect(await copy(log)).toBeGreaterThan(0);
   const { droppedSegments, localStartOffset } = await release(log);
   expect(droppedSegments).toBeGreaterThan(5);
   expect(tierOf(log).localSizeInBytes).toBeLessThan(log.sizeInBytes / 3);
-  for (const life of ['open', 'reopened', 'crashed']) {
-    if (life === 'crashed') world.crash();
-    if (life !== 'open') log = await world.open(CONFIG);
+  for (const phase of ['open', 'reopened', 'crashed']) {
+    if (phase === 'crashed') world.crash();
+    if (phase !== 'open') log = await world.open(CONFIG);
     expect([log.logStartOffset, tierOf(log).localStartOffset]).toEqual([0, localStartOffset]);
     for (const from of [0, 1, 7, localStartOffset - 1, localStartOffset]) {
       expect(await readAll(log, from)).toEqual(values.slice(from));
     }
-    if (life === 'open') await world.stop();
+    if (phase === 'open') await world.stop();
   }
   expect((await log.verify()).corruption).toBeUndefined();
 });
 
-it('keeps a batch on the disk that the remote store lacks', async () => {
+it('keeps segments on local disk until they are copied to the remote store', async () => {
   const log = await world.open(CONFIG);
   await fill(log, 40);
   await copy(log, 20);
@@ -59,7 +59,7 @@ it('keeps a batch on the disk that the remote store lacks', async () => {
   expect((await readAll(log, localStartOffset)).length).toBe(40 - localStartOffset);
 });
 
-it('finds records by time and offset without asking the remote store where they are', async () => {
+it('finds tiered records by timestamp and by offset', async () => {
   const log = await world.open(CONFIG);
   for (let n = 0; n < 30; n++) world.append(log, [`v${n}`, 'y'.repeat(50)], { timestamps: [1000 + n] });
   await log.whenStable();
@@ -69,7 +69,7 @@ it('finds records by time and offset without asking the remote store where they 
   expect(await log.recordAtOrAfter(9, { maxOffset: log.logEndOffset })).toMatchObject({ offset: 9 });
 });
 
-it('deletes objects below the log start, and counts them for retention.bytes', async () => {
+it('counts tiered segments toward retention.bytes, and deletes objects below the log start offset', async () => {
   const log = await world.open({ ...CONFIG, retentionBytes: 1000 });
   const values = await fill(log, 60);
   await copy(log);
@@ -85,7 +85,7 @@ it('deletes objects below the log start, and counts them for retention.bytes', a
   expect(await readAll(await world.open(CONFIG))).toEqual(values.slice(logStartOffset));
 });
 
-it('is cut inside of what has left the disk at the beginning of a segment, and grows from there', async () => {
+it('truncates into the tiered range at a segment boundary, and resumes appends from there', async () => {
   const log = await world.open(CONFIG);
   const values = await fill(log, 40);
   await copy(log);
@@ -96,13 +96,13 @@ it('is cut inside of what has left the disk at the beginning of a segment, and g
   expect(end).toBeGreaterThan(0);
   const later = await fill(log, 30, 5);
   expect(await readAll(log)).toEqual([...values.slice(0, end), ...later]);
-  // Objects of the lost history are still there. They are of another epoch.
+  // Objects of the truncated records still exist, but they belong to another leader epoch.
   await copy(log);
   await release(log);
   expect(await readAll(log)).toEqual([...values.slice(0, end), ...later]);
 });
 
-it('is the same for a replica whose segments end elsewhere', async () => {
+it('shares tiered objects with a replica whose segment boundaries differ', async () => {
   const leader = await world.open(CONFIG);
   const values = await fill(leader, 50);
   const other = new World({ objects, limits: { tailCacheBytes: 0 } });
@@ -114,7 +114,7 @@ it('is the same for a replica whose segments end elsewhere', async () => {
   await copy(leader, 33);
   expect((await release(follower)).droppedSegments).toBeGreaterThan(0);
   expect(await readAll(follower)).toEqual(values);
-  // It leads now, and goes on where the former leader stopped.
+  // The follower becomes leader, and continues copying where the old leader stopped.
   tierOf(follower).leadershipMoved();
   const more = await fill(follower, 20, 1);
   await copy(follower);
@@ -124,17 +124,17 @@ it('is the same for a replica whose segments end elsewhere', async () => {
   expect(ranges.slice(1).map(([base]) => base)).toEqual(ranges.slice(0, -1).map(([, end]) => end));
 });
 
-it('says what is missing where the broker has no remote store', async () => {
+it('names the missing setting when tiered records are read without a remote store', async () => {
   const log = await world.open(CONFIG);
   await fill(log, 40);
   await copy(log);
   await release(log);
   await world.stop();
-  const bare = new World({ factory: world.memory });
-  await expect(readAll(await bare.open(CONFIG))).rejects.toThrow('Set remote.log.storage.location');
+  const withoutRemoteStore = new World({ factory: world.memory });
+  await expect(readAll(await withoutRemoteStore.open(CONFIG))).rejects.toThrow('Set remote.log.storage.location');
 });
 
-it('reads nothing that is damaged', async () => {
+it('fails a read of a corrupt remote object without taking the log offline', async () => {
   const log = await world.open(CONFIG);
   await fill(log, 40);
   await copy(log);
@@ -145,7 +145,7 @@ it('reads nothing that is damaged', async () => {
   expect(log.offline).toBeUndefined();
 });
 
-it('holds every record through random appends, copies, crashes, failures and cuts', async () => {
+it('keeps every record through random appends, uploads, crashes, network failures and truncations', async () => {
   for (let seed = 1; seed <= 12; seed++) {
     const random = new SeededRandom(seed);
     objects = new MemoryObjects();
@@ -155,23 +155,23 @@ it('holds every record through random appends, copies, crashes, failures and cut
     let start = 0;
     let epoch = 0;
     for (let step = 0; step < 40; step++) {
-      const what = random.below(9);
-      if (what <= 2) model.push(...(await fill(log, 2 * (1 + random.below(8)), epoch)));
-      else if (what === 3) await copy(log, random.below(log.logEndOffset + 1));
-      else if (what === 4) await release(log);
-      else if (what === 5) {
+      const action = random.below(9);
+      if (action <= 2) model.push(...(await fill(log, 2 * (1 + random.below(8)), epoch)));
+      else if (action === 3) await copy(log, random.below(log.logEndOffset + 1));
+      else if (action === 4) await release(log);
+      else if (action === 5) {
         world.crash({ random });
         log = await world.open(CONFIG);
-      } else if (what === 6) {
+      } else if (action === 6) {
         objects.failure = 'the network is down';
         await copy(log).catch(() => undefined);
         await release(log).catch(() => undefined);
         objects.failure = undefined;
-      } else if (what === 7 && log.logEndOffset > start) {
+      } else if (action === 7 && log.logEndOffset > start) {
         await log.truncateTo(start + random.below(log.logEndOffset - start));
         model = model.slice(0, log.logEndOffset);
         epoch += 1;
-      } else if (what === 8 && log.logEndOffset > start) {
+      } else if (action === 8 && log.logEndOffset > start) {
         start += random.below(Math.ceil((log.logEndOffset - start) / 4));
         await log.deleteRecordsBefore(start);
         await tierOf(log).deleteExpired();

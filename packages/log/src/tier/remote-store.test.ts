@@ -1,4 +1,4 @@
-/** How much a RemoteStore downloads for what its readers receive. */
+/** Read amplification of RemoteStore: bytes downloaded per byte returned to readers. */
 import { noMetrics } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
 import { MemoryObjects } from '@barnabas/store';
@@ -37,20 +37,23 @@ test.each([
   [1, 1],
   [40, 256 * KIB],
   [100, 1024 * KIB],
-])('%d partitions that are read in turn, %d bytes at a time, are downloaded once', async (partitions, maxBytes) => {
-  const { store, segments, link } = storeOf(partitions);
-  const readers = segments.map((segment) => ({ segment, offset: 0 }));
-  let received = 0;
-  while (readers.some(({ offset }) => offset < BATCHES)) {
-    for (const reader of readers.filter(({ offset }) => offset < BATCHES)) {
-      for (const batch of await store.read(reader.segment, reader.offset, maxBytes)) {
-        expect(readBatchHeader(batch).baseOffset).toBe(reader.offset++);
-        received += batch.length;
+])(
+  'downloads each segment once when %d partitions are read round-robin, %d bytes at a time',
+  async (partitions, maxBytes) => {
+    const { store, segments, link } = storeOf(partitions);
+    const readers = segments.map((segment) => ({ segment, offset: 0 }));
+    let received = 0;
+    while (readers.some(({ offset }) => offset < BATCHES)) {
+      for (const reader of readers.filter(({ offset }) => offset < BATCHES)) {
+        for (const batch of await store.read(reader.segment, reader.offset, maxBytes)) {
+          expect(readBatchHeader(batch).baseOffset).toBe(reader.offset++);
+          received += batch.length;
+        }
       }
     }
-  }
-  expect(link.downloaded / received).toBeLessThan(1.1);
-});
+    expect(link.downloaded / received).toBeLessThan(1.1);
+  },
+);
 
 test('a lookup of one batch does not read ahead, and damaged bytes are not cached', async () => {
   const { store, segments, link } = storeOf(1);

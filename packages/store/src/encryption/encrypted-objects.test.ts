@@ -1,4 +1,4 @@
-/** Objects are encrypted as a whole and read in parts; those from before stay readable. */
+/** Objects are encrypted whole and read by range. Objects written before encryption stay readable. */
 import { EncryptedObjects, MasterKeys, MemoryObjects } from '../index.js';
 
 const KEY = { name: 'k', bytes: Buffer.alloc(32, 1) };
@@ -22,11 +22,11 @@ it.each([
   [100_000, 100_000],
   [BODY.length + 10, ALL],
   [10_000_000, ALL],
-])('reads bytes %d to %d', async (from, to) => {
+])('decrypts the byte range %d to %d of an object', async (from, to) => {
   expect((await objects.read('a/1', from, to))?.equals(BODY.subarray(from, to))).toBe(true);
 });
 
-it('leaves nothing in clear text, and reads what was there before', async () => {
+it('encrypts new objects, and still reads unencrypted ones', async () => {
   expect(memory.objects.get('a/1')?.includes('secret')).toBe(false);
   memory.objects.set('a/2', BODY);
   expect((await objects.read('a/2', 0, ALL))?.equals(BODY)).toBe(true);
@@ -40,7 +40,7 @@ it('leaves nothing in clear text, and reads what was there before', async () => 
   await expect(plain.read('a/1', 0, ALL)).rejects.toMatchObject({ kind: 'wrong-key' });
 });
 
-it('refuses an object that was changed, or has the name of another', async () => {
+it('rejects an encrypted object that was modified or renamed', async () => {
   const body = Buffer.from(memory.objects.get('a/1') ?? '');
   await objects.read('a/1', 0, 10);
   memory.objects.set('a/2', body);
@@ -51,7 +51,7 @@ it('refuses an object that was changed, or has the name of another', async () =>
   await expect(objects.read('a/1', 0, ALL)).rejects.toThrow('a/1 failed its integrity check');
 });
 
-it('reads an object that another node has put again', async () => {
+it('reads an object that another node has overwritten', async () => {
   await objects.read('a/1', 0, 10);
   await new EncryptedObjects(memory, new MasterKeys([KEY])).put('a/1', BODY);
   expect(await objects.read('a/1', 0, 6)).toEqual(Buffer.from('secret'));

@@ -1,4 +1,4 @@
-/** Nothing of a value is on the disk, no change of what is there passes for a value, and keys can be changed. */
+/** No value is on disk in clear text, tampering is detected, and master keys can be rotated. */
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -46,7 +46,7 @@ async function all(factory: StoreFactory): Promise<string[]> {
   });
 }
 
-it('has no value on the disk in clear text, however it got there', async () => {
+it('leaves no value on disk in clear text after writes, compaction, copying or salvage', async () => {
   const factory = stores(FIRST);
   await using(factory, async (store) => {
     await store.write([put('a', SECRET)], { sync: true });
@@ -62,12 +62,12 @@ it('has no value on the disk in clear text, however it got there', async () => {
   });
   await factory.salvage(location);
   expect(await isOnDisk(SECRET)).toBe(false);
-  // The search itself finds what is there.
+  // Control: the search does find clear text.
   await using(levelStoreFactory, (store) => store.write([put('z', SECRET)], { sync: true }));
   expect(await isOnDisk(SECRET)).toBe(true);
 });
 
-it('takes no value that was changed, or moved to another key, for one that was written', async () => {
+it('never returns a value that was modified or moved to another key as valid', async () => {
   const random = new SeededRandom(4711);
   const memory = new MemoryStoreFactory();
   const store = await new EncryptedStores(memory, new MasterKeys([FIRST])).open('a');
@@ -95,7 +95,7 @@ it('takes no value that was changed, or moved to another key, for one that was w
   await store.close();
 });
 
-describe('a database of before', () => {
+describe('a database created before encryption was enabled', () => {
   beforeEach(() =>
     using(levelStoreFactory, async (store) => {
       for (let at = 10; at < 99; at++) await store.write([put(`k${at}`, `${SECRET} ${at}`)], { sync: false });
@@ -104,7 +104,7 @@ describe('a database of before', () => {
     }),
   );
 
-  it('stays readable, gets nothing new in clear text, and loses the rest of it by renewal', async () => {
+  it('stays readable, encrypts new writes, and has no clear text left after re-encryption', async () => {
     const factory = stores(FIRST);
     await using(factory, async (store) => {
       await store.write([put('new', 'a new secret'), { type: 'del', key: Buffer.from('k10') }], { sync: true });
@@ -119,7 +119,7 @@ describe('a database of before', () => {
     await expect(all(levelStoreFactory)).resolves.not.toEqual(expected);
   });
 
-  it('is renewed while it is read and written, and can be opened during the renewal', async () => {
+  it('can be written, closed and reopened during re-encryption', async () => {
     const factory = stores(FIRST);
     const random = new SeededRandom(7);
     const model = new Map((await all(factory)).map((entry) => entry.split('=') as [string, string]));
@@ -147,7 +147,7 @@ describe('a database of before', () => {
   });
 });
 
-it('loses no write that comes while a value of before is encrypted', async () => {
+it('loses no write that races with the encryption of an existing value', async () => {
   const memory = new MemoryStoreFactory();
   const plain = await memory.open('a');
   await plain.write([put('changed', 'old'), put('deleted', 'old'), put('left', 'old')], { sync: true });
@@ -161,10 +161,10 @@ it('loses no write that comes while a value of before is encrypted', async () =>
   expect(entries.map(({ key, value }) => `${String(key)}=${String(value)}`)).toEqual(['changed=new', 'left=old']);
 });
 
-describe('keys', () => {
+describe('master keys', () => {
   beforeEach(() => using(stores(FIRST), (store) => store.write([put('a', SECRET)], { sync: true })));
 
-  it('can be changed, and the old one thrown away once the database is renewed', async () => {
+  it('can be rotated, and the old key discarded after re-encryption', async () => {
     await expect(all(stores(SECOND))).rejects.toMatchObject({
       kind: 'wrong-key',
       message: expect.stringContaining('encrypted with the key first, which was not provided'),
@@ -177,9 +177,9 @@ describe('keys', () => {
   });
 
   it.each([
-    ['none', stores(), 'no keys were provided: specify a key file that contains it (encryption.keys.location'],
-    ['another of its name', stores({ ...SECOND, name: 'first' }), 'different value of the key first'],
-  ])('that are %s are an error that names the key, and change nothing', async (_, factory, text) => {
+    ['missing', stores(), 'no keys were provided: specify a key file that contains it (encryption.keys.location'],
+    ['replaced by another of the same name', stores({ ...SECOND, name: 'first' }), 'different value of the key first'],
+  ])('fail to open the database and leave it intact if the required key is %s', async (_, factory, text) => {
     await expect(factory.open(location)).rejects.toMatchObject({
       kind: 'wrong-key',
       message: expect.stringContaining(text),
@@ -188,7 +188,7 @@ describe('keys', () => {
     expect(await all(stores(FIRST))).toEqual([`a=${SECRET}`]);
   });
 
-  it('are read from lines, and no message has one', () => {
+  it('are parsed from a key file, with errors that do not reveal a key', () => {
     const key = FIRST.bytes.toString('base64');
     expect(MasterKeys.parse(`# newest first\n2027=${key}\n2026=${SECOND.bytes.toString('base64')}\n`).current).toBe(
       '2027',
@@ -202,13 +202,13 @@ describe('keys', () => {
   });
 });
 
-it('loses no more by damage than a store in clear text does', async () => {
+it('loses no more data to corruption than an unencrypted store', async () => {
   await using(stores(FIRST), async (store) => {
     for (let at = 0; at < 8; at++) await store.write([put(`k${at}`, `value ${at}`)], { sync: true });
   });
   const name = (await readdir(location)).find((each) => each.endsWith('.log')) ?? '';
   const bytes = await readFile(join(location, name));
-  // In the first write, which has the data key.
+  // Corrupt the first write, which holds the data key.
   bytes.writeUInt8(bytes.readUInt8(60) ^ 1, 60);
   await writeFile(join(location, name), bytes);
   await expect(stores(FIRST).open(location)).rejects.toMatchObject({

@@ -1,4 +1,4 @@
-/** A journal that stores share: what is there after a crash, and what it must not bring back. */
+/** The journal that stores share: what a replay restores after a crash, and what it must not restore. */
 import { appendFile, mkdtemp, open, readdir, rm, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -36,7 +36,7 @@ const keyOf = (key: number): Buffer => Buffer.from(String(key).padStart(6, '0'))
 const UNDAMAGED = { damage: new Map(), suspects: [], interrupted: [], isOutdated: false };
 const SYNCED = { sync: true, appends: true } as const;
 
-/** Keeps every database open until it is told to close it. */
+/** A pool that keeps every database open until it is asked to close it. */
 function poolOf(factory: Pick<StoreFactory, 'open'>, open: Map<string, Promise<KeyValueStore>>): DatabasePool {
   return {
     isFull: true,
@@ -56,7 +56,7 @@ function poolOf(factory: Pick<StoreFactory, 'open'>, open: Map<string, Promise<K
 const withValueFiles = (factory: StoreFactory) =>
   new ValueFileStores(factory, { isAllowed: () => true, minWriteBytes: 60 });
 
-/** A directory as a process opens it. */
+/** Opens a directory and its journal as a starting process does. */
 async function begin(factory: StoreFactory, directory: string, limits = LIMITS, { hasLedger = true } = {}) {
   const lockAt = join(directory, 'lock');
   const found = await findJournal(factory, directory, lockAt, limits);
@@ -94,7 +94,7 @@ async function begin(factory: StoreFactory, directory: string, limits = LIMITS, 
   return { report, lock, stores, databases, failures, evict };
 }
 
-/** By chunks, which flush nothing. */
+/** Reads with readChunk(), which does not flush. */
 async function contentOf(store: KeyValueStore, { reverse = false, chunkBytes = 1e9 } = {}): Promise<string[]> {
   const found: string[] = [];
   for (let range = {}; ; ) {
@@ -106,7 +106,7 @@ async function contentOf(store: KeyValueStore, { reverse = false, chunkBytes = 1
   }
 }
 
-describe('in memory, with machines that die', () => {
+describe('a journal in memory, with simulated crashes', () => {
   const at = (name: number) => `/d/s${name}`;
 
   type Step =
@@ -135,7 +135,7 @@ describe('in memory, with machines that die', () => {
     },
   );
 
-  test('stores have what was synced, and nothing that was changed since', async () => {
+  test('stores keep every synced write, and a replay never undoes a later change', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { maxLength: 60, size: 'max' }),
@@ -147,8 +147,8 @@ describe('in memory, with machines that die', () => {
           const limits = { maxBytes, maxPutBytes: 50, minAppends: 2 };
           let world = await begin(factory(), '/d', limits);
           const open = new Map<number, KeyValueStore>();
-          /** By store: what it has, and how much of the end may be missing after a crash. */
-          const model = [0, 1, 2].map(() => ({ entries: [] as string[], loose: 0 }));
+          /** For each store: its entries, and how many of the last ones a crash may lose. */
+          const model = [0, 1, 2].map(() => ({ entries: [] as string[], unsynced: 0 }));
           const opened = async (name: number): Promise<KeyValueStore> => {
             const one = open.get(name) ?? (await world.stores.open(at(name)));
             open.set(name, one);
@@ -160,31 +160,31 @@ describe('in memory, with machines that die', () => {
           };
           let next = 0;
           for (const one of steps) {
-            const of = 'store' in one ? model[one.store] : undefined;
-            if (one.do === 'append' && of !== undefined) {
+            const storeModel = 'store' in one ? model[one.store] : undefined;
+            if (one.do === 'append' && storeModel !== undefined) {
               const value = `${next}`.padEnd(one.large ? 80 : 5, '.');
               const writing = (await opened(one.store)).write([put(next, value)], { sync: one.synced, appends: true });
               await writing;
-              of.entries.push(`${next}=${value}`);
-              of.loose = one.synced ? 0 : of.loose + 1;
+              storeModel.entries.push(`${next}=${value}`);
+              storeModel.unsynced = one.synced ? 0 : storeModel.unsynced + 1;
               next++;
               const how = { reverse: next % 2 === 0, chunkBytes: next % 3 === 0 ? 30 : 1e9 };
-              expect(await contentOf(await opened(one.store), how)).toEqual(of.entries);
-            } else if (one.do === 'cut' && of !== undefined && of.entries.length > 0) {
-              const [last] = of.entries.splice(-1);
+              expect(await contentOf(await opened(one.store), how)).toEqual(storeModel.entries);
+            } else if (one.do === 'cut' && storeModel !== undefined && storeModel.entries.length > 0) {
+              const [last] = storeModel.entries.splice(-1);
               await (await opened(one.store)).write([{ type: 'del', key: keyOf(parseInt(last ?? '', 10)) }], {
                 sync: true,
               });
-              of.loose = 0;
-            } else if (one.do === 'rewrite' && of !== undefined && of.entries.length > 0) {
-              const at = of.entries.length >> 1;
-              const key = parseInt(of.entries[at] ?? '', 10);
-              of.entries[at] = `${key}=new`;
+              storeModel.unsynced = 0;
+            } else if (one.do === 'rewrite' && storeModel !== undefined && storeModel.entries.length > 0) {
+              const at = storeModel.entries.length >> 1;
+              const key = parseInt(storeModel.entries[at] ?? '', 10);
+              storeModel.entries[at] = `${key}=new`;
               await (await opened(one.store)).write([put(key, 'new')], { sync: true });
-              of.loose = 0;
+              storeModel.unsynced = 0;
             } else if (one.do === 'close' && 'store' in one) await closed(one.store);
             else if (one.do === 'move' && 'store' in one && open.has(one.store)) {
-              // To another place and back: what is there in between is another store.
+              // Rename the store and rename it back. In between, a different store uses its location.
               await closed(one.store);
               await world.stores.rename(at(one.store), '/d/aside');
               const other = await world.stores.open(at(one.store));
@@ -195,9 +195,9 @@ describe('in memory, with machines that die', () => {
             } else if (one.do === 'evict') {
               await world.stores.maintain();
               await world.evict(at(one.store));
-              if (of?.loose === 0 && open.has(one.store)) {
+              if (storeModel?.unsynced === 0 && open.has(one.store)) {
                 await open.get(one.store)?.write([put(next, 'closed')], SYNCED);
-                of.entries.push(`${next++}=closed`);
+                storeModel.entries.push(`${next++}=closed`);
                 await world.stores.maintain();
               }
             } else if (one.do === 'tidy') await world.stores.maintain();
@@ -214,8 +214,10 @@ describe('in memory, with machines that die', () => {
               for (const [name, each] of model.entries()) {
                 const found = await contentOf(await opened(name));
                 expect(each.entries).toEqual(expect.arrayContaining(found));
-                expect(found).toEqual(expect.arrayContaining(each.entries.slice(0, each.entries.length - each.loose)));
-                Object.assign(each, { entries: found, loose: found.length });
+                expect(found).toEqual(
+                  expect.arrayContaining(each.entries.slice(0, each.entries.length - each.unsynced)),
+                );
+                Object.assign(each, { entries: found, unsynced: found.length });
               }
             }
           }
@@ -240,7 +242,7 @@ describe('in memory, with machines that die', () => {
     expect(await contentOf(await (await begin(memory, '/d')).stores.open(at(1)))).toEqual(expected);
   });
 
-  test('stores that are written to at once share a sync', async () => {
+  test('concurrent writes to many stores share a journal sync', async () => {
     const memory = new MemoryStoreFactory();
     const files = memory.journalFiles('/d');
     let appends = 0;
@@ -273,7 +275,7 @@ describe('in memory, with machines that die', () => {
     expect(await journaled()).toEqual(['s1', 's2', 's3']);
   });
 
-  test('an append does not touch its database, which later gets many in one write', async () => {
+  test('journaled appends bypass the database, and are flushed to it later in one write', async () => {
     const { stores, databases } = await begin(new MemoryStoreFactory(), '/d');
     const one = await stores.open(at(1));
     await one.sync();
@@ -301,7 +303,7 @@ describe('in memory, with machines that die', () => {
       return { ...world, memory, one, flush, expected, files };
     }
 
-    test('flushes leave it closed, and it has their puts without the journal after a power loss', async () => {
+    test('a flush does not reopen the database, and its puts survive a power loss without the journal', async () => {
       const { memory, databases, flush, expected, files } = await evicted();
       for (const key of [0, 1, 2]) await flush(key);
       expect([databases.size, (await files()).length]).toEqual([0, 1]);
@@ -318,7 +320,7 @@ describe('in memory, with machines that die', () => {
       expect(await contentOf(await stores.open(at(1)))).toEqual(expected(1));
     });
 
-    test('a new stretch gets a file of its own', async () => {
+    test('a write that starts a new key range gets its own value file', async () => {
       const { one, flush, expected, files } = await evicted();
       await flush(2);
       await flush(3, true);
@@ -326,7 +328,7 @@ describe('in memory, with machines that die', () => {
       expect(await contentOf(one)).toEqual(expected(2, 3));
     });
 
-    test('a failed write is final and reported, and the journal keeps the puts', async () => {
+    test('a failed flush is reported and rejects later writes, and the journal keeps the puts', async () => {
       const { stores, memory, one, failures, flush, expected } = await evicted();
       await flush(1);
       const prototype = Object.getPrototypeOf(memory.valueFiles(at(1))) as ValueFiles;
@@ -363,7 +365,7 @@ describe('in memory, with machines that die', () => {
       return { ...world, memory, disk, one, expected: [0, 1, 2, 3, 4].map((key) => `${key}=kept`) };
     }
 
-    test('the failure is final and reported once, and a reopened store gets the puts again', async () => {
+    test('the failure is reported once and rejects later writes, and a reopened store replays the puts', async () => {
       const { stores, failures, disk, one, expected } = await failing();
       disk.isBroken = false;
       await stores.maintain();
@@ -466,7 +468,7 @@ describe('in memory, with machines that die', () => {
       ['empty', () => Buffer.alloc(0)],
       ['filled with zeros', (bytes) => Buffer.alloc(bytes.length)],
       ['truncated', (bytes) => bytes.subarray(0, bytes.indexOf('busy-first'))],
-    ])('a file that is %s makes the active stores suspect, once (JL1)', async (_, change) => {
+    ])('a journal file that is %s marks the active stores as suspect, once (JL1)', async (_, change) => {
       const { memory, bytes, reopen } = await crashed();
       const { report } = await reopen(change(bytes));
       expect(report).toMatchObject({ suspects: ['s2', 's3'], isUnattributed: false });
@@ -486,7 +488,7 @@ describe('in memory, with machines that die', () => {
       expect(report?.damage.size).toBe(1);
     });
 
-    test('any store may be affected if there is no ledger', async () => {
+    test('any store may be affected by journal corruption if there is no ledger', async () => {
       const { reopen, overwritten } = await crashed({ hasLedger: false });
       expect((await reopen(overwritten('busy-second'))).report).toMatchObject({ isUnattributed: true });
     });
@@ -500,7 +502,7 @@ describe('in memory, with machines that die', () => {
     });
   });
 
-  test('reading corrects any flipped bit, treats a truncated file as torn, and accepts arbitrary bytes', async () => {
+  test('reading a journal corrects any flipped bit, treats truncation as a torn write, and never throws', async () => {
     const memory = new MemoryStoreFactory();
     const { stores } = await begin(memory, '/d');
     const one = await stores.open(at(1));
@@ -524,7 +526,7 @@ describe('in memory, with machines that die', () => {
         bytes.writeUInt8(bytes.readUInt8(byte) ^ (1 << bit), byte);
         const corrected = await changed(bytes);
         expect([corrected.files[0]?.correctedBits, corrected.puts]).toEqual([1, puts]);
-        // A part of the last append is what a machine leaves that dies.
+        // A crash can leave part of the last append.
         const torn = await changed(whole.subarray(0, byte));
         expect(findLosses(torn, new Map())).toMatchObject({ damage: new Map() });
         if (byte >= lastAppend) expect(torn.puts.get('s1')).toHaveLength(19);
@@ -541,14 +543,14 @@ describe('in memory, with machines that die', () => {
   });
 });
 
-describe('over LevelDB', () => {
+describe('a journal over LevelDB', () => {
   let root: string;
   beforeEach(async () => {
     root = await mkdtemp(join(tmpdir(), 'barnabas-journal-'));
   });
   afterEach(() => rm(root, { recursive: true, force: true }));
 
-  /** Makes a copy of the directory as a machine leaves it that died: the databases lack pages that were not synced. */
+  /** Simulates a machine crash: the database's write-ahead files lose pages that were not synced. */
   async function loseWrites(name: string, lose: (file: string, size: number) => Promise<void>): Promise<void> {
     for (const file of await readdir(join(root, name))) {
       if (!file.endsWith('.log')) continue;
@@ -570,7 +572,7 @@ describe('over LevelDB', () => {
       await one.write([put(key, value)], SYNCED);
       expected.push(`${key}=${value}`);
     }
-    // As a process leaves it that is killed during a flush: nothing is settled, and the journal's files stay.
+    // Simulate a process killed during a flush: the flush is incomplete, and the journal files remain.
     const database = await databases.get(join(root, 'one'));
     for (let key = 0; key < 40; key++) await database?.write([put(key, `${key}`.padEnd(700, 'x'))], { sync: false });
     await database?.close();
@@ -591,7 +593,7 @@ describe('over LevelDB', () => {
         await handle.close();
       },
     ],
-  ])('a database that has lost %s of its latest writes gets them from the journal', async (_what, lose) => {
+  ])('a database that has lost %s of its latest writes recovers them from the journal', async (_what, lose) => {
     const { expected } = await written();
     await loseWrites('one', lose);
     const { report, lock, stores } = await begin(levelStoreFactory, root);
@@ -604,7 +606,7 @@ describe('over LevelDB', () => {
     expect(await readdir(join(root, 'journal'))).toEqual([]);
   });
 
-  test('a tool reads the records that are only in the journal', async () => {
+  test('a read-only open includes the records that are only in the journal', async () => {
     const { expected } = await written();
     await loseWrites('one', (file) => truncate(file, 0));
     const copy = await withJournal(levelStoreFactory, 'lock').openReadOnly(`${join(root, 'one')}/`);
@@ -612,7 +614,7 @@ describe('over LevelDB', () => {
     await copy.close();
   });
 
-  test('the journal ends in the middle of an append', async () => {
+  test('recovers all acknowledged writes when the journal ends in a torn append', async () => {
     const { expected } = await written();
     const [name = ''] = await readdir(join(root, 'journal'));
     await appendFile(join(root, 'journal', name), Buffer.alloc(50, 7));

@@ -1,4 +1,4 @@
-/** The same promises by every object store: in memory, in a folder, in a bucket with S3's interface. */
+/** The guarantees shared by all object stores: in memory, in a directory, and in an S3-compatible bucket. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { IncomingMessage, Server } from 'node:http';
@@ -10,10 +10,10 @@ import type { ObjectStore } from '../index.js';
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };
 
-/** What of S3's interface is used, over a map, two objects a page. */
-class Bucket {
+/** A mock of the S3 operations in use, backed by a map. Lists two objects per page. */
+class MockBucket {
   readonly objects = new Map<string, Buffer>();
-  /** Answers that come before the right ones. */
+  /** Status codes to return before the normal responses. */
   readonly failures: number[] = [];
   readonly unsigned: string[] = [];
   server!: Server;
@@ -27,18 +27,18 @@ class Bucket {
       request.on('data', (chunk) => chunks.push(chunk));
       request.on('end', () => {
         const failure = this.failures.shift();
-        const answer =
+        const result =
           failure === undefined
-            ? this.#answer(request, url, key, Buffer.concat(chunks))
+            ? this.#respond(request, url, key, Buffer.concat(chunks))
             : [failure, '<Error><Code>Failed</Code></Error>'];
-        response.writeHead(answer[0] as number).end(answer[1]);
+        response.writeHead(result[0] as number).end(result[1]);
       });
     });
     await new Promise<void>((resolve) => this.server.listen(0, '127.0.0.1', resolve));
     return `http://127.0.0.1:${(this.server.address() as AddressInfo).port}`;
   }
 
-  #answer({ method, headers }: IncomingMessage, url: URL, key: string, body: Buffer): [number, string | Buffer] {
+  #respond({ method, headers }: IncomingMessage, url: URL, key: string, body: Buffer): [number, string | Buffer] {
     if (method === 'PUT') this.objects.set(key, body);
     if (method === 'DELETE') this.objects.delete(key);
     if (method !== 'GET') return [200, ''];
@@ -63,7 +63,7 @@ class Bucket {
 }
 
 const folder = mkdtempSync(path.join(tmpdir(), 'barnabas-objects-'));
-const bucket = new Bucket();
+const bucket = new MockBucket();
 let endpoint: string;
 beforeAll(async () => {
   endpoint = await bucket.start();
@@ -81,7 +81,7 @@ const stores: readonly [string, () => ObjectStore][] = [
   ['a bucket', () => openObjectStore({ ...settings, location: 's3://bucket/some/where/', endpoint })],
 ];
 
-it.each(stores)('%s keeps objects, gives parts of them, lists and deletes them', async (_name, open) => {
+it.each(stores)('an object store in %s supports put, range read, list and delete', async (_name, open) => {
   const store = open();
   expect(await store.list('a/')).toEqual([]);
   expect(await store.read('a/1', 0, 10)).toBeUndefined();
@@ -95,14 +95,14 @@ it.each(stores)('%s keeps objects, gives parts of them, lists and deletes them',
   expect((await store.list('a/')).map(({ name }) => name)).toEqual(['a/1', 'a/3']);
 });
 
-it('signs requests to a bucket, tries again what may pass, and tells what does not', async () => {
+it('signs S3 requests, retries transient errors, and reports permanent ones', async () => {
   const store = openObjectStore({ ...settings, location: 's3://bucket', endpoint });
   bucket.failures.push(503, 500);
   await store.put('x', Buffer.from('1'));
   expect(String(bucket.objects.get('x'))).toBe('1');
   bucket.failures.push(403);
   await expect(store.put('x', Buffer.from('2'))).rejects.toMatchObject({ isRetriable: false });
-  // An error may come after the status has been sent.
+  // S3 can report an error in the body of a 200 response.
   bucket.failures.push(200, 200, 200, 200);
   await expect(store.put('x', Buffer.from('3'))).rejects.toThrow(/^PUT s3:\/\/bucket\/x failed with \d+ Failed/);
   bucket.failures.push(404);
@@ -110,7 +110,7 @@ it('signs requests to a bucket, tries again what may pass, and tells what does n
   expect(bucket.unsigned).toEqual([]);
 });
 
-it('says what is wrong with a location', () => {
+it('rejects an unsupported location, and server-side encryption for a directory', () => {
   expect(() => openObjectStore({ ...settings, location: 'gs://bucket' })).toThrow(
     's3://bucket/prefix URL nor a directory',
   );
@@ -118,7 +118,7 @@ it('says what is wrong with a location', () => {
   expect(() => openObjectStore({ ...settings, location: folder, encryption })).toThrow('requires a bucket');
 });
 
-it('does not take a file that is being written for an object', async () => {
+it('does not list a partially written file as an object', async () => {
   const store = openObjectStore({ ...settings, location: folder });
   await store.put('half/1', Buffer.from('1'));
   writeFileSync(path.join(folder, 'half', '.unfinished-x'), 'ha');

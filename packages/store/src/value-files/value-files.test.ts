@@ -1,4 +1,4 @@
-/** Large values in files beside a database: what is there after any history, and after machines that die in it. */
+/** Large values in files next to a database: their contents after any sequence of operations and crashes. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ const put = (key: number, value: string): StoreOperation => ({
   value: Buffer.from(value),
 });
 const large = (text: string): string => text.padEnd(300, '.');
-const over = (factory: StoreFactory): ValueFileStores =>
+const withValueFiles = (factory: StoreFactory): ValueFileStores =>
   new ValueFileStores(factory, { isAllowed: () => true, minWriteBytes: 200 });
 
 async function contentOf(store: KeyValueStore, options: { readonly reverse?: boolean } = {}): Promise<string[]> {
@@ -30,7 +30,7 @@ async function contentOf(store: KeyValueStore, options: { readonly reverse?: boo
   return found;
 }
 
-describe('frames', () => {
+describe('value file frames', () => {
   const write = (values: readonly string[], position: number, synced: number): Buffer => {
     const puts = values.map((value, index) => ({ type: 'put', key: keyOf(index), value: Buffer.from(value) }) as const);
     return Buffer.concat([encodeWrite(puts, position, synced), ...puts.map(({ value }) => value)]);
@@ -44,7 +44,7 @@ describe('frames', () => {
     return findWrites({ size: async () => content.length, read }, 5, windowBytes);
   };
 
-  test('are found alike through windows of any size, wherever the file is damaged', async () => {
+  test('are scanned identically with any read window size, wherever the file is corrupt', async () => {
     for (let at = 0; at < all.length; at++) {
       const damaged = Buffer.from(all).fill(0, at, Math.min(all.length, at + 3));
       const whole = await scan(damaged, all.length);
@@ -52,7 +52,7 @@ describe('frames', () => {
     }
   });
 
-  test('are read as they were written, and only in their place', () => {
+  test('round-trip, and are valid only at their original position', () => {
     const frame = frameAt(all, first.length);
     expect(frame).toMatchObject({
       kind: 'write',
@@ -66,7 +66,7 @@ describe('frames', () => {
     expect(frameAt(end, 0, all.length)).toMatchObject({ kind: 'end', count: 7 });
   });
 
-  test('a torn last write is none', async () => {
+  test('ignore a torn last write', async () => {
     for (let length = first.length; length < first.length + second.length; length++) {
       const found = await scan(all.subarray(0, length));
       expect(found).toMatchObject({ end: first.length, damagedAt: undefined });
@@ -80,7 +80,7 @@ describe('frames', () => {
     return copy;
   };
 
-  test('keep all values in place after any flipped bit', async () => {
+  test('keep all values at their positions after any flipped bit', async () => {
     const placesOf = async (content: Buffer) =>
       (await scan(content)).writes.flatMap(({ values }) => values.map(({ key, position }) => [key, position]));
     const expected = await placesOf(all);
@@ -95,7 +95,7 @@ describe('frames', () => {
     expect(await scan(Buffer.concat([ended], ended.length + 100))).toMatchObject(expected);
   });
 
-  test('count as damaged if an unreadable head was synced, and as missing otherwise', async () => {
+  test('count as corrupt if an unreadable header was synced, and as missing otherwise', async () => {
     const overwritten = (at: number) => Buffer.from(all).fill(0xff, at, at + 3);
     expect(await scan(overwritten(5))).toMatchObject({ damagedAt: 0 });
     expect(await scan(overwritten(first.length + 5))).toMatchObject({ damagedAt: undefined, end: all.length });
@@ -116,7 +116,7 @@ describe('frames', () => {
   });
 });
 
-describe('in memory, with machines that die', () => {
+describe('value files in memory, with simulated crashes', () => {
   type Step =
     | {
         readonly do: 'append';
@@ -145,11 +145,11 @@ describe('in memory, with machines that die', () => {
     { weight: 2, arbitrary: fc.record({ do: fc.constant('crash' as const), seed: fc.integer(), holes: fc.boolean() }) },
   );
 
-  test('the store has what was synced, and nothing that was changed since', async () => {
+  test('the store keeps every synced write, and recovery never undoes a later change', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 60, size: 'max' }), async (steps) => {
         const memory = new MemoryStoreFactory();
-        const stores = over(memory);
+        const stores = withValueFiles(memory);
         let store = await stores.open('/s');
         let entries: string[] = [];
         /** How many of the last entries may be missing after a crash. */
@@ -197,7 +197,7 @@ describe('in memory, with machines that die', () => {
             const found = await contentOf(store);
             const safe = entries.slice(0, entries.length - loose);
             expect(found.slice(0, safe.length)).toEqual(safe);
-            // What was not synced: some of it, as it was.
+            // Unsynced entries may be missing, but those present are intact.
             const rest = found.slice(safe.length);
             expect(entries.slice(safe.length)).toEqual(expect.arrayContaining(rest));
             entries = found;
@@ -217,10 +217,10 @@ describe('in memory, with machines that die', () => {
   });
 });
 
-describe('on disk', () => {
+describe('value files on disk', () => {
   let root: string;
   let store: KeyValueStore;
-  const stores = over(levelStoreFactory);
+  const stores = withValueFiles(levelStoreFactory);
   const filesOf = async (): Promise<string[]> =>
     (await readdir(join(root, 's'))).filter((name) => name.endsWith('.values')).sort();
   const append = (from: number, to: number, beginsStretch = false): Promise<void> => {
@@ -239,7 +239,7 @@ describe('on disk', () => {
     await rm(root, { recursive: true, force: true });
   });
 
-  test('a file goes with its stretch, after the readers that were there', async () => {
+  test('a value file is deleted with its key range, once its current readers have finished', async () => {
     await append(0, 5);
     await append(5, 10, true);
     expect(await filesOf()).toHaveLength(2);
@@ -274,7 +274,7 @@ describe('on disk', () => {
     expect(await filesOf()).toHaveLength(2);
   });
 
-  test('what is left of a file with gaps moves to the database', async () => {
+  test('compaction moves the live values of a sparse file into the database', async () => {
     await append(0, 5);
     await append(5, 10, true);
     await store.write([{ type: 'del', key: keyOf(2) }], { sync: true });
@@ -283,15 +283,15 @@ describe('on disk', () => {
     expect(await contentOf(store)).toEqual([...values(0, 2), ...values(3, 10)]);
   });
 
-  test('what is left of files with gaps moves one by one, and only while the disk has room for it', async () => {
+  test('compaction moves sparse files into the database one at a time, and only with enough free space', async () => {
     await store.close();
     let usableBytes = 0;
-    const most: number[] = [];
+    const fileCounts: number[] = [];
     const diskNow = (): DiskSpace => {
-      most.push(readdirSync(join(root, 's')).filter((name) => name.endsWith('.values')).length);
+      fileCounts.push(readdirSync(join(root, 's')).filter((name) => name.endsWith('.values')).length);
       return { totalBytes: 1e6, usableBytes };
     };
-    store = await over({ ...levelStoreFactory, diskNow }).open(join(root, 's'));
+    store = await withValueFiles({ ...levelStoreFactory, diskNow }).open(join(root, 's'));
     for (let from = 0; from < 20; from += 5) await append(from, from + 5, true);
     await store.write(
       [2, 7, 12].map((key) => ({ type: 'del', key: keyOf(key) })),
@@ -300,20 +300,20 @@ describe('on disk', () => {
     await store.compactRange({ lt: keyOf(15) });
     expect(await filesOf()).toHaveLength(4);
     usableBytes = 2 * 4 * large('').length;
-    most.length = 0;
-    // Any range: those that had to wait are tried again.
+    fileCounts.length = 0;
+    // Compacting any range retries the files that were postponed.
     await store.compactRange({ gte: keyOf(15) });
-    expect(most).toEqual([4, 3, 2]);
+    expect(fileCounts).toEqual([4, 3, 2]);
     expect(await filesOf()).toHaveLength(1);
     expect(await contentOf(store)).toEqual([...values(0, 2), ...values(3, 7), ...values(8, 12), ...values(13, 20)]);
   });
 
-  test('what waited for room is found again after a restart', async () => {
+  test('a compaction postponed for lack of disk space resumes after a restart', async () => {
     await store.close();
     let usableBytes = 0;
     const reopen = async () => {
       const diskNow = (): DiskSpace => ({ totalBytes: 1e6, usableBytes });
-      return over({ ...levelStoreFactory, diskNow }).open(join(root, 's'));
+      return withValueFiles({ ...levelStoreFactory, diskNow }).open(join(root, 's'));
     };
     store = await reopen();
     for (let from = 0; from < 100; from += 5) await append(from, from + 5, true);
@@ -327,7 +327,7 @@ describe('on disk', () => {
     expect(await filesOf()).toHaveLength(20);
     usableBytes = 1e6;
     store = await reopen();
-    // Whatever the range: that of the last file, and some of the others each time.
+    // Whatever the range, each compaction checks the last file and some of the others.
     const left: number[] = [];
     for (let time = 0; time < 2; time++) {
       await store.compactRange({ gte: keyOf(500) });
@@ -337,17 +337,17 @@ describe('on disk', () => {
     expect(await contentOf(store)).toEqual(values(0, 100).filter((_, key) => !gone.includes(key)));
   });
 
-  test('a picture has what a live store has, and changes nothing', async () => {
+  test('a read-only snapshot has the entries of the live store, and modifies no files', async () => {
     await append(0, 5);
-    const picture = await stores.openReadOnly(join(root, 's'));
+    const snapshot = await stores.openReadOnly(join(root, 's'));
     await append(5, 8);
-    expect(await contentOf(picture)).toEqual(values(0, 5));
-    await picture.close();
+    expect(await contentOf(snapshot)).toEqual(values(0, 5));
+    await snapshot.close();
     expect(await contentOf(store)).toEqual(values(0, 8));
     expect(store.getSync(keyOf(3))?.toString()).toBe(large('v3'));
   });
 
-  test('a copy is whole once the store is closed', async () => {
+  test('a copy is complete once the store is closed', async () => {
     await append(0, 5);
     await stores.copy(join(root, 's'), join(root, 'copy'));
     await append(5, 8);
@@ -357,32 +357,32 @@ describe('on disk', () => {
     expect(await contentOf(store)).toEqual(values(0, 8));
   });
 
-  test('only the first append to a file waits for the database, and nothing is lost with a database that refuses entries', async () => {
+  test('only the first append to a value file waits for the database, and a database error loses nothing', async () => {
     await store.close();
-    let isRefusing = false;
-    const refusing: StoreFactory = {
+    let isFailing = false;
+    const failingFactory: StoreFactory = {
       ...levelStoreFactory,
       async open(location, options) {
         const database = await levelStoreFactory.open(location, options);
         const write = database.write.bind(database);
         database.write = (...args) =>
-          isRefusing ? Promise.reject(new StoreError('io', 'no room', location)) : write(...args);
+          isFailing ? Promise.reject(new StoreError('io', 'no space left', location)) : write(...args);
         return database;
       },
     };
-    store = await over(refusing).open(join(root, 's'));
+    store = await withValueFiles(failingFactory).open(join(root, 's'));
     await append(0, 1);
-    isRefusing = true;
+    isFailing = true;
     for (let key = 1; key <= 64; key++) await append(key, key + 1);
     expect(store.getSync(keyOf(7))?.toString()).toBe(large('v7'));
-    await expect(store.get(keyOf(7))).rejects.toThrow('no room');
-    await expect(append(65, 66)).rejects.toThrow('no room');
+    await expect(store.get(keyOf(7))).rejects.toThrow('no space left');
+    await expect(append(65, 66)).rejects.toThrow('no space left');
     await store.close();
     store = await stores.open(join(root, 's'));
     expect(await contentOf(store)).toEqual(values(0, 65));
   });
 
-  test('a missing file is damage, and says so', async () => {
+  test('reports a missing value file as corruption', async () => {
     await append(0, 5);
     await store.close();
     const [name = ''] = await filesOf();
@@ -392,7 +392,7 @@ describe('on disk', () => {
     await expect(store.get(keyOf(1))).rejects.toThrow(/damaged: .* is missing/);
   });
 
-  test('a value that looks like a pointer stays what it is', async () => {
+  test('stores a value that looks like a value file pointer unchanged', async () => {
     await append(0, 1);
     // A read waits until the database has the entry.
     await store.get(keyOf(0));
@@ -405,7 +405,7 @@ describe('on disk', () => {
   });
 });
 
-test('parts of a file on disk come in one buffer, however many they are and wherever the file ends', async () => {
+test('reads any number of ranges of a file into one buffer, wherever the file ends', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'barnabas-parts-'));
   const file = await new DiskValueFiles(folder).create('file');
   try {
