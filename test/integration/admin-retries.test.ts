@@ -49,7 +49,7 @@ afterAll(async () => {
   await node.stop(0);
 });
 
-test('creating, growing and deleting a topic succeed', async () => {
+test('retried requests to create, grow and delete a topic succeed', async () => {
   const before = responses;
   const [created] = await admin.createTopics([{ name: 'orders', partitions: 2 }]);
   const [described] = await admin.describeTopics(['orders']);
@@ -59,7 +59,7 @@ test('creating, growing and deleting a topic succeed', async () => {
   expect(responses - before).toBe(6);
 });
 
-test('a topic that existed before the call is still reported', async () => {
+test('a retry still reports a topic that existed before the call', async () => {
   await admin.createTopics([{ name: 'taken' }]);
   await expect(admin.createTopics([{ name: 'taken' }])).rejects.toMatchObject({ errorName: 'TOPIC_ALREADY_EXISTS' });
 });

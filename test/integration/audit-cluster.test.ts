@@ -31,7 +31,7 @@ beforeAll(async () => {
 });
 afterAll(() => nodes.close());
 
-test('each change is recorded once: after an upgrade, when forwarded, and while the topic has no leader', async () => {
+test('each change is audited once: after an upgrade, when forwarded, and while the audit topic is leaderless', async () => {
   const client = as('admin');
   const admin = client.admin();
   const recorded = (last: string): Promise<string[]> =>
@@ -75,7 +75,7 @@ test('each change is recorded once: after an upgrade, when forwarded, and while 
   ]);
 }, 180_000);
 
-test('the rights of a group hold at the gateway and at the broker, and groups prevent a downgrade', async () => {
+test('the ACLs of a user group apply at gateways and brokers, and user groups prevent a downgrade', async () => {
   const admin = as('admin').admin();
   await admin.createTopics([{ name: 'leads', partitions: 1 }]);
   await admin

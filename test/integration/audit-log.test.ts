@@ -156,7 +156,7 @@ const GRPC_OTHERS = [
 ];
 
 test.each(['gateway', 'broker'] as const)(
-  'each change over gRPC at the %s has one record',
+  'each change over gRPC at the %s writes one audit record',
   async (role) => {
     const channel = secured.channel(basic('admin'), role);
     const calls: Record<string, Calls[string]> = {};
@@ -184,7 +184,7 @@ test.each(['gateway', 'broker'] as const)(
   120_000,
 );
 
-test('each change in the console has one record', async () => {
+test('each change in the console writes one audit record', async () => {
   const rule = {
     resourceType: 'TOPIC',
     patternType: 'LITERAL',
@@ -234,7 +234,7 @@ test('each change in the console has one record', async () => {
   await expectOneEach(Object.fromEntries(calls) as Calls, 'User:admin', (action) => /Connector|Task/.test(action));
 }, 120_000);
 
-test('each change in the schema registry API has one record', async () => {
+test('each change through the schema registry API writes one audit record', async () => {
   const schema = { schema: '"int"' };
   const bodies: Readonly<Record<string, readonly [string | null, object?]>> = {
     'POST /subjects/*/versions': ['RegisterSchema', schema],
@@ -266,7 +266,7 @@ test('each change in the schema registry API has one record', async () => {
   await expectOneEach(Object.fromEntries(calls) as Calls);
 }, 120_000);
 
-test('each change at the REST API of Connect has one record', async () => {
+test('each change through the Connect REST API writes one audit record', async () => {
   const sink = { 'connector.class': 'HttpSink', topics: 'kept', 'http.url': `${worker.url}/?token=url-secret` };
   const bodies: Readonly<Record<string, object>> = {
     'POST connectors': { name: 'sink', initial_state: 'STOPPED', config: sink },
@@ -325,7 +325,7 @@ async function askKafka(key: number, request?: object): Promise<void> {
   }
 }
 
-test('each change over the Kafka protocol has one record', async () => {
+test('each change over the Kafka protocol writes one audit record', async () => {
   const actions: Readonly<Partial<Record<keyof typeof KEYS, string | null>>> = {
     createTopics: 'CreateTopics',
     createPartitions: 'CreatePartitions',
@@ -405,7 +405,7 @@ test('each change over the Kafka protocol has one record', async () => {
   await expectOneEach(Object.fromEntries(calls) as Calls);
 }, 120_000);
 
-test('SQL definitions and automatically created topics have one record each', async () => {
+test('SQL definitions and auto-created topics write one audit record each', async () => {
   const postgres = new Client({
     ...secured.node.postgres,
     user: 'admin',
@@ -435,7 +435,7 @@ test('SQL definitions and automatically created topics have one record each', as
   }).finally(() => postgres.end());
 }, 120_000);
 
-test('a record gives the outcome, and a retry or a validation has none', async () => {
+test('an audit record has the outcome, and retries and validate-only requests write none', async () => {
   const service = secured.channel(basic('admin')).client(v1.AdminServiceDefinition);
   const create = (names: string[], more = {}) =>
     service.createTopics(v1.CreateTopicsRequest.create({ topics: names.map((name) => ({ name })), ...more }), {
@@ -451,7 +451,7 @@ test('a record gives the outcome, and a retry or a validation has none', async (
   expect(await recordsOf(() => create(['two']))).toMatchObject([{ outcome: 'failure', error: 'TOPIC_ALREADY_EXISTS' }]);
 });
 
-test('denials and failed logins are recorded with their address, and repeats are not', async () => {
+test('audits denials and failed authentications with the client address, and suppresses repeats', async () => {
   const thrice = (call: () => Promise<unknown>) => async () => {
     for (let count = 0; count < 3; count++) await call().catch(() => undefined);
   };
@@ -482,7 +482,7 @@ test('denials and failed logins are recorded with their address, and repeats are
   expect(await recordsOf(rest, 1)).toMatchObject(failed('worker'));
 });
 
-test('not even a super user can write to the topic or remove its records', async () => {
+test('not even a super user can write to the audit topic or delete its records', async () => {
   const invalid = /internal/i;
   const transact = v1.TransactRequest.create({
     transactionalId: 't',
@@ -503,7 +503,7 @@ test('not even a super user can write to the topic or remove its records', async
   ]);
 });
 
-test('SQL reads the log for those who may, and it contains no secrets', async () => {
+test('authorized users can query the audit log in SQL, and it contains no secrets', async () => {
   const service = secured.channel(basic('admin')).client(v1.AdminServiceDefinition);
   await admin().users().setPassword('dora', 'dora-secret');
   for (const key of ['sasl.password', 'sasl.pasword']) {

@@ -33,7 +33,7 @@ async function send(client: BarnabasClient, from: number, to: number): Promise<v
   await producer.close();
 }
 
-test('a cluster comes back from its backup', async () => {
+test('restores a cluster from its backup', async () => {
   const old = await nodes.start({ name: 'old', config: CONFIG });
   const from = old.bootstrap ?? '';
   const client = nodes.client(old);

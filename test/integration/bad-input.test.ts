@@ -52,7 +52,7 @@ function corrupted(batch: Buffer): Buffer {
 /** The int64 2^60, which is no safe integer, as protobuf writes it. */
 const HUGE_VARINT = Buffer.from([0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10]);
 
-describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
+describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) => {
   let wire: Wire;
   beforeEach(() => {
     wire = new Wire(addressOf(node, role));
@@ -102,7 +102,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
     expect(outcome.text).toMatch(text);
   }
 
-  test('refuses a message that says it is too large, without waiting for it', async () => {
+  test('rejects a message whose declared length is too large, without waiting for its body', async () => {
     const prefix = Buffer.alloc(5);
     prefix.writeUInt32BE(0x7fff_ffff, 1);
     const stream = wire.open(`${LOG}/Produce`);
@@ -111,34 +111,34 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
     expectRefusal(await outcome, RESOURCE_EXHAUSTED, undefined, /larger than max/);
   });
 
-  test('refuses a batch above max.message.bytes, and takes its neighbour', async () => {
+  test('rejects a batch above max.message.bytes, and accepts the other batch in the request', async () => {
     const [large, small] = await produce(batchEntry(batchOf('x'.repeat(2 * MiB))), batchEntry(batchOf('small')));
     expect(large?.error?.code).toBe(ERRORS.MESSAGE_TOO_LARGE.code);
     expect(large?.error?.message).toMatch(/max\.message\.bytes|1048588/);
     expect(small?.error).toBeUndefined();
   });
 
-  test('refuses bytes that are no message', async () => {
+  test('rejects bytes that are not a valid message', async () => {
     for (const body of [Buffer.from([0xff, 0xff, 0xff, 0xff]), Buffer.from([0x1a, 0x7f, 0x01]), Buffer.alloc(99, 7)]) {
       const text = /Cannot decode the request of barnabas\.v1\.LogService\/Produce/;
       expectRefusal(await call('Produce', body), INVALID_ARGUMENT, 'INVALID_REQUEST', text);
     }
   });
 
-  test('refuses a 64-bit integer that a number cannot hold', async () => {
+  test('rejects a 64-bit integer outside the safe integer range', async () => {
     const entry = Buffer.concat([Buffer.from([0x0a, 4]), Buffer.from('good'), Buffer.from([0x28]), HUGE_VARINT]);
     const body = Buffer.concat([Buffer.from([0x0a, entry.length]), entry]);
     const text = /decode the request of .*ListOffsets: .*(safe|larger|exceeds|MAX_SAFE_INTEGER)/i;
     expectRefusal(await call('ListOffsets', body), INVALID_ARGUMENT, 'INVALID_REQUEST', text);
   });
 
-  test('refuses a call of a method that is not there, and of a service that is not there', async () => {
+  test('rejects calls to an unknown method or service', async () => {
     expectRefusal(await call('Explode', Buffer.alloc(0)), UNIMPLEMENTED, undefined, /does not implement/);
     const outcome = await wire.call('no.such.Service/Method', framed(Buffer.alloc(0)));
     expectRefusal(outcome, UNIMPLEMENTED, undefined, /does not implement/);
   });
 
-  test('refuses requests that ask for nothing, or for what cannot be', async () => {
+  test('rejects empty requests and impossible arguments', async () => {
     const { ProduceRequest } = v1;
     const entry = batchEntry(batchOf('x'));
     const refusals: readonly (readonly [Partial<v1.ProduceRequest>, ErrorName, RegExp])[] = [
@@ -156,7 +156,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
     });
   });
 
-  test('refuses a batch whose CRC does not hold, and other batches that are none', async () => {
+  test('rejects a batch with a wrong CRC, and other malformed batches', async () => {
     expect(await produceError(batchEntry(corrupted(batchOf('value'))))).toEqual({
       name: 'CORRUPT_MESSAGE',
       text: expect.stringMatching(/CRC/i) as string,
@@ -168,7 +168,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
     }
   });
 
-  test('names topics and partitions that are not there', async () => {
+  test('reports unknown topics and partitions by name', async () => {
     const batch = batchOf('x');
     const unknown = { name: 'UNKNOWN_TOPIC_OR_PARTITION', text: expect.stringContaining('nowhere') as string };
     expect(await produceError(batchEntry(batch, 'nowhere'))).toEqual(unknown);
@@ -181,7 +181,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
     expectRefusal(await call('Consume', request), 5, 'UNKNOWN_TOPIC_OR_PARTITION', /nowhere/);
   });
 
-  test('refuses topic names that are not legal, wherever they come', async () => {
+  test('rejects illegal topic names in every request', async () => {
     const illegal = ['', '.', '..', 'a/b', 'a b', 'ü', 'x'.repeat(250)];
     const request = v1.CreateTopicsRequest.create({ topics: illegal.map((name) => v1.NewTopic.create({ name })) });
     const created = await wire.call(
@@ -210,7 +210,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
     subscribe: v1.FetchSubscribe.create({ subscriptionId: 1, topic: 'good', ...fields }),
   });
 
-  test('ends subscriptions that cannot be, one by one, and keeps the stream', async () => {
+  test('fails invalid subscriptions individually and keeps the stream open', async () => {
     const bad = [
       [{ offset: -7 }, 'OFFSET_OUT_OF_RANGE', /must not be negative/],
       [{ offset: Number.MAX_SAFE_INTEGER }, 'OFFSET_OUT_OF_RANGE', /out of range/],
@@ -233,7 +233,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
     bad.forEach(([, , text], id) => expect(ended[id]?.error?.message).toMatch(text));
   });
 
-  test('ends a fetch stream that uses an id twice, or says nothing', async () => {
+  test('closes a fetch stream that reuses an id or sends an empty message', async () => {
     expectEnd(await fetch(subscribe({}), subscribe({ partition: 1 })), /Subscription id 1 is already in use/);
     expectEnd(await fetch(undefined), /subscribe, unsubscribe or grant credit/);
 
@@ -243,13 +243,13 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
     }
   });
 
-  test('takes the greatest credit there is, again and again', async () => {
+  test('accepts repeated grants of the maximum flow-control credit', async () => {
     const credit = { $case: 'credit', credit: { bytes: 0xffff_ffff } } as const;
     const { status, ended } = await fetch(...Array.from({ length: 100 }, () => credit), subscribe({ partition: 7 }));
     expect([status, ended.length]).toEqual([0, 1]);
   });
 
-  test('forgets clients that disappear in the middle of a produce stream, half a message sent', async () => {
+  test('cleans up after clients that disconnect mid-message on a produce stream', async () => {
     const request = { correlationId: 1, answerEarly: false, request: produceRequest(batchEntry(batchOf('half'))) };
     const message = framed(v1.ProduceStreamRequest.encode(request).finish());
     for (const cut of [3, 5, message.length - 1, message.length]) {
@@ -264,7 +264,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
     await until(async () => (await metric(node, 'barnabas_gateway_produce_streams')) === 0);
   });
 
-  test('forgets clients that disappear in the middle of a fetch stream and of a consume', async () => {
+  test('cleans up after clients that disconnect during a fetch stream or a consume call', async () => {
     const say = (request: v1.FetchRequest['request']) => framed(v1.FetchRequest.encode({ request }).finish());
     const openings: readonly (readonly [string, Buffer])[] = [
       ['Fetch', Buffer.concat([say(subscribe({})), say({ $case: 'credit', credit: { bytes: MiB } })])],

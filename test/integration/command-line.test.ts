@@ -47,7 +47,7 @@ async function barnabas(args: readonly string[], wanted: Wanted = {}): Promise<R
   return { code, signal, out: Buffer.concat(out), err: Buffer.concat(err).toString() };
 }
 
-test('what goes in by a pipe comes out byte for byte, text or not', async () => {
+test('text and binary data piped through produce and consume are unchanged', async () => {
   const lines = Array.from({ length: 5_000 }, (_, n) =>
     Buffer.concat([Buffer.from(`${n} `), Buffer.from([n % 10 === 0 ? 0xff : 0x61, 0x00, 0x0d]), Buffer.from('\n')]),
   );
@@ -60,7 +60,7 @@ test('what goes in by a pipe comes out byte for byte, text or not', async () => 
   expect(consumed.out.equals(input)).toBe(true);
 });
 
-test('a reader that goes away ends consume quietly and well', async () => {
+test('consume exits quietly with status 0 when its output pipe closes', async () => {
   const input = Buffer.from(`${'x'.repeat(1_000)}\n`.repeat(5_000));
   expect((await barnabas(['produce', 'pipe'], { input })).code).toBe(0);
   const { code, signal, out, err } = await barnabas(['consume', 'pipe', '--from-beginning'], { onlyFirst: true });
@@ -69,7 +69,7 @@ test('a reader that goes away ends consume quietly and well', async () => {
   expect(out.length).toBeLessThan(input.length);
 });
 
-test('failures have exit codes, one line each, and say what to do', async () => {
+test('each failure has an exit status and a one-line error with a remedy', async () => {
   const [port] = await reservePorts(1);
   const down = await barnabas(['topics', 'list'], { bootstrap: `127.0.0.1:${port}` });
   expect([down.code, down.out.length]).toEqual([1, 0]);

@@ -43,7 +43,7 @@ describe('on one node', () => {
     await client.admin().createTopics([{ name: events, partitions: 1, replicationFactor: 1, configs: INDEXED }]);
   });
 
-  test('a producer appends what it expects, and hears what has come instead', async () => {
+  test('a conditional append succeeds at the expected offset, and otherwise reports the actual one', async () => {
     const producer = client.producer();
     const event = { topic: events, key: 'a', value: 'created' };
     await producer.send(event, { expectedLastOffset: -1 });
@@ -57,7 +57,7 @@ describe('on one node', () => {
     await expect(producer.send(event, {})).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
   });
 
-  test('of many at once one wins, and the others go on', async () => {
+  test('one of many concurrent conditional appends wins, and the other producers can continue', async () => {
     const producer = client.producer();
     const race = Array.from({ length: 40 }, (_, index) =>
       producer.send({ topic: events, key: `k${index % 4}`, value: `${index}` }, { expectedLastOffset: -1 }).then(
@@ -70,7 +70,7 @@ describe('on one node', () => {
     expect(outcomes.filter((outcome) => outcome === 'APPEND_CONFLICT')).toHaveLength(36);
   });
 
-  test('a conflict leaves a transaction to be aborted, and an aborted one blocks no other append', async () => {
+  test('a conflict forces a transaction to abort, and an aborted transaction blocks no other append', async () => {
     const producer = client.producer({ transactionalId: 'orders-1' });
     const event = { topic: events, key: 'a', value: 'created' };
     await producer.transaction(async (transaction) => {
@@ -87,7 +87,7 @@ describe('on one node', () => {
     expect(await historyOf(client, events, 'c')).toHaveLength(1);
   });
 
-  test('a thin client does the same through a gateway, and may ask twice', async () => {
+  test('a thin client can append conditionally through a gateway, and retry safely', async () => {
     const gateway = nodes.client({ bootstrap: addressOf(node, 'gateway') }).router.channel(addressOf(node, 'gateway'));
     const log = gateway.client(v1.LogServiceDefinition);
     const key = Buffer.from('thin');
@@ -108,7 +108,7 @@ describe('on one node', () => {
     expect(page.records.map(({ value }) => String(value))).toEqual(['one']);
   });
 
-  test('a topic without an index says what to do, and has one once it is asked for', async () => {
+  test('a topic without a key index gives an error with a remedy, and works once the index is enabled', async () => {
     await client.admin().createTopics([{ name: 'plain', partitions: 1, replicationFactor: 1 }]);
     const producer = client.producer();
     await producer.send({ topic: 'plain', key: 'a', value: 'old' });
@@ -125,7 +125,7 @@ describe('on one node', () => {
   });
 });
 
-test('no update is lost while leaders change', async () => {
+test('no update is lost during leader changes', async () => {
   const controller = await nodes.start({
     name: 'controller',
     roles: ['controller'],

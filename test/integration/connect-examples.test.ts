@@ -50,7 +50,7 @@ function archived(): string[] {
   return names.filter((name) => name.endsWith('.json')).map((name) => path.join(folder, name));
 }
 
-test('logs of all programs are searched and archived, each record once', async () => {
+test('the log aggregation example makes each record searchable and archives it once', async () => {
   const programs = ['shop', 'mail'].map((name) => new Program(path.join(data, 'logs'), name));
   // Each program's file is rotated once.
   for (let order = 1; order <= 150; order++) for (const program of programs) program.serve(order);
@@ -67,7 +67,7 @@ test('logs of all programs are searched and archived, each record once', async (
   expect(await search(client, { text: 'order 20 failed', since: Date.now() + 60_000 })).toEqual([]);
 }, 180_000);
 
-test('events of pages are counted', async () => {
+test('the activity tracking example counts page events', async () => {
   const { server, counts } = await openSite(client);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -91,7 +91,7 @@ test('events of pages are counted', async () => {
   await counts.close();
 }, 180_000);
 
-test('a browser can send anything', () => {
+test('the activity tracking example ignores malformed browser events', () => {
   for (const text of ['', 'null', '[]', '{"type":"view"}', '{"type":"search","visitor":"a","page":"/"}']) {
     expect(readEvent(text)).toBeUndefined();
   }

@@ -7,7 +7,7 @@ beforeEach(() => {
 });
 afterEach(() => nodes.close());
 
-test('topics are created and data flow before, without, and after the return of the active controller', async () => {
+test('topic creation and traffic work before, during and after an outage of the active controller', async () => {
   const ports = await reservePorts(3);
   const voters = ports.map((port, index) => `${index + 1}@127.0.0.1:${port}`).join(',');
   const quorum = { 'controller.quorum.voters': voters };

@@ -47,7 +47,7 @@ async function consume(node: RunningNode, role: RoleName, partition: number) {
 test.each([
   ['the last batch', 9],
   ['a batch in the middle', 4],
-])('%s', async (_, at) => {
+])('handles on-disk corruption of %s', async (_, at) => {
   const first = await nodes.start({ name: 'node' });
   const client = nodes.client(first);
   await client.admin().createTopics([{ name: 'rot', partitions: 2 }]);

@@ -44,7 +44,7 @@ const accept = (node: RunningNode) =>
   command(['leader-election', '--type', 'unclean', '--topic', 't'], { bootstrap: node.bootstrap ?? '' });
 const describeTopic = (node: RunningNode) => command(['topics', 'describe', 't'], { bootstrap: node.bootstrap ?? '' });
 
-test('a partition with a flipped bit is offline until the loss is accepted, and has all else then', async () => {
+test('a partition with a flipped bit stays offline until the loss is accepted, then serves the rest', async () => {
   let node = await start();
   await nodes
     .client(node)
@@ -75,7 +75,7 @@ test('a partition with a flipped bit is offline until the loss is accepted, and 
   expect(await values(await start())).toEqual(kept);
 }, 180_000);
 
-test('a broker that comes back with an empty disk leads nothing that it alone held, until the loss is accepted', async () => {
+test('a broker with a wiped disk does not lead its unreplicated partitions until the loss is accepted', async () => {
   let node = await start();
   await nodes
     .client(node)
@@ -105,7 +105,7 @@ test('a broker that comes back with an empty disk leads nothing that it alone he
   expect(await values(node)).toEqual(['record-5-end']);
 }, 180_000);
 
-test('an only controller whose log is damaged does not start before the loss is accepted; logs of lost topics are kept', async () => {
+test('a sole controller with a corrupt log starts only after the loss is accepted, and keeps orphaned logs', async () => {
   const node = await start();
   await nodes
     .client(node)

@@ -27,7 +27,7 @@ const FILES: Readonly<Record<string, string>> = {
   'right.ts': 'note(`see "barnabas topics describe ${topic}${flags}"`);',
 };
 
-test('reports exactly the wrong commands', () => {
+test('the documentation check reports exactly the invalid commands', () => {
   const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-commands-'));
   try {
     for (const [name, text] of Object.entries(FILES)) writeFileSync(path.join(directory, name), text);

@@ -32,7 +32,7 @@ async function producerIdOf(node: RunningNode): Promise<number> {
   return producerId;
 }
 
-test('a node that has run with an empty controller keeps its logs and its copy, and is recovered from them', async () => {
+test('a node that ran with an empty controller keeps its logs and metadata copy, and recovers from them', async () => {
   const start = () => nodes.start({ name: 'node', config: DELETE_AT_ONCE });
   const first = await start();
   await fill(first, 'orders');
@@ -61,7 +61,7 @@ test('a node that has run with an empty controller keeps its logs and its copy, 
   expect(await producerIdOf(recovered)).toBeGreaterThan(usedId + 1_000_000);
 }, 120_000);
 
-test('a damaged copy does not stop a broker, and the log of a topic that was deleted meanwhile is removed', async () => {
+test('a broker starts with a corrupt metadata copy, and removes the log of a topic deleted meanwhile', async () => {
   const listeners = { 'controller.listeners': `CONTROLLER://127.0.0.1:${await reservePort()}` };
   const front = await nodes.start({ name: 'front', roles: ['controller', 'gateway'], config: listeners });
   const config = {

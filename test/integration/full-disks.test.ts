@@ -26,7 +26,7 @@ const startBroker = (id: number, isFull: boolean) =>
     },
   });
 
-test('a leader whose disk is full hands over, and leads again once it has room', async () => {
+test('a leader with a full disk gives up leadership, and leads again once it has free space', async () => {
   await startBroker(2, true);
   await startBroker(3, false);
   const client = nodes.client(first);

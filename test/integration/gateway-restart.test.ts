@@ -78,7 +78,7 @@ function call(client: Client): Promise<void> {
   });
 }
 
-test('no call of a client fails while gateways are replaced', async () => {
+test('no client call fails while gateways are replaced', async () => {
   const [first, second] = [await startGateway(), await startGateway()];
   const address = `127.0.0.1:${(balancer.address() as AddressInfo).port}`;
   const kept = new Client(address, credentials.createInsecure(), OWN_CONNECTION);

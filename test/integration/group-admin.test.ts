@@ -95,7 +95,7 @@ interface Described {
 describe.each([
   ['a gateway', atGateway],
   ['a broker', atBroker],
-])('through %s', (_, where) => {
+])('group administration through %s', (_, where) => {
   const groups = (...argv: string[]) => command(['groups', ...argv], { bootstrap: where() });
   const described = async () => {
     const [group] = JSON.parse((await groups('describe', 'billing', '--json')).out) as Described[];
@@ -104,7 +104,7 @@ describe.each([
   };
   const offsets = async () => (await described()).partitions.map(({ committedOffset }) => committedOffset);
 
-  test('a group is watched, reset once it has no members, and forgotten', async () => {
+  test('describes a group, resets its offsets once it is empty, and deletes it', async () => {
     await produce();
     expect(await groups('list')).toMatchObject({ code: 0, out: '' });
     const member = await join('billing');
@@ -149,7 +149,7 @@ describe.each([
   }, 180_000);
 });
 
-test('the consume command is a member like others: it goes on where the group is, and commits what it prints', async () => {
+test('the consume command resumes at the offsets of its group, and commits what it prints', async () => {
   await produce();
   const consume = (n: number) =>
     command(['consume', 'clicks', '--group', 'printed', '--from-beginning', '--max-messages', `${n}`], {
@@ -170,7 +170,7 @@ test('the consume command is a member like others: it goes on where the group is
   });
 }, 180_000);
 
-test('offsets that were set are there when the coordinator is gone', async () => {
+test('offsets set by an administrator survive the loss of the coordinator', async () => {
   await produce();
   const admin = client.admin();
   const groupIds = Array.from({ length: 8 }, (_, index) => `group-${index}`);
@@ -186,7 +186,7 @@ test('offsets that were set are there when the coordinator is gone', async () =>
   expect((await admin.listGroups()).map(({ groupId }) => groupId)).toEqual(groupIds);
 }, 180_000);
 
-test('the commands of the page work as they stand', async () => {
+test('the commands in the documentation work as written', async () => {
   await produce();
   const member = await join('billing');
   await member.commit([0, 1].map((partition) => ({ topic: 'clicks', partition, offset: 9 })));

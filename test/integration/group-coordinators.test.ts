@@ -129,7 +129,7 @@ async function coordinatorOf(groupId: string): Promise<number> {
 const inSync = () =>
   until(async () => (await offsetsTopic()).partitions.every(({ isr, replicas }) => isr.length === replicas.length));
 
-test('many brokers that need the topic make it once, with a replica on each', async () => {
+test('concurrent brokers create the offsets topic once, with a replica on each', async () => {
   const asked = BROKERS.flatMap((id) => GROUPS.map((groupId) => ({ id, groupId })));
   const found = await Promise.all(
     asked.map(({ id, groupId }) => at(id, v1.GroupServiceDefinition).findCoordinator({ groupIds: [groupId] })),
@@ -145,7 +145,7 @@ test('many brokers that need the topic make it once, with a replica on each', as
   }
 });
 
-test('what was committed survives the death of its coordinator, and the groups go on', async () => {
+test('committed offsets survive a coordinator crash, and groups continue', async () => {
   for (const [index, groupId] of GROUPS.entries()) await commit(groupId, index * 10);
   const { memberEpoch, assignment } = await joining('one', { groupId: 'members' });
   expect(assignment?.partitions).toHaveLength(6);
@@ -169,7 +169,7 @@ test('what was committed survives the death of its coordinator, and the groups g
   expect(await committed('g')).toEqual([70, 71, 72]);
 });
 
-test('a stop moves the coordinator at once, and a heartbeat that waits there hears of it', async () => {
+test('a graceful stop moves the coordinator immediately, and notifies a pending heartbeat', async () => {
   const one = await joining('one');
   await inSync();
   const first = await coordinatorOf('g');
@@ -186,7 +186,7 @@ test('a stop moves the coordinator at once, and a heartbeat that waits there hea
   expect(await beat(request)).toMatchObject({ memberEpoch: 1 });
 });
 
-test('all brokers at once stop and start: groups, members and offsets are as they were', async () => {
+test('groups, members and offsets survive a restart of all brokers', async () => {
   for (const [index, groupId] of GROUPS.entries()) await commit(groupId, index);
   const { memberEpoch } = await joining('one', { groupId: 'members', instanceId: 'place' });
   await Promise.all(BROKERS.map((id) => nodes.stop(`broker-${id}`, 0)));
@@ -206,7 +206,7 @@ test('all brokers at once stop and start: groups, members and offsets are as the
   expect(ids.sort()).toEqual([...GROUPS, 'members'].sort());
 });
 
-test('a topic that is deleted takes its commits with it, and a recreated one begins without', async () => {
+test('deleting a topic deletes its committed offsets, so a recreated topic has none', async () => {
   await commit('g', 5);
   const admin = any(v1.AdminServiceDefinition);
   await admin.deleteTopics(v1.DeleteTopicsRequest.create({ names: ['orders'] }));

@@ -157,7 +157,7 @@ async function committed(): Promise<readonly (number | undefined)[]> {
   return offsets.map((one) => one?.offset);
 }
 
-test('consumers share, one leaves and nothing comes twice, one dies and nothing is missed', async () => {
+test('consumers share partitions, with no duplicates when one leaves and no loss when one dies', async () => {
   await produce(100);
   const [one, two] = [new Worker(client(1)), new Worker(client(2))];
   await share(one, two);
@@ -183,7 +183,7 @@ test('consumers share, one leaves and nothing comes twice, one dies and nothing 
   expect(await committed()).toEqual(Array.from({ length: PARTITIONS }, () => 320));
 }, 180_000);
 
-test('the coordinator dies, and the group goes on with its members, its offsets and its partitions', async () => {
+test('a group keeps its members, offsets and assignment when its coordinator dies', async () => {
   await produce(50);
   const [one, two] = [new Worker(client(1)), new Worker(client(2))];
   await share(one, two);
@@ -204,7 +204,7 @@ test('the coordinator dies, and the group goes on with its members, its offsets 
   await one.consumer.close();
 }, 180_000);
 
-test('a slow handler costs nothing, one that is too slow its membership; nothing is missed', async () => {
+test('a slow handler keeps its membership, a stuck one loses it, and no record is missed', async () => {
   // With room for more handlers it would ask for records, and so join again, before the others are done.
   const slow = new Worker(client(1), { maxPollIntervalMs: 4 * SESSION_MS }, PARTITIONS / 2);
   const other = new Worker(client(2));
@@ -233,7 +233,7 @@ test('a slow handler costs nothing, one that is too slow its membership; nothing
   await Promise.all([slow, other].map(({ consumer }) => consumer.close()));
 }, 180_000);
 
-test('a static member that restarts moves nothing', async () => {
+test('restarting a static member moves no partitions', async () => {
   const [one, two] = [new Worker(client(1), { groupInstanceId: 'one' }), new Worker(client(2))];
   await share(one, two);
   const before = one.owned;
@@ -250,7 +250,7 @@ test('a static member that restarts moves nothing', async () => {
   await Promise.all([again, two].map(({ consumer }) => consumer.close()));
 }, 180_000);
 
-test('by a pattern, with a topic that comes later', async () => {
+test('a pattern subscription picks up a topic that is created later', async () => {
   const consumer = client(1).consumer({ groupId: 'p', autoOffsetReset: 'earliest' });
   consumer.subscribe(/t|late-\d+/);
   const seen = new Set<string>();
@@ -268,7 +268,7 @@ test('by a pattern, with a topic that comes later', async () => {
   await running;
 }, 180_000);
 
-test('where clients do not reach the brokers, a gateway passes on what members say', async () => {
+test('a gateway forwards group requests when clients cannot reach the brokers', async () => {
   await produce(20);
   const gateway = await nodes.start({ name: 'gateway', roles: ['gateway'], config: { ...quorum, 'node.id': 9 } });
   const far = ['one', 'two'].map((clientId) => nodes.client(gateway, { clientId, route: 'bootstrap' }));

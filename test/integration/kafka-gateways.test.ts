@@ -92,7 +92,7 @@ afterEach(async () => {
 
 afterAll(() => nodes.close());
 
-test('gateways share out partitions, and only those of one that comes or goes move', async () => {
+test('gateways divide the partitions, and only those of a joining or leaving gateway move', async () => {
   const first = await startGateway();
   expect(await brokersAt(first)).toEqual([{ nodeId: 1, host: '127.0.0.1', port: first.port }]);
   const second = await startGateway();
@@ -119,7 +119,7 @@ test('gateways share out partitions, and only those of one that comes or goes mo
   expect(await brokersAt(first)).toEqual(three);
 }, 60_000);
 
-test('what clients gather from all brokers names each thing once, and each gateway has the settings of a broker', async () => {
+test('listings across all gateways have no duplicates, and each gateway reports broker configs', async () => {
   const gateways = [await startGateway(), await startGateway()] as const;
   await untilNamed(gateways);
   const admin = await connected(kafkaAt(gateways[0]).admin());
@@ -138,7 +138,7 @@ test('what clients gather from all brokers names each thing once, and each gatew
   expect(described.resources.map(({ configEntries }) => configEntries.length)).toEqual([1, 1]);
 }, 60_000);
 
-test('gateways of other sets, networks and protocols are not named', async () => {
+test('metadata omits gateways of other sets, networks and protocols', async () => {
   const advertised = { 'kafka.advertised.listener': 'outside.invalid:9092' };
   const [port = 0] = await reservePorts(1);
   await startGateway(advertised);
@@ -160,7 +160,7 @@ test('gateways of other sets, networks and protocols are not named', async () =>
   for (const one of alone) expect(await brokersAt(one)).toEqual([{ nodeId: 1, host: '127.0.0.1', port: one.port }]);
 }, 60_000);
 
-test('a consumer, and a producer that was given no other, go on when a gateway ends without a word', async () => {
+test('a consumer and a producer continue when their only bootstrap gateway crashes', async () => {
   const [doomed, other] = [await startGateway(), await startGateway()];
   await untilNamed([doomed, other]);
   const producer = await connected(kafkaAt(doomed).producer(PRODUCER));
@@ -183,7 +183,7 @@ test('a consumer, and a producer that was given no other, go on when a gateway e
   await untilNamed([other]);
 }, 90_000);
 
-test('offsets are committed in a transaction at another gateway than the one that the member has joined at', async () => {
+test('a transaction can commit offsets at a different gateway than the member joined through', async () => {
   const [first, second] = [await startGateway({ 'kafka.gateway.set': 'none' }), await startGateway()];
   const consumer = await connected(kafkaAt(first).consumer({ groupId: 'copiers', maxWaitTimeInMs: 50 }));
   await consumer.subscribe({ topic: 'copied' });

@@ -28,7 +28,7 @@ const batch = (firstOffset: number, lastOffset: number, deliveryState: number, d
 const write = async (startOffset: number, ...stateBatches: ReturnType<typeof batch>[]) =>
   (await asker.ask('writeShareGroupState', of({ startOffset, stateBatches }))).results[0]?.partitions[0]?.errorCode;
 
-test('consumers go on from what was written, and what they do is read', async () => {
+test('share consumers resume from written share state, and their progress can be read back', async () => {
   const queue = client.queue('jobs');
   for (let number = 0; number < 6; number++) await queue.send({ value: `${number}` });
   expect(await write(1, batch(2, 3, 2, 1), batch(4, 4, 0, 2))).toBe(0);
@@ -51,7 +51,7 @@ test.each([
   ['that goes downwards', batch(3, 2, 2, 1)],
   ['of too many offsets', batch(0, 2 ** 40, 2, 1)],
 ])(
-  'a batch %s is refused',
+  'rejects a share state batch %s',
   async (_what, wrong) => {
     expect(await write(0, wrong)).toBe(v1.ErrorCode.INVALID_REQUEST);
   },

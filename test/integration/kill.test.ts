@@ -19,7 +19,7 @@ afterEach(async () => {
   rmSync(dataDir, { recursive: true, force: true });
 });
 
-test('every acknowledged record is there after kill -9, in order, once', async () => {
+test('every acknowledged record survives kill -9, in order and without duplicates', async () => {
   server = await Server.start({ dataDir, set: SET });
   const options = { bootstrap: server.bootstrap, topic: 'killed', partitions: 2, producers: 2 };
   const workload = new Workload(options);

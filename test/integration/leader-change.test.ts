@@ -35,7 +35,7 @@ afterEach(async () => {
   rmSync(dataDir, { recursive: true, force: true });
 });
 
-test('a leader that dies, stops or is moved costs clients a pause and no error, and nothing else', async () => {
+test('clients only pause, without errors, when a leader dies, stops or is moved', async () => {
   const ended: string[] = [];
   const nodes = await ProcessCluster.start({
     shape: { controllers: 1, brokers: 3, gateways: 1 },

@@ -13,7 +13,7 @@ beforeAll(async () => {
 }, 180_000);
 afterAll(() => nodes.close(), 180_000);
 
-test('payments are tried again, a stolen card is a dead letter, and who has not paid is reminded', async () => {
+test('the messaging example retries payments, dead-letters a stolen card, and sends reminders', async () => {
   const said: string[] = [];
   let charges = 0;
   const bank = async ({ card }: { readonly card: string }): Promise<void> => {

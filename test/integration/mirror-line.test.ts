@@ -45,7 +45,7 @@ async function send(name: string, values: readonly string[]): Promise<void> {
 
 const isThere = async (name: string, end: number) => (await endOf(east, name)) === end;
 
-test('lag grows while the line is cut, and is gone when it is whole again', async () => {
+test('mirror lag grows during a network partition, and clears when it heals', async () => {
   await topic('orders');
   await send('orders', ['0', '1']);
   await until(async () => (await isThere('orders', 2)) && (await progressOf(east, 'orders'))?.lag === 0);
@@ -62,7 +62,7 @@ test('lag grows while the line is cut, and is gone when it is whole again', asyn
   });
 }, 180_000);
 
-test('a throttled mirror tells what it lacks, and another rate counts at once', async () => {
+test('a throttled mirror reports its lag, and a new rate applies immediately', async () => {
   await link(east, 'to-west', (await east.admin().describeMirrors()).links[0]?.configs['bootstrap.servers'] ?? '', {
     'throttled.rate': '1',
   });
@@ -74,7 +74,7 @@ test('a throttled mirror tells what it lacks, and another rate counts at once', 
   await until(async () => isThere('slow', 3));
 }, 180_000);
 
-test('what the source deletes and compacts while the mirror is paused leaves offsets as they are', async () => {
+test('offsets are preserved when the source deletes and compacts records while the mirror is paused', async () => {
   const compacted = { 'cleanup.policy': 'compact', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0' };
   await Promise.all([topic('short'), topic('table', compacted)]);
   await Promise.all([send('short', ['0', '1']), send('table', ['0', '1'])]);
@@ -90,7 +90,7 @@ test('what the source deletes and compacts while the mirror is paused leaves off
   expect((await readAll(east, 'table', 1)).at(-1)).toMatchObject({ offset: 6, value: '6' });
 }, 180_000);
 
-test('a topic grows, changes, goes and comes again at the source', async () => {
+test('a mirror follows a source topic that is grown, reconfigured, deleted and recreated', async () => {
   await topic('moody');
   await until(async () => isThere('moody', 0));
   await west.admin().createPartitions([{ name: 'moody', totalCount: 2 }]);

@@ -74,7 +74,7 @@ async function send(client: BarnabasClient, topic: string, values: readonly stri
   await producer.close();
 }
 
-test('groups go on in a promoted mirror, and the old cluster follows it afterwards', async () => {
+test('groups resume on a promoted mirror, and the old cluster then mirrors it', async () => {
   await west
     .admin()
     .createTopics([{ name: 'orders', partitions: 1, replicationFactor: 1, configs: { 'retention.ms': '86400000' } }]);
@@ -130,7 +130,7 @@ test('groups go on in a promoted mirror, and the old cluster follows it afterwar
   expect(seen).toEqual([...numbers(0, 100), 'home again']);
 }, 180_000);
 
-test('both directions go under prefixes, and a mirror of a log that is cut is cut too', async () => {
+test('bidirectional mirrors use topic prefixes, and a mirror follows a truncated source log', async () => {
   await west.admin().createTopics([{ name: 'clicks', partitions: 1, replicationFactor: 1 }]);
   await send(west, 'clicks', numbers(0, 8));
   await west.admin().deleteRecords([{ topic: 'clicks', partition: 0, beforeOffset: 3 }]);
@@ -163,7 +163,7 @@ test('both directions go under prefixes, and a mirror of a log that is cut is cu
   expect(await readAll(east, 'west.clicks', 1)).toEqual(await readAll(north, 'clicks', 1));
 }, 180_000);
 
-test('a link leaves out topics and settings that it is told to', async () => {
+test('a link skips excluded topics and configs', async () => {
   const configs = { 'retention.ms': '86400000', 'cleanup.policy': 'compact' };
   await west.admin().createTopics(['kept', 'kept-out'].map((name) => ({ name, partitions: 1, configs })));
   const excluded = { 'topics.exclude': '.*-out', 'config.properties.exclude': 'retention.*' };
@@ -178,7 +178,7 @@ test('a link leaves out topics and settings that it is told to', async () => {
   expect((await north.admin().listTopics()).map(({ name }) => name)).not.toContain('kept-out');
 }, 180_000);
 
-test('workers of a queue go on in a promoted mirror, also behind records that wait', async () => {
+test('queue workers resume on a promoted mirror, even after delayed records', async () => {
   const options = { retryBackoffMs: 3_600_000, retryBackoffMaxMs: 3_600_000 };
   const jobs = west.queue('jobs', options);
   await jobs.send({ value: 'delayed', delayMs: 3_600_000 });

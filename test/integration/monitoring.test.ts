@@ -31,7 +31,7 @@ async function scrape(): Promise<string> {
   return (await fetch(`http://${http === undefined ? '' : formatAddress(http)}/metrics`, options)).text();
 }
 
-test('a node shows sizes of logs, room on its disks, and how far groups are behind', async () => {
+test('a node exports log sizes, free disk space and consumer group lag', async () => {
   const client = nodes.client(node);
   const admin = client.admin();
   await admin.createTopics([{ name: 'clicks', partitions: 2 }]);
@@ -94,7 +94,7 @@ async function exported(): Promise<ReadonlySet<string>> {
 
 const metricsIn = (expression: string) => expression.match(/\b(barnabas|nodejs|process)_\w+/g) ?? [];
 
-test('alerts and dashboards name metrics that are exported, and each alert has its runbook', async () => {
+test('alerts and dashboards use only exported metrics, and each alert has a runbook', async () => {
   const known = await exported();
   const { groups } = parse(readFileSync(path.join(monitoring, 'alerts.yaml'), 'utf8')) as {
     readonly groups: readonly { readonly rules: readonly Rule[] }[];

@@ -45,7 +45,7 @@ afterAll(async () => {
 const summaryOf = ({ error, value }: v1.ConsumedRecord): string =>
   error === undefined ? String(value?.subarray(0, 5)).trim() : (v1.ErrorCode[error.code] ?? '');
 
-test('Consume sends placeholders', async () => {
+test('Consume sends placeholders for oversized records', async () => {
   const seen: string[] = [];
   const start = { position: { $case: 'earliest' as const, earliest: true } };
   const request = v1.ConsumeRequest.create({ topic: 'jobs', start, stopAtEnd: true, maxRecordBytes: MAX_RECORD_BYTES });
@@ -56,7 +56,7 @@ test('Consume sends placeholders', async () => {
   expect({ error, seen }).toEqual({ error: undefined, seen: EXPECTED });
 });
 
-test('Subscribe sends placeholders', async () => {
+test('Subscribe sends placeholders for oversized records', async () => {
   const seen: string[] = [];
   const stream = client.router.channel(address).client(v1.GroupServiceDefinition).subscribe();
   stream.handle({
@@ -74,7 +74,7 @@ test('Subscribe sends placeholders', async () => {
   expect(seen).toEqual(EXPECTED);
 });
 
-test('a queue writes references to dead letters that it cannot deliver or store', async () => {
+test('a queue dead-letters a reference to a record that is too large to deliver or store', async () => {
   const accepted: number[] = [];
   const queue = client.queue('jobs', { groupId: 'workers', deliveryCountLimit: 1 });
   queue.process(({ offset }) => {

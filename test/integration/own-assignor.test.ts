@@ -9,7 +9,7 @@ import { repository, Server } from '../support/server';
 
 const MODULE = path.join(repository, 'examples/assignors/by-ordinal.cjs');
 
-test('workers always have the same partitions of all topics', async () => {
+test('a custom assignor gives each worker the same partition numbers of all topics', async () => {
   const dataDir = mkdtempSync(path.join(tmpdir(), 'barnabas-assignor-'));
   const server = await Server.start({ dataDir, set: { 'group.consumer.assignors': `uniform,${MODULE}` } });
   const client = new BarnabasClient({ bootstrap: server.bootstrap });

@@ -18,7 +18,7 @@ beforeEach(async () => {
 }, 120_000);
 afterEach(() => nodes?.close(), 120_000);
 
-test('a handler accepts by returning and releases by throwing, and what it gives up is a dead letter', async () => {
+test('a handler accepts by returning and releases by throwing, and abandoned records are dead-lettered', async () => {
   const queue = client.queue('payments', { retryBackoffMs: 1, deliveryCountLimit: 2 });
   const calls: string[] = [];
   const worker = queue.process(async (record) => {
@@ -44,7 +44,7 @@ test('a handler accepts by returning and releases by throwing, and what it gives
   await client.admin().shareGroups().delete(['payments']);
 }, 120_000);
 
-test('a delivery counts when its consumer breaks off, and not when it closes', async () => {
+test('a delivery attempt counts when its consumer disconnects, but not when it closes gracefully', async () => {
   await client.queue('jobs').send({ value: 'poison' });
   const connector = createConnector();
   const take = (leave: 'cancel' | 'end') =>
@@ -66,7 +66,7 @@ test('a delivery counts when its consumer breaks off, and not when it closes', a
   expect(counts).toEqual([1, 2, 2, 3]);
 }, 120_000);
 
-test('a request gets the answer of its handler, and a delayed record comes by itself', async () => {
+test('a request gets the reply of its handler, and a delayed record is delivered when due', async () => {
   const queue = client.queue('sums', { groupId: 'calculators' });
   queue.process(({ value }) => String(Number(value) + 1), { concurrency: 4, lowerPriority: ['reports'] });
   const answers = await Promise.all([1, 2, 3].map((number) => queue.request({ value: `${number}` })));

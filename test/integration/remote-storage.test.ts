@@ -61,7 +61,7 @@ const leaderOf = async () => {
   return topic?.partitions[0]?.leader ?? -1;
 };
 
-it('is read from the beginning over a change of leaders and a lost disk, and goes with its topic', async () => {
+it('a tiered log stays readable after a leader change and a lost disk, and is deleted with its topic', async () => {
   const controller = await nodes.start({
     name: 'controller',
     roles: ['controller'],
@@ -119,7 +119,7 @@ it('is read from the beginning over a change of leaders and a lost disk, and goe
   await until(() => Promise.resolve(objects().length === 0));
 }, 240_000);
 
-it('is refused together with compaction', async () => {
+it('tiered storage cannot be combined with compaction', async () => {
   const node = await nodes.start({ name: 'all' });
   const configs = { 'remote.storage.enable': 'true', 'cleanup.policy': 'compact' };
   client = nodes.client(node);

@@ -44,7 +44,7 @@ interface Described {
 const describeTopic = async (name: string) =>
   (JSON.parse(await succeed('topics', 'describe', name, '--json')) as Described[])[0]?.partitions ?? [];
 
-test('a plan moves replicas with their records; describe shows how far each is; a throttle comes and goes', async () => {
+test('a reassignment moves replicas with their records, shows progress, and sets and clears its throttle', async () => {
   await succeed('topics', 'create', 't', '--replica-assignment', '1:2,2:1');
   const lines = Array.from({ length: 500 }, (_, n) => `${n}\n`).join('');
   expect((await barnabas(['produce', 't'], Readable.from([Buffer.from(lines)]))).code).toBe(0);
@@ -74,7 +74,7 @@ test('a plan moves replicas with their records; describe shows how far each is; 
   expect(found).toHaveLength(500);
 }, 180_000);
 
-test('a broker is emptied, stopped and forgotten, and no client waits for it', async () => {
+test('a broker is decommissioned, stopped and unregistered without stalling clients', async () => {
   await succeed('topics', 'create', 't', '--replica-assignment', '3:1,2:3,3:2');
   expect((await barnabas(['produce', 't'], Readable.from([Buffer.from('a\nb\nc\n')]))).code).toBe(0);
   expect(await succeed('brokers', 'decommission', '3', '--interval-ms', '20')).toBe('broker 3 is empty\n');

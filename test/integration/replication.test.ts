@@ -77,7 +77,7 @@ async function rot(brokerId: number, topic: string, value: string): Promise<void
 
 const numbers = (to: number) => Array.from({ length: to }, (_, n) => `${n}`);
 
-test('nothing acknowledged is lost when the leader dies, and it comes back into the ISR', async () => {
+test('no acknowledged record is lost when the leader dies, and it later rejoins the ISR', async () => {
   await client
     .admin()
     .createTopics([{ name: 'orders', partitions: 1, replicationFactor: 3, configs: { 'min.insync.replicas': '2' } }]);
@@ -104,7 +104,7 @@ test('nothing acknowledged is lost when the leader dies, and it comes back into 
   expect((await readAll(client, 'orders', 1)).map(({ value }) => value)).toEqual(numbers(1500));
 }, 180_000);
 
-test('a replica that is corrupt is found when it is read, hands over, and is fetched again', async () => {
+test('a leader that reads corrupt data gives up leadership and re-replicates the log', async () => {
   await client
     .admin()
     .createTopics([{ name: 'rot', partitions: 1, replicationFactor: 3, configs: { 'min.insync.replicas': '2' } }]);
@@ -132,7 +132,7 @@ test('a replica that is corrupt is found when it is read, hands over, and is fet
   expect((await readAll(client, 'rot', 1)).map(({ value }) => value)).toEqual(expected);
 }, 180_000);
 
-test('a replica whose files are gone does not count for what they held', async () => {
+test('a replica that lost its files is not treated as having their records', async () => {
   await client.admin().createTopics([{ name: 'robbed', partitions: 1, replicationFactor: 2 }]);
   await produce('robbed', 0, 200);
   const [leader, robbed] = (await partitionOf('robbed')).replicas as [number, number];
@@ -171,7 +171,7 @@ async function read(broker: number, topic: string, rack: string | undefined): Pr
   }
 }
 
-test('a reader reads from the replica in its rack, and records go from all replicas', async () => {
+test('a consumer fetches from the replica in its rack, and deleted records leave all replicas', async () => {
   await client.admin().createTopics([{ name: 'near', partitions: 1, replicationFactor: 3 }]);
   await produce('near', 0, 100);
   const { leader } = await partitionOf('near');

@@ -52,7 +52,7 @@ describe('a single node', () => {
     return start();
   }
 
-  test('with an older log directory serves nothing until the loss is accepted', async () => {
+  test('a node with a restored older log directory serves nothing until the loss is accepted', async () => {
     const node = await restored('broker');
     await expect(values(node)).rejects.toThrow('records are lost on the only replica');
     const accept = ['leader-election', '--type', 'unclean', '--topic', 't'];
@@ -62,14 +62,14 @@ describe('a single node', () => {
     expect(await values(await start())).toEqual(['a', 'd']);
   });
 
-  test('with an older metadata log keeps its records, and takes no new ones for duplicates', async () => {
+  test('a node with an older metadata log keeps its records, and does not treat new ones as duplicates', async () => {
     const node = await restored('controller');
     await produce(node, 'd');
     expect(await values(node)).toEqual(['a', 'b', 'c', 'd']);
   });
 });
 
-describe('with two replicas, no record is lost if the broker that leads first has', () => {
+describe('with two replicas and a restored first leader', () => {
   let front: RunningNode;
   const startBroker = (id: number) => {
     const config = { 'controller.quorum.voters': `1@${addressOf(front, 'controller')}`, 'node.id': id };
@@ -99,11 +99,11 @@ describe('with two replicas, no record is lost if the broker that leads first ha
     return copyOf('broker-1', path.join('broker', name ?? ''));
   }
 
-  test('a copy of its directory that was taken while it ran', () => check(() => copyOf('broker-1', 'broker')));
+  test('loses no record when the leader has a copy of its directory that was taken while it ran', () => check(() => copyOf('broker-1', 'broker')));
 
-  test('an older copy of the partition', () => check(copyOfPartition));
+  test('loses no record when the leader has an older copy of the partition', () => check(copyOfPartition));
 
-  test('an older copy of the partition, and no checkpoint that shows it, as shortly after a crash', () =>
+  test('loses no record when the leader has an older copy of the partition and no checkpoint to reveal it', () =>
     check(() => {
       const restore = copyOfPartition();
       return async () => {

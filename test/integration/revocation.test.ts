@@ -240,7 +240,7 @@ const OTHER_FRONT_ENDS: Readonly<Record<string, (subject: Subject) => Opened | P
 const put = (topic: string, word: string) =>
   secured.text('admin', `/v1/topics/${topic}/records`, JSON.stringify({ word }));
 
-test('every streaming method has a scenario', () => {
+test('every streaming RPC has a revocation scenario', () => {
   expect(Object.keys(GRPC).sort()).toEqual(STREAMING.sort());
 });
 
@@ -256,7 +256,7 @@ const REVOCATIONS: Readonly<Record<string, (user: string) => Promise<unknown>>> 
 };
 
 test.each(Object.entries(REVOCATIONS))(
-  'every stream of the user "%s" loses access',
+  'every open stream of the user "%s" loses access on revocation',
   async (user, revoke) => {
     const topic = `${user}.words`;
     const all = { patternType: 'PREFIXED', resourceName: user, operation: 'ALL' } as const;

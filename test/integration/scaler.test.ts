@@ -43,7 +43,7 @@ async function fill(topic: string, values: number): Promise<void> {
   await producer.close();
 }
 
-test('a consumer group asks for workers while it is behind, and for none once it has caught up', async () => {
+test('the scaler requests workers while a consumer group lags, and none once it has caught up', async () => {
   await client.admin().createTopics([{ name: 'orders', partitions: 2 }]);
   const metadata = { consumerGroup: 'billing', topic: 'orders', lagThreshold: '4' };
   // A first worker must come, or the group never begins.
@@ -71,7 +71,7 @@ test('a consumer group asks for workers while it is behind, and for none once it
   stream.cancel();
 }, 60_000);
 
-test('a share group asks by its depth, before and after its first consumer', async () => {
+test('the scaler uses the queue depth of a share group, before and after its first consumer', async () => {
   await client.admin().createTopics([{ name: 'jobs', partitions: 2 }]);
   await fill('jobs', 30);
   const metadata = { shareGroup: 'jobs', topic: 'jobs' };
@@ -88,7 +88,7 @@ test('a share group asks by its depth, before and after its first consumer', asy
   await until(async () => (await ask({ shareGroup: 'jobs' }))[1] === 3);
 }, 60_000);
 
-test('what there is not is named', async () => {
+test('the scaler names a missing group or topic in its error', async () => {
   const refused = (metadata: Record<string, string>) => expect(scaler().isActive(scaled(metadata))).rejects;
   await refused({ consumerGroup: 'g', topic: 'nowhere' }).toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
   await refused({ shareGroup: 'nobody' }).toThrow('Set topic');

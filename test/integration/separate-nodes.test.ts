@@ -74,7 +74,7 @@ async function consumeThin(node: RunningNode, topic: string): Promise<string[]> 
 
 const byPartition = (values: readonly string[]) => [...values].sort((a, b) => Number(a[0]) - Number(b[0]));
 
-test('the partitions of a topic are spread over the brokers, and both gateways know', async () => {
+test('partitions are spread over the brokers, and both gateways report the same metadata', async () => {
   const admin = nodes.client(gateway(1)).admin();
   await admin.createTopics([{ name: 'spread', partitions: PARTITIONS }]);
   for (const number of [1, 2] as const) {
@@ -86,7 +86,7 @@ test('the partitions of a topic are spread over the brokers, and both gateways k
   }
 });
 
-test('what goes in by one gateway, as records, comes out of the other, and straight from the leaders', async () => {
+test('records produced through one gateway can be read through the other and from the leaders', async () => {
   const client = nodes.client(gateway(2));
   await client.admin().createTopics([{ name: 'thin', partitions: PARTITIONS }]);
   const expected: string[] = [];
@@ -104,7 +104,7 @@ test('what goes in by one gateway, as records, comes out of the other, and strai
   expect(direct.map(({ partition, value }) => `${partition}:${value}`)).toEqual(expected);
 });
 
-test('what the TypeScript client sends straight to the leaders, or by a gateway, comes out everywhere', async () => {
+test('records that the TypeScript client sends directly or through a gateway are readable everywhere', async () => {
   const direct = nodes.client(gateway(1));
   const routed = nodes.client(gateway(2), { route: 'bootstrap' });
   await direct.admin().createTopics([{ name: 'keyed', partitions: PARTITIONS }]);
@@ -131,7 +131,7 @@ test('what the TypeScript client sends straight to the leaders, or by a gateway,
   }
 });
 
-test('a broker that is restarted keeps its data and goes on, while a producer keeps sending', async () => {
+test('a restarted broker keeps its data and resumes while a producer keeps sending', async () => {
   const client = nodes.client(gateway(1));
   await client.admin().createTopics([{ name: 'kept', partitions: PARTITIONS }]);
   const producer = client.producer();
@@ -154,7 +154,7 @@ test('a broker that is restarted keeps its data and goes on, while a producer ke
   );
 });
 
-test('a watch of the metadata sees a topic come and go', async () => {
+test('a metadata watch sees a topic being created and deleted', async () => {
   const stream = connector
     .channel(addressOf(gateway(2), 'gateway'))
     .client(v1.MetadataServiceDefinition)
@@ -174,7 +174,7 @@ test('a watch of the metadata sees a topic come and go', async () => {
   stream.cancel();
 });
 
-test('a configuration that is altered takes effect: larger batches are refused, and then taken again', async () => {
+test('an altered batch size limit takes effect, and so does reverting it', async () => {
   const client = nodes.client(gateway(1));
   const admin = client.admin();
   await admin.createTopics([{ name: 'limited', partitions: 1 }]);

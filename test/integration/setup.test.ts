@@ -53,12 +53,12 @@ beforeEach(() => {
 
 afterEach(() => fs.rmSync(work, { recursive: true }));
 
-test('the first run works with NODE_ENV=production, and the second does nothing', () => {
+test('setup works with NODE_ENV=production, and a second run does nothing', () => {
   expect(barnabas({ NODE_ENV: 'production' })).toMatchObject({ status: 0, out: 'one' });
   expect(barnabas()).toEqual({ status: 0, out: 'one', err: '' });
 });
 
-test('a failed installation is repeated', () => {
+test('setup retries a failed installation on the next run', () => {
   expect(barnabas({ FAULT: 'fail' })).toMatchObject({
     status: 1,
     err: expect.stringContaining('Failed while install'),
@@ -67,7 +67,7 @@ test('a failed installation is repeated', () => {
   expect(installations()).toBe(2);
 });
 
-test('an interrupted installation stops npm, releases the lock, and is repeated', async () => {
+test('an interrupted installation stops npm, releases the lock, and is retried on the next run', async () => {
   const child = spawn(process.execPath, ['bin/barnabas'], optionsOf({ FAULT: 'hang' }));
   child.stderr.on('data', (chunk) => String(chunk).includes('hanging') && child.kill('SIGTERM'));
   // The stream closes only when npm has exited too.
@@ -80,7 +80,7 @@ test('an interrupted installation stops npm, releases the lock, and is repeated'
 test.each([
   ['without a process id', '.setup-lock/other', ''],
   ['whose process id was reused', '.setup-lock/pid', String(process.pid)],
-])('an old lock %s is taken over', (_, file, text) => {
+])('setup takes over a stale lock %s', (_, file, text) => {
   write(file, text);
   for (const one of [file, '.setup-lock']) fs.utimesSync(path.join(clone, one), 0, 0);
   expect(barnabas().out).toBe('one');
@@ -127,7 +127,7 @@ test('a built copy runs without write access and without development dependencie
   }
 });
 
-test('the version script sets every place, and its check names a place that disagrees', () => {
+test('the version script updates every file, and its check names a file that disagrees', () => {
   const tracked = spawnSync('git', ['ls-files', '-z'], { cwd: repository, encoding: 'utf8' }).stdout.split('\0');
   const files = tracked.filter((file) => /(package(-lock)?\.json|version\.ts|\.toml|\.md)$|^k8s\/|^compose/.test(file));
   for (const file of files) fs.cpSync(path.join(repository, file), path.join(clone, file));

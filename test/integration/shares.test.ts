@@ -39,7 +39,7 @@ beforeEach(async () => {
 }, 180_000);
 afterEach(() => nodes?.close(), 180_000);
 
-test('nothing is lost when the coordinator dies, and nothing accepted comes again', async () => {
+test('a share group loses no records and redelivers no accepted ones when its coordinator dies', async () => {
   const queue = client.queue('orders', { retryBackoffMs: 10, deliveryCountLimit: 100 });
   const values = Array.from({ length: RECORDS }, (_, index) => `${index}`);
   await Promise.all(values.map((value, index) => queue.send({ key: `${index % 40}`, value })));

@@ -93,9 +93,9 @@ function clientOf(options: ConstructorParameters<typeof BarnabasClient>[0]): Bar
 test.each([
   ['a Subscribe stream through a gateway', 'gateway'],
   ['a Subscribe stream through a broker', 'broker'],
-  ['a member that speaks for itself', 'direct'],
+  ['a member that sends its own heartbeats', 'direct'],
 ] as const)(
-  '%s that falls silent is out of its group when its session is over',
+  '%s is removed from its group after the session timeout if it stops responding',
   async (_, how) => {
     const nodes = await ProcessCluster.start({
       shape: { controllers: 1, brokers: 1, gateways: 1 },

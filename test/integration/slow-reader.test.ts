@@ -35,7 +35,7 @@ function residentBytes(pid: number): number {
   return Number(kilobytes) * 1024;
 }
 
-onLinux('readers that never read cost a bounded amount of memory, and delay no other reader', async () => {
+onLinux('stalled consumers use bounded memory and do not delay other consumers', async () => {
   const client = new BarnabasClient({ bootstrap: server.bootstrap });
   await client.admin().createTopics([{ name: 'heavy', partitions: 1 }]);
   const producer = client.producer({ batchSize: MiB - 1024 });

@@ -34,13 +34,13 @@ const times = (count: number, value: string): string[] => Array.from({ length: c
 const typesOf = async (topic: string): Promise<readonly unknown[]> =>
   (await sql(`DESCRIBE ${topic}`)).flatMap((line) => (JSON.parse(line) as { type?: string }).type ?? []);
 
-test('older records refine the types of the newest ones', async () => {
+test('older records refine the column types inferred from the newest ones', async () => {
   await fill('refined', ['{"a":0.75,"b":5,"c":9007199254740993}', ...times(200, '{"a":1,"b":null,"c":0.5}')]);
   expect(await typesOf('refined')).toEqual(['DOUBLE', 'BIGINT', 'JSON']);
   expect(await sql('SELECT * FROM refined LIMIT 1')).toEqual(['{"a":0.75,"b":5,"c":9007199254740993}']);
 });
 
-test('a value that does not fit is reported, and only by queries that read its column', async () => {
+test('a value of the wrong type is reported only by queries that read its column', async () => {
   await fill('long', ['{"a":0.75,"b":[1]}', '{"a":"007","b":[1.5]}', ...times(10_100, '{"a":1,"b":[1]}')]);
   const skipped = (count: number): unknown => expect.stringMatching(`skipped ${count} record.*(fraction|an array)`);
   expect(await sql('SELECT sum(a) AS total FROM long')).toEqual(['{"total":10100}', skipped(2)]);
@@ -59,7 +59,7 @@ test('a push query reports a skipped record at once', async () => {
   expect(seen).toEqual(expect.arrayContaining([1, 2, expect.stringMatching(/^skipped a record.*fraction/)]));
 });
 
-test('a stored stream reports a later fraction instead of truncating it', async () => {
+test('a stored stream reports a fraction in an integer column instead of truncating it', async () => {
   await fill('stored', times(3, '{"a":1}'));
   await sql('CREATE STREAM stored; CREATE STREAM copied AS SELECT a FROM stored');
   await client.producer().send({ topic: 'stored', value: '{"a":0.75}' });

@@ -6,7 +6,7 @@ import { Nodes, until } from '../support/nodes';
 const nodes = new Nodes();
 afterAll(() => nodes.close());
 
-test('tiering on a broker without a remote store', async () => {
+test('cluster health reports stalled tiering on a broker without remote storage', async () => {
   const node = await nodes.start({ name: 'only', config: { 'remote.log.manager.task.interval.ms': 50 } });
   const barnabas = (line: string, stdin = Readable.from([])) =>
     command(line.split(' '), { bootstrap: node.bootstrap ?? '', stdin });

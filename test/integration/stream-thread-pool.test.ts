@@ -22,7 +22,7 @@ afterEach(async () => {
   fs.rmSync(directory, { recursive: true, force: true });
 });
 
-test('threads of an instance divide the tasks, and each record counts once', async () => {
+test('the threads of a streams instance divide the tasks, and count each record once', async () => {
   const config = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 };
   const bootstrap = addressOf(await nodes.start({ name: 'node', config }), 'broker');
   const client = nodes.client({ bootstrap });

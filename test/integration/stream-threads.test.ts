@@ -15,7 +15,7 @@ const PROGRAM = `
   threads.start();
 `;
 
-test('a thread that fails is replaced for as long as the application wants it', async () => {
+test('a failed stream thread is replaced for as long as the application requests it', async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-threads-'));
   const application = path.join(directory, 'application.cjs');
   fs.writeFileSync(application, 'exports.topology = undefined;');

@@ -23,7 +23,7 @@ async function get(url: string): Promise<string> {
   return text;
 }
 
-test('news: articles of several feeds come once, as plain text, and go to those who read their subject', async () => {
+test('the news example deduplicates articles, converts them to plain text, and routes them by subject', async () => {
   const web = new FeedServer();
   await web.listen();
   const driver = new TopologyTestDriver(newsPipeline(get));
@@ -58,7 +58,7 @@ test('news: articles of several feeds come once, as plain text, and go to those 
   web.close();
 });
 
-test('metrics: minutes of each service, with an alert when its requests fail and one when they do not any more', () => {
+test('the metrics example aggregates per service and minute, and raises and clears an error alert', () => {
   const driver = new TopologyTestDriver(metricsTopology());
   const input = driver.createInputTopic('process-metrics', samples);
   const report = (service: string, second: number, requests: number, errors = 0) =>
@@ -80,7 +80,7 @@ test('metrics: minutes of each service, with an alert when its requests fail and
   ]);
 });
 
-test('metrics: a page that is opened late gets the newest minutes and alerts, and then what comes', async () => {
+test('the metrics example sends a late dashboard the latest minutes and alerts, then live updates', async () => {
   const charts = new Charts();
   await new Promise<void>((resolve) => charts.server.listen(0, '127.0.0.1', resolve));
   const address = `http://127.0.0.1:${(charts.server.address() as AddressInfo).port}`;

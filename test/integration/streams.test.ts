@@ -58,7 +58,7 @@ async function silenceable(network: FaultyNetwork): Promise<Connector> {
 }
 
 test.each(['dies', 'falls silent, and comes back'])(
-  'counts each record once although an instance %s',
+  'counts each record once even if an instance %s',
   async (how) => {
     const client = nodes.client({ bootstrap });
     await client.admin().createTopics([
@@ -128,7 +128,7 @@ test.each(['dies', 'falls silent, and comes back'])(
   120_000,
 );
 
-test('goes on after the cluster has ended its transaction and fenced its producer', async () => {
+test('resumes after the cluster aborts its transaction and fences its producer', async () => {
   const client = nodes.client({ bootstrap });
   await client.admin().createTopics(['in', 'out'].map((name) => ({ name, partitions: 1 })));
   const streams = new Streams(counting(), {

@@ -133,7 +133,7 @@ class Reader {
   }
 }
 
-test('clients whose gateway or broker is killed resume elsewhere, nothing moves, and everything is read', async () => {
+test('subscribers resume elsewhere without a rebalance or loss when their gateway or broker is killed', async () => {
   const ended: string[] = [];
   const nodes = await ProcessCluster.start({
     shape: { controllers: 1, brokers: 3, gateways: 2 },

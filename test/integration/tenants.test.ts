@@ -45,7 +45,7 @@ async function tenants(...words: readonly string[]): Promise<string> {
 
 const refusal = (errorName: string) => expect.objectContaining({ errorName }) as Error;
 
-test('a team has its names, its limits and its usage, and no part of another', async () => {
+test('a tenant has its own namespace, limits and usage, isolated from other tenants', async () => {
   expect(await tenants('create', 'shop', '--user', 'ann', '--user', 'bob', '--max-topics', '1')).toBe(
     'created tenant shop: prefix shop. is reserved for ann, bob\n',
   );

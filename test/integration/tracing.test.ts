@@ -62,7 +62,7 @@ afterAll(async () => {
 const spanOf = (service: string, name: string, traceId: string) =>
   found.find((span) => span.service === service && span.name === name && span.traceId === traceId);
 
-test('a record of the TypeScript client: its span, the leader within it, and who reads it', async () => {
+test('a record from the TypeScript client is traced through the producer, the leader and the consumer', async () => {
   const tracer = new OtlpTracer({ endpoint, serviceName: 'shop' });
   const client = new BarnabasClient({ bootstrap: broker.bootstrap ?? '', environment: { tracer } });
   try {
@@ -83,7 +83,7 @@ test('a record of the TypeScript client: its span, the leader within it, and who
   expect(BigInt(sent?.endTimeUnixNano ?? 0) >= BigInt(produced?.startTimeUnixNano ?? 0)).toBe(true);
 });
 
-test('a call of any language: by its gRPC metadata through gateway and broker into the header of its record', async () => {
+test('trace context in gRPC metadata propagates through gateway and broker into the record header', async () => {
   const connector = createConnector();
   const service = connector.channel(gateway.bootstrap ?? '').client(v1.LogServiceDefinition);
   const records = { records: [v1.Record.create({ value: Buffer.from('v') })] };

@@ -55,7 +55,7 @@ async function committedIn(topic: string): Promise<string[]> {
   return values.sort();
 }
 
-test('each input has one output, whatever fails on the way', async () => {
+test('each input has exactly one output despite failures', async () => {
   const inputs = Array.from({ length: 300 }, (_, index) => `${index}`);
   const source = client.producer({ lingerMs: 0, batchSize: 200 });
   await Promise.all(inputs.map((value) => source.send({ topic: 'in', key: value, value })));
@@ -90,7 +90,7 @@ test('each input has one output, whatever fails on the way', async () => {
   expect(turns).toBeGreaterThan(4);
 }, 240_000);
 
-test('what is sent becomes visible together, and a producer that is replaced writes nothing more', async () => {
+test('a transaction becomes visible atomically, and a fenced producer cannot write', async () => {
   const first = client.producer({ transactionalId: 'one', lingerMs: 0 });
   const open = await first.transaction();
   await open.send({ topic: 'out', partition: 0, value: 'left open' });
@@ -103,7 +103,7 @@ test('what is sent becomes visible together, and a producer that is replaced wri
   expect(await committedIn('out')).toEqual(['a', 'b']);
 }, 180_000);
 
-test('a prepared transaction ends as the database has it, though its process and its coordinator are gone', async () => {
+test('a prepared transaction follows the database outcome after its producer and coordinator die', async () => {
   const prepare = async (value: string): Promise<string> => {
     const producer = client.producer({ transactionalId: 'shop', lingerMs: 0 });
     const open = await producer.transaction();

@@ -58,7 +58,7 @@ afterAll(async () => {
 });
 
 describe('request ids', () => {
-  test('of Produce are scoped to the user, and cannot be reused for other records', async () => {
+  test('Produce request ids are scoped to the user, and cannot be reused for other records', async () => {
     await allow('User:*', 'WRITE', 'TOPIC', 'hooks');
     const send = async (user: string, value: string) =>
       JSON.parse(
@@ -70,7 +70,7 @@ describe('request ids', () => {
     expect(await send('ann', 'one')).toMatchObject({ offset: 0 });
   });
 
-  test('of Transact are too', async () => {
+  test('Transact request ids are scoped to the user', async () => {
     await allow('User:*', 'WRITE', 'TOPIC', 'ledger');
     await allow('User:*', 'WRITE', 'TRANSACTIONAL_ID', 'shared');
     const send = (user: string, value: string) => {
@@ -189,7 +189,7 @@ describe('SQL', () => {
   });
 });
 
-describe('logins', () => {
+describe('authentication', () => {
   const refused = { errorName: 'SASL_AUTHENTICATION_FAILED' };
   const step = (role: 'gateway' | 'broker', message: string, state = '', mechanism = 'SCRAM-SHA-512') =>
     secured.channel('', role).client(v1.AuthenticationServiceDefinition).authenticate({ mechanism, message, state });
@@ -252,7 +252,7 @@ describe('groups of an OAuth token', () => {
   const get = (roles: unknown, route: string, body?: string) =>
     secured.fetch('', route, body, { headers: { authorization: `Bearer ${tokenOf(roles)}` } });
 
-  test('apply over HTTP, SQL and the Kafka protocol, and a deny ACL wins', async () => {
+  test('OAuth token groups apply over HTTP, SQL and the Kafka protocol, and a deny ACL wins', async () => {
     await put('reports', 'report');
     await allow('Group:/eu/data, ü', 'READ', 'TOPIC', 'reports');
     await admin()
@@ -286,7 +286,7 @@ describe('groups of an OAuth token', () => {
     await expect(tokens.createDelegationToken(v1.CreateDelegationTokenRequest.create())).rejects.toThrow(/deny ACL/);
   });
 
-  test('cannot be claimed in a header', async () => {
+  test('OAuth token groups cannot be claimed in a header', async () => {
     const headers = { 'barnabas-client-groups': 'operators' };
     const acls = secured.channel(basic('bob')).client(v1.AuthorizationServiceDefinition);
     await expect(acls.describeAcls({}, { headers })).rejects.toMatchObject({
@@ -295,7 +295,7 @@ describe('groups of an OAuth token', () => {
   });
 });
 
-test('metrics require DESCRIBE on the cluster, and probes nothing', async () => {
+test('metrics require DESCRIBE on the cluster, and probes require no permission', async () => {
   const status = async (route: string, user?: string) => {
     const response = await (user === undefined ? fetch(secured.url + route) : secured.fetch(user, route));
     await response.text();

@@ -20,7 +20,7 @@ interface Verified {
   readonly replicas: readonly { readonly brokerId: number; readonly result: string; readonly lag: number }[];
 }
 
-test('equal replicas, one that is away, and one that differs', async () => {
+test('verify-replicas distinguishes identical, unreachable and diverged replicas', async () => {
   const life = { 'broker.session.timeout.ms': 4_000, 'broker.heartbeat.interval.ms': 500 };
   const first: RunningNode = await nodes.start({ name: 'first', config: life });
   const [port = 0] = await reservePorts(1);

@@ -38,11 +38,11 @@ afterEach(async () => {
 }, 180_000);
 
 test.each([
-  ['the old owner goes on', 5, ['first 2', 'second 3']],
+  ['the old owner keeps processing', 5, ['first 2', 'second 3']],
   // The planted fault: the task moves at once, and stands still until its state is there.
-  ['with a lag that is always accepted nobody does', Number.MAX_SAFE_INTEGER, ['second 2', 'second 3']],
+  ['processing stalls if any recovery lag is acceptable', Number.MAX_SAFE_INTEGER, ['second 2', 'second 3']],
 ])(
-  'while the state of a task is copied, %s',
+  'while the state of a task is being restored, %s',
   async (_, acceptableRecoveryLag, expected) => {
     const config = { 'offsets.topic.num.partitions': 1, 'group.consumer.heartbeat.interval.ms': 200 };
     const bootstrap = addressOf(await nodes.start({ name: 'node', config }), 'broker');

@@ -37,7 +37,7 @@ function run(steps: string, ...args: readonly string[]) {
 const linuxTest = process.platform === 'linux' ? test : test.skip;
 
 linuxTest.each(['jest', 'timed', 'untimed', 'background'])(
-  'a failure in the %s lane fails the run at its end',
+  'a failure in the %s lane fails the whole CI run when it finishes',
   (lane) => {
     const { status, output, ran } = run(
       `step ${lane} bad false; step ${lane} good mark good; step timed last mark last`,

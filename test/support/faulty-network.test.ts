@@ -50,7 +50,7 @@ async function connected() {
   return { client, server, got };
 }
 
-it('passes bytes both ways, and the end', async () => {
+it('forwards bytes and the connection close in both directions', async () => {
   const { client, server, got } = await connected();
   client.write('ping');
   await until(() => got.server === 'ping');
@@ -61,7 +61,7 @@ it('passes bytes both ways, and the end', async () => {
   expect(got.server).toBe('pingbye');
 });
 
-it('holds what goes along a cut link, that way only, and delivers it when the link is mended', async () => {
+it('buffers traffic in the cut direction only, and delivers it when the link is restored', async () => {
   const { client, server, got } = await connected();
   network.link('a', 'b').cut();
   client.write('held');
@@ -73,7 +73,7 @@ it('holds what goes along a cut link, that way only, and delivers it when the li
   await until(() => got.server === 'held');
 });
 
-it('is whole again only when each of several cuts is mended', async () => {
+it('restores a link only after all overlapping cuts are removed', async () => {
   const { client, got } = await connected();
   const link = network.link('a', 'b');
   link.cut();
@@ -87,7 +87,7 @@ it('is whole again only when each of several cuts is mended', async () => {
   await until(() => got.server === 'held');
 });
 
-it('does not tell of an end across a cut link', async () => {
+it('does not propagate a connection close across a cut link', async () => {
   const { client, server } = await connected();
   let told = false;
   client.on('close', () => (told = true));
@@ -99,7 +99,7 @@ it('does not tell of an end across a cut link', async () => {
   await until(() => told);
 });
 
-it('closes while the end of a connection is held by a link', async () => {
+it('shuts down while a connection close is buffered on a cut link', async () => {
   const { client, server } = await connected();
   network.link('b', 'a').slow({ delayMs: 1_000, bytesPerSecond: Number.POSITIVE_INFINITY });
   server.resetAndDestroy();
@@ -112,7 +112,7 @@ it('closes while the end of a connection is held by a link', async () => {
   await until(() => client.destroyed);
 });
 
-it('lets a connection across a cut link hang until it is mended', async () => {
+it('a connection attempt across a cut link hangs until the link is restored', async () => {
   network.link('b', 'a').cut();
   const client = dial();
   await once(client, 'connect');
@@ -127,7 +127,7 @@ it('lets a connection across a cut link hang until it is mended', async () => {
   expect(bytes.toString()).toBe('first');
 });
 
-it('delays, and lets bytes wait for the width of the link', async () => {
+it('applies latency and a bandwidth limit', async () => {
   const { client, got } = await connected();
   const link = network.link('a', 'b');
   link.slow({ delayMs: 50, bytesPerSecond: 100 });
@@ -139,7 +139,7 @@ it('delays, and lets bytes wait for the width of the link', async () => {
   await until(() => got.server === '0123456789');
 });
 
-it('refuses for a node that does not listen, and resets on demand', async () => {
+it('refuses connections to a node that is not listening, and resets them on demand', async () => {
   const { client } = await connected();
   network.reset('b', 'a');
   await until(() => client.closed);

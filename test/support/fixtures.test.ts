@@ -25,7 +25,7 @@ describe('until', () => {
     await expect(waiting).rejects.toThrow('a response\nThe first attempt has not returned.');
   });
 
-  test('passes on an error, unless told to retry', async () => {
+  test('propagates an error, unless retries are enabled', async () => {
     const failing = () => Promise.reject(new Error('not the leader'));
     await expect(until(failing)).rejects.toThrow(/^not the leader$/);
     await expect(until(failing, { retryErrors: true, timeoutMs: 20 })).rejects.toThrow('threw Error: not the leader');
@@ -42,7 +42,7 @@ test('a reserved port is free for TCP, and locked against other processes', asyn
   expect(stdout.trim()).toBe('EADDRINUSE');
 });
 
-test('a property without a seed gets the same inputs each time, and all its examples', () => {
+test('a property test without a seed gets the same inputs each time, and runs all its examples', () => {
   const inputs = () => {
     const seen: number[] = [];
     const property = fc.property(fc.integer(), (value) => void seen.push(value));
@@ -67,6 +67,6 @@ test.each<readonly [string, () => unknown]>([
   ['toBeLessThanOrEqual', () => expect(2).toBeLessThanOrEqual(1)],
   ['toContain', () => expect([1]).toContain(2)],
   ['toBe', () => expect(1).not.toBe(1)],
-])('a wrong %s assertion fails with the message of Jest', (matcher, assertion) => {
+])('a failing %s assertion has Jest’s own message', (matcher, assertion) => {
   expect(assertion).toThrow(matcher);
 });

@@ -4,7 +4,7 @@ import { processTree, signalAll } from './process-tree';
 
 const onLinux = process.platform === 'linux' ? it : it.skip;
 
-onLinux('finds what a process has started, and what that has started', async () => {
+onLinux('finds the children and grandchildren of a process', async () => {
   const shell = spawn('bash', ['-c', '(sleep 1000 & echo $!; wait) & wait'], { stdio: ['ignore', 'pipe', 'ignore'] });
   const [line] = (await once(shell.stdout, 'data')) as [Buffer];
   const pids = processTree(shell.pid ?? 0);
@@ -15,7 +15,7 @@ onLinux('finds what a process has started, and what that has started', async () 
   await ended;
 });
 
-it('passes over who has ended', async () => {
+it('skips processes that have exited', async () => {
   const child = spawn(process.execPath, ['-e', ''], { stdio: 'ignore' });
   await once(child, 'exit');
   expect(processTree(child.pid ?? 0)).toEqual([child.pid]);
@@ -23,6 +23,6 @@ it('passes over who has ended', async () => {
   expect(() => signalAll([child.pid ?? 0], 'SIGCONT')).not.toThrow();
 });
 
-it.each([0, -1, Number.NaN])('does not signal a group of processes: %d', (pid) => {
+it.each([0, -1, Number.NaN])('does not signal a process group for the pid %d', (pid) => {
   expect(() => signalAll([pid], 'SIGCONT')).toThrow('not the number of a process');
 });

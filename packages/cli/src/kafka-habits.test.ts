@@ -29,7 +29,7 @@ const TOOLS = `topics configs consumer-groups share-groups reassign-partitions l
   verifiable-consumer console-producer console-consumer console-share-consumer replica-verification
   streams-application-reset`.split(/\s+/);
 
-test('each tool of Kafka is explained, with a command that exists', async () => {
+test('maps each Kafka tool to an existing command', async () => {
   for (const tool of [...TOOLS.map((name) => `kafka-${name}`), 'trogdor', 'connect-distributed']) {
     const { code, out } = await run(['explain', `${tool}.sh`]);
     expect([tool, code, out.split('\n')[0]]).toEqual([tool, 0, `${tool} (kafka-tools)`]);
@@ -49,14 +49,14 @@ test.each([
   ],
   [['groups', 'describe', '--group', 'g'], 'pass the name as an argument: "barnabas groups describe GROUP…"'],
   [['topics', 'delete', '--topic', 't'], 'pass the name as an argument: "barnabas topics delete NAME…"'],
-])('%j is answered with the command to type', async (argv, message) => {
+])('suggests the equivalent command for %j', async (argv, message) => {
   const { code, err } = await run(argv);
   expect(code).toBe(2);
   expect(err).toContain(message);
   expect(err).toMatch(/^barnabas: [^\n]+\n$/);
 });
 
-describe('options of the tools that name the cluster', () => {
+describe('connection options of the Kafka tools', () => {
   const lookedAt = async (...argv: readonly string[]) => {
     const seen: unknown[] = [];
     const connect = ({ bootstrap, clientId }: ClientOptions) => {
@@ -67,7 +67,7 @@ describe('options of the tools that name the cluster', () => {
     return { code, err, seen };
   };
 
-  test('--bootstrap-server and --command-config are taken', async () => {
+  test('accepts --bootstrap-server and --command-config', async () => {
     const directory = mkdtempSync(path.join(tmpdir(), 'habits-'));
     const file = path.join(directory, 'client.properties');
     writeFileSync(file, 'bootstrap.servers=b1:9092\nclient.id=ops\n');
@@ -89,7 +89,7 @@ describe('options of the tools that name the cluster', () => {
   test.each([
     [['--bootstrap-server', 'nonsense'], '--bootstrap-server'],
     [['--command-config', 'no-such.properties'], 'no-such.properties does not exist'],
-  ])('%j is refused', async (argv, message) => {
+  ])('rejects the connection options %j', async (argv, message) => {
     expect(await lookedAt(...argv)).toEqual({ code: 2, err: expect.stringContaining(message) as string, seen: [] });
   });
 });

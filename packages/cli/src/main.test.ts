@@ -11,7 +11,7 @@ const COMMANDS = [
 ];
 
 describe('usage', () => {
-  test('help lists every command and is a success', async () => {
+  test('help lists every command and exits with status 0', async () => {
     const { code, out, err } = await run(['--help']);
     expect([code, err]).toEqual([0, '']);
     for (const command of COMMANDS) {
@@ -32,13 +32,13 @@ describe('usage', () => {
     [['transactions'], ['list', 'describe', 'abort', 'find-hanging']],
     [['log'], ['dump']],
     [['bench'], ['produce', 'consume', 'e2e']],
-  ])('%j without a command shows its commands and is a mistake', async (argv, commands) => {
+  ])('%j without a subcommand lists the subcommands and is a usage error', async (argv, commands) => {
     const { code, err } = await run(argv);
     expect(code).toBe(2);
     for (const command of commands) expect(err).toMatch(new RegExp(`^  ${command}`, 'm'));
   });
 
-  test('the version is the package’s', async () => {
+  test('prints the version of the package', async () => {
     const { code, out } = await run(['--version']);
     expect([code, out.replace(/\+[0-9a-f]{12}/, '')]).toEqual([0, `${VERSION}\n`]);
   });
@@ -70,7 +70,7 @@ describe('usage', () => {
     [['consume', 't', '--format', '%y'], '--format: %y is not a record field'],
     [['start', '--role', 'king'], 'Unknown --role king. Valid roles: controller, broker, gateway'],
     [['up', '--base-port', '65500'], '--base-port must be at most'],
-  ])('%j is refused in one line that says why', async (argv, message) => {
+  ])('rejects %j with a one-line reason', async (argv, message) => {
     const { code, out, err } = await run(argv);
     expect(err).toContain(message);
     expect(err).toMatch(/^barnabas: [^\n]+\n$/);
@@ -78,7 +78,7 @@ describe('usage', () => {
   });
 
   test.each([[['consum']], [['consume', 't', '--offset', '-1x']], [['produce']], [['consume', 't', '--format', '%y']]])(
-    '%j is refused in JSON with --json',
+    'rejects %j with a JSON error under --json',
     async (argv) => {
       const { code, out, err } = await run([...argv, '--json']);
       expect(JSON.parse(err)).toMatchObject({ error: { code: null, message: expect.stringMatching(/\w/) as string } });
@@ -87,14 +87,14 @@ describe('usage', () => {
   );
 });
 
-describe('a cluster that is not there', () => {
+describe('an unreachable cluster', () => {
   let address: string;
   beforeAll(async () => {
     // No process listens on a reserved port.
     address = `127.0.0.1:${await reservePort()}`;
   });
 
-  test('is said at once, with what to do', async () => {
+  test('fails immediately with a remedy', async () => {
     const { code, err } = await run(['topics', 'list', '--bootstrap', address]);
     expect(code).toBe(1);
     expect(err).toBe(
@@ -102,7 +102,7 @@ describe('a cluster that is not there', () => {
     );
   });
 
-  test('with --json the error is JSON', async () => {
+  test('prints the error as JSON with --json', async () => {
     const { code, err } = await run(['topics', 'list', '--json', '--bootstrap', address]);
     expect(code).toBe(1);
     expect(JSON.parse(err)).toMatchObject({ error: { code: 'NETWORK_EXCEPTION' } });
@@ -137,14 +137,14 @@ describe('start', () => {
     ],
     [['--config', '/nowhere/node.yaml'], {}, 'Configuration file /nowhere/node.yaml does not exist'],
     [['--role', 'broker'], {}, 'key controller.quorum.voters must be set'],
-  ])('%j with %j is refused before anything starts', async (argv, environment, message) => {
+  ])('start rejects %j with the environment %j before anything starts', async (argv, environment, message) => {
     const { code, err } = await start(argv, environment);
     expect(err).toContain(message);
     expect(err).toMatch(/ \[INVALID_CONFIG\]\n$/);
     expect(code).toBe(2);
   });
 
-  test('a mistake in a file is said with the file', async () => {
+  test('an error in a configuration file names the file', async () => {
     const file = path.join(root, 'node.yaml');
     writeFileSync(file, 'num:\n  partitions: 0\n');
     const { code, err } = await start(['--config', file]);

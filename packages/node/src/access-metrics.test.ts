@@ -1,7 +1,7 @@
 import { PrometheusMetrics } from '@barnabas/common/node';
 import { AccessMetrics } from './access-metrics.js';
 
-test('connections and logins are counted by listener', async () => {
+test('counts connections and authentications per listener', async () => {
   const metrics = new PrometheusMetrics({ processMetrics: false });
   const refusals = { login: jest.fn(), connection: jest.fn() };
   const counts = new AccessMetrics(metrics, refusals);

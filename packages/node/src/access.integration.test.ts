@@ -47,7 +47,7 @@ function rule(admin: BarnabasClient, given: Partial<AccessRule>, op: Partial<Alt
   return admin.admin().incrementalAlterConfigs([{ resource: { type: 'acl', name: '' }, ops: [{ key, ...op }] }]);
 }
 
-test('a principal does what rules allow, sees nothing else, and no longer than they allow it', async () => {
+test('a principal can see and do only what its ACLs allow, and loses access when they are removed', async () => {
   const [admin, ann, bob] = [as('admin', 'a'), as('ann', 'b'), as('bob', 'c')];
   await admin.admin().createTopics([{ name: 'open' }, { name: 'secret' }]);
   await rule(admin, { operation: 'WRITE' });
@@ -72,7 +72,7 @@ test('a principal does what rules allow, sees nothing else, and no longer than t
   await expect(produce(ann, 'open')).rejects.toMatchObject(denied);
 });
 
-test('a member of a group needs READ on the group and its topics, and reads no longer than it has it', async () => {
+test('a group member needs READ on the group and its topics, and stops reading when it is revoked', async () => {
   const [admin, ann] = [as('admin', 'a'), as('ann', 'b')];
   await admin.admin().createTopics([{ name: 'letters' }]);
   const letters = { resourceName: 'letters' };
@@ -90,7 +90,7 @@ test('a member of a group needs READ on the group and its topics, and reads no l
   await expect(records.next()).rejects.toMatchObject({ errorName: 'TOPIC_AUTHORIZATION_FAILED' });
 });
 
-test('rules are made, found and deleted by what they say', async () => {
+test('creates ACLs, and finds and deletes them by filter', async () => {
   const acls = as('admin', 'a').admin().acls();
   const read = { resourceType: 'TOPIC', principal: 'User:eve', operation: 'READ' } as const;
   const team = { ...read, resourceName: 'team-', patternType: 'PREFIXED' } as const;

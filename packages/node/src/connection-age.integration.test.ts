@@ -4,7 +4,7 @@ import { startTestNode } from '../../../test/support/test-node.js';
 
 const AGE_MS = 1_000;
 
-test.each(['bootstrap', 'leaders'] as const)('streams move when their connection ends (route %s)', async (route) => {
+test.each(['bootstrap', 'leaders'] as const)('streams move to a new connection when theirs reaches its maximum age (route %s)', async (route) => {
   const node = await startTestNode({
     config: {
       'barnabas.connections.max.age.ms': AGE_MS,

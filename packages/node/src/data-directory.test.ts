@@ -14,7 +14,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const identity = { clusterId: 'c1', nodeId: 3 };
 
-test('a new directory has no identity; once claimed it keeps it', () => {
+test('a new directory has no identity, and keeps the one that it is first given', () => {
   const directory = openDataDirectory(path.join(root, 'deep', 'data'));
   expect(directory.identity).toBeUndefined();
   directory.claim(identity);
@@ -29,7 +29,7 @@ test('a new directory has no identity; once claimed it keeps it', () => {
   );
 });
 
-test("another cluster's or node's data is refused, with what to do", () => {
+test("rejects the data of another cluster or node, with a remedy", () => {
   const directory = openDataDirectory(root);
   directory.claim(identity);
   expect(() => directory.claim({ ...identity, clusterId: 'c2' })).toThrow(/belongs to cluster c1, not c2\. Choose/);
@@ -38,7 +38,7 @@ test("another cluster's or node's data is refused, with what to do", () => {
   directory.release();
 });
 
-test('a node that was not told its cluster keeps its directory when it is told', () => {
+test('a node without a cluster id keeps its directory when it learns the id', () => {
   const directory = openDataDirectory(root);
   directory.claim({ clusterId: undefined, nodeId: 3 });
   directory.claim({ clusterId: undefined, nodeId: 3 });
@@ -52,7 +52,7 @@ test('a node that was not told its cluster keeps its directory when it is told',
   again.release();
 });
 
-test('a directory that a process has open is refused, and free again once released', () => {
+test('rejects a directory that another process has locked, until it is released', () => {
   const directory = openDataDirectory(root);
   expect(() => openDataDirectory(root)).toThrow(
     `Data directory ${root} is in use by process ${process.pid}. Stop that process, or choose another directory with --data-dir.`,
@@ -62,7 +62,7 @@ test('a directory that a process has open is refused, and free again once releas
   expect(existsSync(path.join(root, '.lock'))).toBe(false);
 });
 
-test('the lock of a process that is gone is taken over, also if its id is in use again', () => {
+test('takes over the lock of a dead process, even if its pid has been reused', () => {
   const gone = spawnSync(process.execPath, ['-e', '0']);
   for (const owner of [
     { pid: gone.pid, startTime: null },
@@ -77,7 +77,7 @@ test('the lock of a process that is gone is taken over, also if its id is in use
 
 const onLinux = existsSync('/proc/self/stat') ? test : test.skip;
 
-onLinux('the lock of a process that was killed and not yet reaped is taken over', async () => {
+onLinux('takes over the lock of a killed process that is not yet reaped', async () => {
   // The shell's child ends when it is told to, and stays a zombie: the program that has taken the shell's place by then
   // never asks for it.
   const stdio = ['ignore', 'pipe', 'ignore', 'pipe'] as const;
@@ -98,7 +98,7 @@ onLinux('the lock of a process that was killed and not yet reaped is taken over'
   }
 });
 
-test('releasing does not remove the lock of another', () => {
+test('releasing a directory does not remove the lock of another process', () => {
   const directory = openDataDirectory(root);
   const other = JSON.stringify({ pid: 1, startTime: null });
   writeFileSync(path.join(root, '.lock'), other);
@@ -111,7 +111,7 @@ test.each([
   'version=1\ncluster.id=\nnode.id=1\n',
   'version=2\ncluster.id=a\nnode.id=1\n',
   'version=1\ncluster.id=a\nnode.id=x\n',
-])('a damaged identity is refused and left alone: %j', (text) => {
+])('rejects the corrupt identity file %j and leaves it unchanged', (text) => {
   openDataDirectory(root).release();
   const file = path.join(root, 'meta', 'meta.properties');
   writeFileSync(file, text);
@@ -120,7 +120,7 @@ test.each([
   expect(existsSync(path.join(root, '.lock'))).toBe(false);
 });
 
-test('a place that cannot be a directory is an error that says what to do', () => {
+test('a path that cannot be a directory gives an error with a remedy', () => {
   const file = path.join(root, 'file');
   writeFileSync(file, '');
   expect(() => openDataDirectory(file)).toThrow(/Cannot create .*Choose another directory with --data-dir/);

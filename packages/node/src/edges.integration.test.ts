@@ -26,7 +26,7 @@ async function statusesOf(node: RunningNode): Promise<Readonly<Record<string, nu
   return Object.fromEntries(await Promise.all(entries));
 }
 
-test.each([undefined, ...EDGES.map(({ name }) => name)])('a node serves without the edge %s', async (left) => {
+test.each([undefined, ...EDGES.map(({ name }) => name)])('a node serves requests with the front end %s disabled', async (left) => {
   const node = await startTestNode({
     dataDir: path.join(directory, left ?? 'all'),
     edges: EDGES.filter(({ name }) => name !== left),

@@ -91,7 +91,7 @@ function isOnDisk(text: string): boolean {
   }
 }
 
-test('a node with a key writes nothing in clear text, takes a new one, and names one that is missing', async () => {
+test('an encrypted node writes no plaintext, supports key rotation, and reports a missing key', async () => {
   await start(FIRST);
   await fill(SECRET);
   expect([SECRET, 'patients', 'ward'].map(isOnDisk)).toEqual([false, false, false]);
@@ -107,7 +107,7 @@ test('a node with a key writes nothing in clear text, takes a new one, and names
   expect(isOnDisk(SECRET)).toBe(false);
 });
 
-test('a node that gets a key later encrypts what it has', async () => {
+test('a node encrypts its existing data when a key is added later', async () => {
   await start();
   await fill(SECRET);
   await stop();

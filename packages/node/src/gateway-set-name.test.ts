@@ -19,7 +19,7 @@ test.each<[Partial<SetFacts>, Partial<SetFacts>]>([
     { given: 'east', host: undefined, listenerName: 'OTHER' },
   ],
   [logins('PLAIN', 'GSSAPI'), logins('GSSAPI', 'PLAIN')],
-])('one set: %j and %j', (one, other) => {
+])('%j and %j belong to the same gateway set', (one, other) => {
   expect(nameOf(one)).toBeDefined();
   expect(nameOf(one)).toBe(nameOf(other));
 });
@@ -34,10 +34,10 @@ test.each<[Partial<SetFacts>, Partial<SetFacts>]>([
   [{ given: 'east' }, { given: 'east', access: { ...OPEN, tls: {} as ListenerTls } }],
   [{}, logins('PLAIN')],
   [logins('GSSAPI'), logins('PLAIN')],
-])('two sets: %j and %j', (one, other) => {
+])('%j and %j belong to different gateway sets', (one, other) => {
   expect(nameOf(one)).not.toBe(nameOf(other));
 });
 
-test('a gateway stays alone where it is told to, or does not know its address', () => {
+test('a gateway joins no set if it is configured not to, or does not know its address', () => {
   expect([nameOf({ given: 'none' }), nameOf({ host: undefined })]).toEqual([undefined, undefined]);
 });

@@ -79,7 +79,7 @@ function askPlainly(port: number): Promise<[number | undefined, string]> {
   });
 }
 
-test('callers over TLS are known by password or certificate', async () => {
+test('authenticates HTTPS callers by password or certificate', async () => {
   const port = await start('open', {
     config: {
       listeners: 'CLIENT://127.0.0.1:0',
@@ -139,7 +139,7 @@ test('callers over TLS are known by password or certificate', async () => {
   }
 });
 
-test('a node without a gateway, where only probes come without a certificate', async () => {
+test('a controller that requires client certificates serves only probes without one', async () => {
   const config = { 'ssl.client.auth': 'required' };
   const port = await start('controller', { roles: ['controller'], config });
   expect(await ask(port, '/readyz')).toMatchObject({ status: 200 });
@@ -160,13 +160,13 @@ test('a node without a gateway, where only probes come without a certificate', a
   expect(await askPlainly(port)).toEqual([400, expect.stringContaining('https://')]);
 });
 
-test('while callers move to TLS, the port takes both', async () => {
+test('the HTTP port accepts both TLS and plaintext during a migration', async () => {
   const config = { 'listener.name.http.barnabas.ssl.mode': 'preferred' };
   const port = await start('moving', { roles: ['controller'], config });
   expect([await askPlainly(port), (await ask(port, '/readyz')).status]).toEqual([[200, expect.any(String)], 200]);
 });
 
-test('renewed certificates are for new connections, and open ones go on', async () => {
+test('renewed certificates apply to new connections, and open connections continue', async () => {
   const file = path.join(directory, 'renewed.pem');
   const write = (name: string) => {
     const { key, cert } = certified(name);
@@ -208,7 +208,7 @@ test('renewed certificates are for new connections, and open ones go on', async 
   }
 });
 
-test('a node without a certificate for it does not start', async () => {
+test('a node does not start with HTTPS but no usable certificate', async () => {
   const config = { listeners: 'CLIENT://127.0.0.1:0', 'gateway.listeners': 'CLIENT://127.0.0.1:0' };
   const without = { 'ssl.keystore.key': undefined, 'ssl.keystore.certificate.chain': undefined };
   const refused = (more: Record<string, unknown>) =>

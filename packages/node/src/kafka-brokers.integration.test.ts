@@ -56,7 +56,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-test('a Kafka client finds brokers, leaders and replicas, writes to each, and reads in a group', async () => {
+test('a Kafka client discovers brokers, leaders and replicas, produces to each, and consumes in a group', async () => {
   const admin = kafka.admin();
   await admin.connect();
   await until(async () => (await admin.describeCluster()).brokers.length === 2);
@@ -93,7 +93,7 @@ test('a Kafka client finds brokers, leaders and replicas, writes to each, and re
   await Promise.all([producer.disconnect(), admin.disconnect()]);
 }, 60_000);
 
-test('a client that keeps its epoch from one transaction to the next writes transactions to several brokers', async () => {
+test('a client that keeps its producer epoch across transactions can write them to several brokers', async () => {
   const admin = kafka.admin();
   await admin.connect();
   const replicaAssignment = [1, 2, 3].map((id, partition) => ({ partition, replicas: [id] }));

@@ -5,19 +5,19 @@ import { KNOWN_KEYS } from './node-config.js';
 
 const answerTo = (key: string) => unknownKey(key, KNOWN_KEYS).allowed;
 
-test('no key of Kafka is taken for a slip of the pen', () => {
+test('no Kafka broker key is reported as a typo', () => {
   const missing = KAFKA_BROKER_KEYS.filter((key) => !KNOWN_KEYS.has(key));
   expect(missing.length).toBeGreaterThan(100);
   expect(missing.filter((key) => answerTo(key).startsWith('the nearest known key'))).toEqual([]);
 });
 
-test('the key that an answer names exists', () => {
+test('every suggested replacement key exists', () => {
   const named = KAFKA_BROKER_KEYS.flatMap((key) => /^use ([a-z.]*[a-z])/.exec(answerTo(key))?.[1] ?? []);
   expect(named.length).toBeGreaterThan(5);
   expect(named.filter((key) => !KNOWN_KEYS.has(key))).toEqual([]);
 });
 
-test('what is none of Kafka’s keys is one that was mistyped', () => {
+test('an unknown key that Kafka does not have is treated as a typo', () => {
   expect(answerTo('group.consumer.session.timeout')).toContain('group.consumer.session.timeout.ms');
   expect(answerTo('log.retention.msec')).toContain('log.retention.ms');
 });

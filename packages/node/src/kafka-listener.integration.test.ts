@@ -86,7 +86,7 @@ function take(consumer: Consumer, count: number): Promise<string[]> {
   });
 }
 
-test('a Kafka client writes, reads in a group, and goes on after its commits', async () => {
+test('a Kafka client produces, consumes in a group, and resumes at its committed offsets', async () => {
   const producer = producerOf(kafka());
   await producer.connect();
   const messages = ['a', 'b'].map((key, partition) => ({ key, value: key.toUpperCase(), partition }));
@@ -105,7 +105,7 @@ test('a Kafka client writes, reads in a group, and goes on after its commits', a
   await producer.disconnect();
 });
 
-test('clients of both kinds share the partitions of one group', async () => {
+test('Kafka and gRPC clients share the partitions of one group', async () => {
   const ours = client.consumer({ groupId: 'mixed', autoOffsetReset: 'earliest' });
   ours.subscribe(['orders']);
   const reading = ours.run({ eachRecord: async () => undefined }).catch((error: unknown) => error);
@@ -157,7 +157,7 @@ const byClientId: PartitionAssigner = ({ cluster }) => ({
     }),
 });
 
-test('members with an assignor of their own assign the partitions themselves', async () => {
+test('members with a custom assignor assign the partitions themselves', async () => {
   const join = async (clientId: string, groupId = 'self-made', partitionAssigners = [byClientId]) => {
     const client = new Kafka({
       brokers: [`127.0.0.1:${port}`],
@@ -194,7 +194,7 @@ test('members with an assignor of their own assign the partitions themselves', a
   expect(await admin.describeGroups(['self-made'])).toMatchObject([{ state: 'Empty', members: [] }]);
 });
 
-test('transactions are seen when they are committed, with the offsets in them', async () => {
+test('transactional records and offsets become visible on commit', async () => {
   const terms = { idempotent: true, maxInFlightRequests: 1, retry: { retries: 1 } };
   const producer = kafka().producer({ transactionalId: 'one', ...terms });
   await producer.connect();
@@ -216,7 +216,7 @@ test('transactions are seen when they are committed, with the offsets in them', 
   expect(steps?.partitions.find(({ partition }) => partition === 0)?.committedOffset).toBe(7);
 });
 
-test('a caller may do what it may over gRPC', async () => {
+test('a Kafka client has the same permissions as over gRPC', async () => {
   await expect(producerOf(kafka('ann', 'x')).connect()).rejects.toThrow(/SASL PLAIN authentication failed/);
   const producer = producerOf(kafka('ann', 'b'));
   await producer.connect();
@@ -226,7 +226,7 @@ test('a caller may do what it may over gRPC', async () => {
   await producer.disconnect();
 });
 
-test('what a caller may not do is refused, and its connection stays', async () => {
+test('an unauthorized request is rejected without closing the connection', async () => {
   const admin = kafka('ann', 'b').admin();
   await admin.connect();
   const refused = { type: 'TOPIC_AUTHORIZATION_FAILED' };
@@ -239,7 +239,7 @@ test('what a caller may not do is refused, and its connection stays', async () =
   await admin.disconnect();
 });
 
-test('what is no request ends its connection and nothing else', async () => {
+test('a malformed request closes only its own connection', async () => {
   const random = new SeededRandom(3);
   for (let round = 0; round < 100; round++) {
     const bytes = Buffer.from(Array.from({ length: 8 + random.below(200) }, () => random.below(256)));
@@ -257,7 +257,7 @@ test('what is no request ends its connection and nothing else', async () => {
   await admin.disconnect();
 });
 
-test('topics are made and deleted', async () => {
+test('a Kafka client creates and deletes topics', async () => {
   const admin = kafka().admin();
   await admin.connect();
   const configEntries = [{ name: 'retention.ms', value: '1000' }];
@@ -274,7 +274,7 @@ test('topics are made and deleted', async () => {
   await admin.disconnect();
 });
 
-test('settings are read and changed by Kafka’s names', async () => {
+test('a Kafka client describes and alters configs by Kafka’s names', async () => {
   const admin = kafka().admin();
   await admin.connect();
   const ask = async (type: ConfigResourceTypes, name: string, key: string) => {
@@ -300,7 +300,7 @@ test('settings are read and changed by Kafka’s names', async () => {
   await admin.disconnect();
 });
 
-test('groups, partitions, records and rules are administered', async () => {
+test('a Kafka client administers groups, partitions, records and ACLs', async () => {
   const admin = kafka().admin();
   await admin.connect();
   await admin.createTopics({ topics: [{ topic: 'grown', numPartitions: 1 }] });
@@ -368,7 +368,7 @@ async function loggedIn(user: string, password: string) {
   return { ask, socket };
 }
 
-test('clients of Apache Kafka make, renew, list and end tokens, and log in with them', async () => {
+test('Kafka clients create, renew, list and expire delegation tokens, and authenticate with them', async () => {
   const { ask, socket } = await loggedIn('ann', 'b');
   const body = () => new KafkaWriter().flexible();
   const renewer = (writer: KafkaWriter) =>
@@ -428,7 +428,7 @@ test('clients of Apache Kafka make, renew, list and end tokens, and log in with 
   socket.destroy();
 });
 
-test('administrators with a Kafka client remove members that use gRPC', async () => {
+test('a Kafka admin client can remove group members that use gRPC', async () => {
   const admin = client.admin();
   const consumer = client.consumer({ groupId: 'hanging', groupInstanceId: 'pod-1', autoOffsetReset: 'earliest' });
   consumer.subscribe('orders');

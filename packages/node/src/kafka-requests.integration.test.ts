@@ -99,7 +99,7 @@ function oldProduce(version: number): readonly [frame: Buffer, form: string] {
   return [frame.build(), ['[s[428]]', '[s[428]]4', '[s[4288]]4'][version] ?? ''];
 }
 
-test('each version of each request that is named is answered in its form', async () => {
+test('every advertised version of every Kafka request gets a well-formed response', async () => {
   const known = new Map<string, readonly [frame: Buffer, form: string]>();
   for (const line of readFileSync(vectors, 'utf8').trim().split('\n')) {
     const [key, version, frame = '', form = ''] = line.split(' ');

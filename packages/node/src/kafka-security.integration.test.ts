@@ -75,14 +75,14 @@ async function topicsSeenBy(kafka: Kafka): Promise<readonly string[]> {
 
 const plain = (username: string, password: string) => ({ mechanism: 'plain' as const, username, password });
 
-test('passwords are taken over TLS, and nothing without them', async () => {
+test('accepts passwords over TLS, and rejects unauthenticated clients', async () => {
   expect(await topicsSeenBy(clientOf({ sasl: plain('ann', 'b') }))).toEqual([]);
   await expect(topicsSeenBy(clientOf({ sasl: plain('ann', 'c') }))).rejects.toThrow(/credentials are not valid/);
   await expect(topicsSeenBy(clientOf({}))).rejects.toThrow();
   await expect(topicsSeenBy(clientOf({ ssl: false, sasl: plain('ann', 'b') }))).rejects.toThrow();
 });
 
-test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('%s takes the users of the cluster', async (name) => {
+test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('%s authenticates the users of the cluster', async (name) => {
   const client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
   const admin = client.admin();
   const resource = { type: 'user' as const, name: 'sue' };
@@ -107,7 +107,7 @@ test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('%s takes the users of th
   await client.close(1_000);
 });
 
-test('OAUTHBEARER takes tokens of the authorization server', async () => {
+test('OAUTHBEARER accepts tokens from the authorization server', async () => {
   const part = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url');
   const claims = { sub: 'olga', exp: Math.floor(Date.now() / 1000) + 600 };
   const signed = `${part({ alg: 'ES256', kid: 'one' })}.${part(claims)}`;
@@ -119,7 +119,7 @@ test('OAUTHBEARER takes tokens of the authorization server', async () => {
   await expect(seenBy(`${signed}.AAAA`)).rejects.toThrow(/credentials are not valid/);
 });
 
-test('certificates are renewed under connections, and say who a client is', async () => {
+test('certificates identify clients, and can be renewed while connections are open', async () => {
   const certificates = new CertificateStore({
     name: 'TEST',
     sources: { keystoreLocation: keystore, truststoreCertificates: authority.certificate },

@@ -10,7 +10,7 @@ function after(image: typeof emptyImage, resourceName: string, value?: string): 
   return delta.apply({ offset: image.offset + 1, term: 1 });
 }
 
-test('a node logs at what its broker was told, else all brokers, else its configuration, else its start', () => {
+test('log level precedence is per-broker, cluster-wide, static configuration, then startup option', () => {
   const broker = { 'node.id': 1, 'log.level': 'error' } as never;
   const source = { image: emptyImage };
   const [level, ofGateway] = [new NodeLogLevel('warn'), new NodeLogLevel('warn')];

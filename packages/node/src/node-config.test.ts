@@ -14,7 +14,7 @@ const read = (values: Readonly<Record<string, unknown>>, options: Partial<NodeCo
     ...options,
   });
 
-test('a node alone needs nothing: it is its own quorum, on this machine only', async () => {
+test('a standalone node needs no configuration: it is its own quorum and listens only locally', async () => {
   const config = await read({});
   expect(config).toMatchObject({ nodeId: 1, clusterId: 'new-cluster' });
   expect(config.controller).toMatchObject({
@@ -32,14 +32,14 @@ test('a node alone needs nothing: it is its own quorum, on this machine only', a
   });
 });
 
-test('a controller on any free port is known to the other roles by the port it will have', async () => {
+test('the other roles learn the actual port of a controller that is configured with port 0', async () => {
   const config = await read({ 'controller.listeners': 'CONTROLLER://0.0.0.0:0', 'node.id': 7 });
   const port = config.controller?.['controller.listeners'][0]?.port;
   expect(port).toBeGreaterThan(0);
   expect(config.broker?.['controller.quorum.voters']).toEqual([{ id: 7, host: '127.0.0.1', port }]);
 });
 
-test('what the data directory says holds where nothing else is given, and is told apart from what is', async () => {
+test('uses the stored node id and cluster id unless they are configured', async () => {
   const stored = { nodeId: 5, clusterId: 'stored' };
   expect(await read({}, { stored })).toMatchObject({ nodeId: 5, clusterId: 'stored' });
   expect(await read({ 'node.id': 6, 'cluster.id': 'given' }, { stored })).toMatchObject({
@@ -48,13 +48,13 @@ test('what the data directory says holds where nothing else is given, and is tol
   });
 });
 
-test('several controllers must be told their cluster: each would make up its own', async () => {
+test('several controllers require an explicit cluster id', async () => {
   const voters = { 'controller.quorum.voters': '1@a:7800,2@b:7800,3@c:7800' };
   await expect(read(voters)).rejects.toThrow('cluster.id');
   expect(await read({ ...voters, 'cluster.id': 'c' })).toMatchObject({ clusterId: 'c' });
 });
 
-test('one file serves every role: a node takes the keys of its own and refuses those of none', async () => {
+test('one file can configure every role, and keys that no role knows are rejected', async () => {
   const file = { 'broker.session.timeout.ms': '5000', 'linger.ms': '1', 'log.retention.ms': '7' };
   const voters = { 'controller.quorum.voters': '1@a:7800' };
   const { broker, controller, gateway } = await read({ ...file, ...voters }, { roles: ['broker'] });
@@ -63,7 +63,7 @@ test('one file serves every role: a node takes the keys of its own and refuses t
   await expect(read({ 'lingering.ms': '1' })).rejects.toThrow('the nearest known key is linger.ms');
 });
 
-test('a key that several roles have takes the same kind of value, and the default of each, in all of them', () => {
+test('a key that several roles share has the same type in all, and each role keeps its default', () => {
   const definitions = [controllerConfig, brokerConfig, gatewayConfig];
   const described = definitions.flatMap((definition) => definition.describe());
   expect(described.length).toBeGreaterThan(new Set(described.map(({ key }) => key)).size);

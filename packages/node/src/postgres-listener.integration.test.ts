@@ -66,7 +66,7 @@ afterAll(async () => {
   await node.stop(2_000);
 });
 
-test('topics are asked in SQL, and values have their types', async () => {
+test('queries topics in SQL and returns typed values', async () => {
   const { rows, fields } = await admin.query('SELECT user, ms, tags, rowtime FROM clicks ORDER BY ms LIMIT 2');
   expect(rows).toEqual([
     { user: 'ann', ms: '0', tags: ['a', 'b"'], rowtime: new Date(0) },
@@ -75,7 +75,7 @@ test('topics are asked in SQL, and values have their types', async () => {
   expect(fields.map(({ dataTypeID }) => dataTypeID)).toEqual([25, 20, 1009, 1184]);
 });
 
-test('several statements are run in one query, up to the first that fails', async () => {
+test('runs the statements of one query in order, up to the first failure', async () => {
   const results: unknown = await admin.query('SELECT ms FROM clicks WHERE ms = 0; SHOW search_path;');
   expect(results).toMatchObject([{ rows: [{ ms: '0' }], command: 'SELECT' }, { rows: [{ search_path: 'public' }] }]);
   const failed = admin.query("SELECT ms FROM clicks; SELECT 'é', nothing FROM clicks");
@@ -83,7 +83,7 @@ test('several statements are run in one query, up to the first that fails', asyn
   await expect(admin.query('SELECT * FROM nowhere')).rejects.toMatchObject({ code: '42P01', position: '15' });
 });
 
-test('parameters stand for values of the types that their places have', async () => {
+test('infers the type of a parameter from its context', async () => {
   const text = 'SELECT user, ms + $1 AS more FROM clicks WHERE ms >= $2 AND user = $3 LIMIT $4';
   const query = { name: 'some', text, values: [1, 10, 'ann', 5] };
   for (const _ of [1, 2]) expect((await admin.query(query)).rows).toEqual([{ user: 'ann', more: '21' }]);
@@ -91,14 +91,14 @@ test('parameters stand for values of the types that their places have', async ()
   await expect(admin.query('SELECT ms FROM clicks WHERE ms = $2', ['1'])).rejects.toMatchObject({ code: '42P02' });
 });
 
-test('texts without a type are read as their place has it', async () => {
+test('coerces an untyped string literal to the type of its context', async () => {
   const { rows } = await admin.query('SELECT ms FROM clicks WHERE (ms > 5) = $1 AND user = ANY ($2)', ['t', ['ann']]);
   expect(rows).toEqual([{ ms: '20' }]);
   const wrong = admin.query('SELECT ms FROM clicks WHERE (ms > 5) = $1', ['some']);
   await expect(wrong).rejects.toMatchObject({ code: '22P02', position: '38' });
 });
 
-test('records are written, outside of transaction blocks', async () => {
+test('inserts records, but not inside a transaction block', async () => {
   await admin.query('CREATE STREAM orders (id VARCHAR KEY, total DOUBLE, made TIMESTAMP, raw BYTES)');
   const insert = 'INSERT INTO orders (id, total, made, raw) VALUES ($1, $2, $3, $4)';
   const made = new Date(5_000);
@@ -113,7 +113,7 @@ test('records are written, outside of transaction blocks', async () => {
   ]);
 });
 
-test('a caller sees what it may see over gRPC', async () => {
+test('a PostgreSQL client has the same permissions as over gRPC', async () => {
   const ann = await login('ann', 'secret');
   expect((await ann.query('SELECT ms FROM clicks')).rowCount).toBe(3);
   await expect(ann.query('SELECT * FROM secret')).rejects.toMatchObject({ code: '42P01' });
@@ -122,7 +122,7 @@ test('a caller sees what it may see over gRPC', async () => {
   await expect(login('root', 'r')).rejects.toMatchObject({ code: '28P01' });
 });
 
-test('an endless query gives rows until it is cancelled', async () => {
+test('a streaming query returns rows until it is cancelled', async () => {
   await admin.query("SET barnabas.from = 'earliest'");
   await admin.query('BEGIN');
   await admin.query('DECLARE news CURSOR FOR SELECT ms FROM clicks EMIT CHANGES');
@@ -146,7 +146,7 @@ test('an endless query gives rows until it is cancelled', async () => {
   expect((await admin.query('SHOW barnabas.from')).rows).toEqual([{ 'barnabas.from': 'latest' }]);
 });
 
-test('what is no message ends its connection and nothing else', async () => {
+test('a malformed message closes only its own connection', async () => {
   const random = new SeededRandom(3);
   const startUp = Buffer.concat([Buffer.from([0, 0, 0, 19, 0, 3, 0, 0]), Buffer.from('user\0admin\0\0')]);
   startUp.writeInt32BE(startUp.length);
@@ -162,7 +162,7 @@ test('what is no message ends its connection and nothing else', async () => {
   expect((await admin.query('SELECT ms FROM clicks')).rowCount).toBe(3);
 });
 
-test('programs find tables and columns in the catalog', async () => {
+test('clients find tables and columns in the system catalog', async () => {
   const ann = await login('ann', 'secret');
   // As psql asks for \dt, and \d after it has the number of the table.
   const tables = `SELECT n.nspname as "Schema", c.relname as "Name",

@@ -41,7 +41,7 @@ async function userOf(password: string, ssl: false | { readonly ca: string }): P
   }
 }
 
-test('a password is taken over TLS, and nobody comes without it', async () => {
+test('accepts a password over TLS, and rejects clients without one', async () => {
   const ssl = { ca: authority.certificate };
   expect(await userOf('b', ssl)).toEqual([{ current_user: 'ann' }]);
   await expect(userOf('c', ssl)).rejects.toMatchObject({ code: '28P01' });

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { DirectoryInUseError, lockWhenFree } from './process-lock.js';
 
-test('waits until the process that has a directory has ended, but not for ever', async () => {
+test('waits for the process that holds a directory lock to exit, up to a timeout', async () => {
   const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-lock-'));
   const other = spawn(process.execPath, ['-e', 'process.stdin.resume()'], { stdio: ['pipe', 'ignore', 'ignore'] });
   try {

@@ -78,7 +78,7 @@ async function holds(quota: string, metrics = gatewayMetrics): Promise<void> {
   await until(async () => quota in (await throttled(metrics)));
 }
 
-test('a tenant over its quota waits until it is raised, and the other does not', async () => {
+test('throttles a tenant until its quota is raised, without affecting another tenant', async () => {
   const [ann, bob] = [as('ann', 'a'), as('bob', 'b')];
   const admin = bob.admin();
   const setQuotas = (user: string | null, rate: number) =>
@@ -116,7 +116,7 @@ test('a tenant over its quota waits until it is raised, and the other does not',
   expect(await throttled(brokerMetrics)).toEqual({});
 });
 
-test('a client that says to be a node is held as any other', async () => {
+test('throttles a client that claims to be a node like any other', async () => {
   const metrics = new PrometheusMetrics({ processMetrics: false });
   const open = await startGateway(metrics, {});
   const connector = createConnector({ interceptors: [{ headers: () => NODE_HEADERS }] });
@@ -136,7 +136,7 @@ test('a client that says to be a node is held as any other', async () => {
   await open.stop(2_000);
 });
 
-test('what a client reads by another protocol counts too', async () => {
+test('reads over another protocol count against the same quota', async () => {
   const admin = as('ann', 'a').admin();
   const setQuota = (rate: number) =>
     admin.alterClientQuotas([{ entity: { user: 'bob' }, quotas: { consumer_byte_rate: rate } }]);

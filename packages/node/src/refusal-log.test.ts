@@ -1,7 +1,7 @@
 import { silentLogger } from '@barnabas/common';
 import { RefusalLog } from './refusal-log.js';
 
-test('each client that is refused is told once a minute, and a flood of names by its beginning', () => {
+test('logs each rejected client once a minute, and caps the number and length of logged names', () => {
   let nowMs = 0;
   const warn = jest.fn();
   const log = new RefusalLog({ ...silentLogger, warn }, { monotonic: () => nowMs, now: () => 0 });

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { releaseRoom, reserveRoom } from './reserved-room.js';
 
-test('room is taken up once, and kept while the disk has some', async () => {
+test('reserves disk space once, and keeps it while the disk has free space', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'barnabas-room-'));
   try {
     const file = join(directory, 'reserved-room');

@@ -39,7 +39,7 @@ async function healthOf(port: number): Promise<unknown> {
   }
 }
 
-test('roles start in order and stop in reverse, and each is bound before the first starts', async () => {
+test('binds all roles first, starts them in order, and stops them in reverse', async () => {
   const journal: string[] = [];
   const node: RoleRunner = runner([
     setup(journal, 'controller', { start: async () => void journal.push(`bound ${node.addresses.size}`) }),
@@ -52,7 +52,7 @@ test('roles start in order and stop in reverse, and each is bound before the fir
   expect(journal).toEqual(['bound 2', 'gateway started', 'gateway stopped', 'controller stopped']);
 });
 
-test('a role serves only once it has started', async () => {
+test('a role serves requests only after it has started', async () => {
   const started = deferred<void>();
   const node = runner([setup([], 'broker', { start: () => started.promise })]);
   const starting = node.start();
@@ -66,7 +66,7 @@ test('a role serves only once it has started', async () => {
   await node.stop(1000);
 });
 
-test('a gateway that drains serves on, not ready; then its clients are told to connect again before it refuses them', async () => {
+test('a draining gateway serves but is not ready, then asks clients to reconnect before rejecting them', async () => {
   const mayStop = deferred<void>();
   const node = runner([setup([], 'gateway', { stop: () => mayStop.promise })]);
   await node.start();
@@ -83,7 +83,7 @@ test('a gateway that drains serves on, not ready; then its clients are told to c
   await stopped;
 });
 
-test('a start that waits is broken off, and what has begun is stopped', async () => {
+test('aborting a pending start stops the roles that have started', async () => {
   const journal: string[] = [];
   const waits = deferred<void>();
   const node = runner([setup(journal, 'controller'), setup(journal, 'gateway', { start: () => waits.promise })]);
@@ -95,7 +95,7 @@ test('a start that waits is broken off, and what has begun is stopped', async ()
   expect(journal).toEqual(['controller started', 'gateway stopped', 'controller stopped']);
 });
 
-test('when one role cannot start, those before it are stopped and the error is passed on', async () => {
+test('a role that fails to start stops the earlier roles and propagates the error', async () => {
   const journal: string[] = [];
   const node = runner([
     setup(journal, 'controller'),
@@ -105,7 +105,7 @@ test('when one role cannot start, those before it are stopped and the error is p
   expect(journal).toEqual(['controller started', 'broker stopped', 'controller stopped']);
 });
 
-test('a fault while another role starts ends the start', async () => {
+test('a fatal error in one role aborts the start of another', async () => {
   const fault = deferred<never>();
   const node = runner([
     setup([], 'controller', { failed: fault.promise }),
@@ -120,7 +120,7 @@ test('a fault while another role starts ends the start', async () => {
   await expect(node.failed).rejects.toThrow('disk died');
 });
 
-test('a fault of a running role is the fault of the node', async () => {
+test('a fatal error in a running role fails the node', async () => {
   const fault = deferred<never>();
   const node = runner([setup([], 'controller', { failed: fault.promise })]);
   await node.start();
@@ -140,7 +140,7 @@ test('a role that fails to stop does not keep the others running', async () => {
   expect(journal).toEqual(['controller started', 'broker started', 'controller stopped']);
 });
 
-test('a taken port is named, with how to choose another', async () => {
+test('a port in use gives an error that explains how to choose another', async () => {
   const blocker = createServer();
   await new Promise<void>((resolve) => blocker.listen(0, '127.0.0.1', resolve));
   const { port } = blocker.address() as AddressInfo;

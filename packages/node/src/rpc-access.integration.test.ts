@@ -192,13 +192,13 @@ function firstOf(stream: MessageStream<unknown, unknown>, request?: object): Pro
   });
 }
 
-test('every service is served by some listener, and every RPC has its row', () => {
+test('every service is served by a listener, and every RPC is in the permission table', () => {
   expect(SERVICES.length).toBeGreaterThanOrEqual(12);
   expect(SERVICES.filter(({ fullName }) => !LISTENERS.some((role) => served.has(`${role} ${fullName}`)))).toEqual([]);
   expect(METHODS.filter(({ name }) => !RPCS.has(name))).toEqual([]);
 });
 
-test.each([...RPCS])('%s', async (name, row) => {
+test.each([...RPCS])('%s enforces authentication and its ACLs', async (name, row) => {
   const service = name.split('/')[0] ?? '';
   for (const role of LISTENERS.filter((one) => served.has(`${one} ${service}`))) {
     const outcomes = {

@@ -11,7 +11,7 @@ function fakeNode(journal: string[]) {
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-test('a node that is told to stop serves on for the time to drain, which is part of the grace', async () => {
+test('a stopping node keeps serving for the drain time, which counts towards the grace period', async () => {
   const journal: string[] = [];
   const timers = new VirtualTime();
   const options = { stopRequested: Promise.resolve(25_000), graceMs: 25_000, drainMs: 5_000, logger: silentLogger };
@@ -25,7 +25,7 @@ test('a node that is told to stop serves on for the time to drain, which is part
   expect(journal).toEqual(['drains', 'stops within 20000']);
 });
 
-test('without such a time it stops at once', async () => {
+test('a node without a drain time stops immediately', async () => {
   const journal: string[] = [];
   const stopRequested = Promise.resolve(1_000);
   await serveUntil(fakeNode(journal), { stopRequested, graceMs: 1_000, logger: silentLogger });

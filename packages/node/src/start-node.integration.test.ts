@@ -49,7 +49,7 @@ async function withClient<T>(node: RunningNode, use: (client: BarnabasClient) =>
   }
 }
 
-test('all roles in one process serve, keep their data and their cluster id over a restart', async () => {
+test('all roles run in one process, and keep their data and cluster id across a restart', async () => {
   const first = await start();
   expect([...first.addresses.keys()]).toEqual(['controller', 'broker', 'gateway']);
   const sent = await withClient(first, async (client) => {
@@ -82,7 +82,7 @@ test('the gateway serves metrics of the whole process and its health over HTTP',
   expect(await (await fetch(`${url}/metrics`)).text()).toContain('barnabas_');
 });
 
-test('one role each, in their own places, make a cluster', async () => {
+test('nodes with one role each form a cluster', async () => {
   const controller = await start({ roles: ['controller'], dataDir: path.join(root, 'c') });
   expect(controller.bootstrap).toBeUndefined();
   const at = controller.addresses.get('controller');
@@ -102,7 +102,7 @@ test('one role each, in their own places, make a cluster', async () => {
   expect(brokers.map((broker) => broker.bootstrap)).toEqual(cluster.brokers.map(({ address }) => address));
 });
 
-test('a directory in use, of another node, or of another cluster is refused, and left alone', async () => {
+test('rejects a directory that is in use or belongs to another node or cluster, without changing it', async () => {
   const node = await start();
   await expect(start()).rejects.toThrow(`is in use by process ${process.pid}`);
   await node.stop(5000);
@@ -114,7 +114,7 @@ test('a directory in use, of another node, or of another cluster is refused, and
   expect(again.clusterId).toBe(node.clusterId);
 });
 
-test('a taken port stops everything that had begun, and the directory is free again', async () => {
+test('a port in use stops all started roles and releases the directory', async () => {
   const blocker = createServer();
   await new Promise<void>((resolve) => blocker.listen(0, '127.0.0.1', resolve));
   const { port } = blocker.address() as AddressInfo;

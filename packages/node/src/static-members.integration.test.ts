@@ -125,7 +125,7 @@ class Member {
   }
 }
 
-test('a member that restarts has its partitions at once, and the others hear nothing of it', async () => {
+test('a restarted static member gets its partitions back immediately, without a rebalance', async () => {
   const [ann, bob] = [new Member('ann'), new Member('bob')];
   expect(await ann.join()).toBe(0);
   // Bob has joined when ann has given up what he is to have.

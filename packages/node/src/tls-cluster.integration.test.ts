@@ -41,7 +41,7 @@ async function start(name: string, roles: readonly RoleName[], config: Readonly<
   return node;
 }
 
-test('a cluster whose every connection is TLS, with replication on the internal listener alone', async () => {
+test('a cluster runs with TLS on every connection, and replicates only on the internal listener', async () => {
   const [controllerPort = 0, internalPort = 0] = await reservePorts(2);
   const voters = {
     'controller.quorum.voters': `1@127.0.0.1:${controllerPort}`,
@@ -105,7 +105,7 @@ test('a cluster whose every connection is TLS, with replication on the internal 
   }
 });
 
-test('a node whose every listener asks for a password, over TLS', async () => {
+test('a node runs with TLS and password authentication on every listener', async () => {
   const node = await start('closed', ['controller', 'broker', 'gateway'], {
     listeners: 'CLIENT://127.0.0.1:0',
     'controller.listeners': 'CONTROLLER://127.0.0.1:0',
@@ -141,7 +141,7 @@ test.each([
     { listeners: 'SSL://127.0.0.1:0', 'listener.security.protocol.map': 'SSL:PLAINTEXT' },
     'Listener SSL cannot serve PLAINTEXT: its name implies another protocol',
   ],
-])('no plaintext where a name says otherwise: %j', async (config, message) => {
+])('never serves plaintext on a listener whose name implies security: %j', async (config, message) => {
   const ports = { 'gateway.listeners': 'CLIENT://127.0.0.1:0', 'controller.listeners': 'CONTROLLER://127.0.0.1:0' };
   const starting = startTestNode({
     dataDir: path.join(directory, 'refused'),

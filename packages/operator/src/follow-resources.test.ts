@@ -44,7 +44,7 @@ async function follow(
   return told;
 }
 
-test('a watch that ends goes on where it was; bookmarks move it on', async () => {
+test('a closed watch resumes from the last resource version, which bookmarks advance', async () => {
   const events: readonly WatchEvent[] = [
     { type: 'ADDED', object: named('b', '101') },
     { type: 'DELETED', object: named('a', '102') },
@@ -60,9 +60,9 @@ test.each([
     'in the watch',
     [{ type: 'ERROR', object: { kind: 'Status', metadata: {}, code: 410, message: 'too old' } }] as const,
   ],
-  ['as its answer', new KubernetesError(410, 'Gone')],
+  ['as the response', new KubernetesError(410, 'Gone')],
   ['by a connection that breaks', new Error('ECONNRESET')],
-])('410 Gone %s begins a new list, which also tells what went meanwhile', async (_, gone) => {
+])('410 Gone %s triggers a new list, which also reports missed deletions', async (_, gone) => {
   expect(
     await follow(
       [
@@ -77,7 +77,7 @@ test.each([
 test.each([
   ['fail although every list succeeds', new KubernetesError(403, 'Forbidden')],
   ['end at once without an event', []],
-])('pauses grow while watches %s', async (_, watch) => {
+])('backs off increasingly while watches %s', async (_, watch) => {
   const pauses: number[] = [];
   await follow([], Array<typeof watch>(8).fill(watch), pauses);
   const least = [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000];

@@ -54,7 +54,7 @@ test('the deadline counts from the start of the last renewal, not from its respo
   expect(await endOfTerm((method) => (Date.now() > 1000 ? HUNG_MS : method === 'PUT' ? 4000 : 0))).toBe(10_000);
 });
 
-test('one request that hangs does not cost the lease', async () => {
+test('one hanging request does not lose the lease', async () => {
   let requests = 0;
   expect(await endOfTerm(() => (++requests === 3 ? HUNG_MS : 10))).toBeUndefined();
 });

@@ -9,7 +9,7 @@ test.each<[string, string, Error, number[]]>([
   ['409 with Retry-After', 'PUT', new KubernetesError(409, '', 1000), []],
   ['a reset connection', 'GET', reset, Array<number>(10).fill(1000)],
   ['a reset connection', 'POST', reset, []],
-])('%s of a %s', async (_name, method, error, expected) => {
+])('applies the retry policy to %s on a %s request', async (_name, method, error, expected) => {
   const pauses: number[] = [];
   const failing = withRetries(
     method,
@@ -21,7 +21,7 @@ test.each<[string, string, Error, number[]]>([
   expect(pauses).toEqual(expected);
 });
 
-test('an abort ends the retries', async () => {
+test('an abort stops the retries', async () => {
   const stop = new AbortController();
   const attempt = jest.fn(() => Promise.reject(new KubernetesError(429, '', 1000)));
   await expect(withRetries('GET', attempt, stop.signal, async () => stop.abort('stop'))).rejects.toBe('stop');

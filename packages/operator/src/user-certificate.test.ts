@@ -45,7 +45,7 @@ async function issue(certificateDays = 90) {
 const bytesOf = (secret: string, key: string) => Buffer.from(secrets.get(secret)?.data[key] ?? '', 'base64');
 const valueOf = (secret: string, key: string) => bytesOf(secret, key).toString();
 
-test('a certificate is kept for two thirds of its time, and then renewed with its keystore', async () => {
+test('renews a certificate and its keystore after two thirds of its lifetime', async () => {
   const first = await issue();
   const { validTo, subject, keyUsage } = new X509Certificate(first);
   expect([subject, Math.round((Date.parse(validTo) - START) / DAY_MS)]).toEqual(['CN=shop', 90]);
@@ -62,7 +62,7 @@ test('a certificate is kept for two thirds of its time, and then renewed with it
   expect(() => createSecureContext({ pfx, passphrase })).not.toThrow();
 });
 
-test('the authority is renewed before it ends, and what it has signed stays good', async () => {
+test('renews the CA before it expires, and issued certificates stay valid', async () => {
   const first = await issue(3650);
   const before = valueOf('clients', 'tls.crt');
   now = Date.parse(new X509Certificate(before).validTo) - 300 * DAY_MS;
@@ -73,7 +73,7 @@ test('the authority is renewed before it ends, and what it has signed stays good
   expect(valueOf('clients', 'tls.key')).not.toBe('');
 });
 
-test("a certificate comes with what stands between its authority and the one that is trusted; others' are not renewed", async () => {
+test("includes intermediate CAs in the chain, and does not renew an externally managed CA", async () => {
   const trusted = makeAuthority({ commonName: 'Root', days: 1 });
   const { certificate, key } = makeAuthority({ commonName: 'Teams', days: 1 });
   const texts = { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': trusted.certificate };

@@ -1,6 +1,6 @@
 import { WorkQueue } from './work-queue.js';
 
-test('what is added comes at once, what is done after the interval, what fails sooner and then later', () => {
+test('schedules new items immediately, finished items after the interval, and failures with backoff', () => {
   const queue = new WorkQueue({ intervalMs: 60_000 });
   queue.add('a', 0);
   queue.add('b', 1);
@@ -17,7 +17,7 @@ test('what is added comes at once, what is done after the interval, what fails s
   expect([queue.waitMs(1_500), queue.take(60_001)]).toEqual([58_501, 'a']);
 });
 
-test('who waits learns of new work', async () => {
+test('wakes a waiting worker when an item is added', async () => {
   const queue = new WorkQueue({ intervalMs: 60_000 });
   const added = queue.changed();
   queue.add('a', 0);
@@ -25,7 +25,7 @@ test('who waits learns of new work', async () => {
   expect(queue.take(0)).toBe('a');
 });
 
-test('nothing is worked on twice at a time, and what changed meanwhile comes again', () => {
+test('never processes an item concurrently, and requeues it if it changed meanwhile', () => {
   const queue = new WorkQueue({ intervalMs: 60_000 });
   queue.add('a', 0);
   expect(queue.take(0)).toBe('a');

@@ -75,13 +75,13 @@ async function committedLines(topic: string, count: number): Promise<ReadonlyMap
 const owners = ({ operations }: ConnectWorker, name: string) =>
   operations.status(name).tasks.map(({ state, worker_id }) => `${state} ${worker_id}`);
 
-test('the REST interface answers as Kafka Connect does', async () => {
+test('the REST API returns the same responses as Kafka Connect', async () => {
   const json = { 'value.converter': 'JsonConverter', 'task.restart.backoff.ms': '1000' };
   const { url } = await start(createConnector(), true, json, demo);
   expect(await unexplainedDifferences(url)).toEqual([]);
 }, 240_000);
 
-test('the tasks of a worker that dies go on elsewhere, and each record is there once', async () => {
+test('the tasks of a dead worker resume on another, and each record is written once', async () => {
   const dying = createConnector();
   await start(dying);
   const second = await start();
@@ -105,7 +105,7 @@ test('the tasks of a worker that dies go on elsewhere, and each record is there 
   expect([...lines].sort()).toEqual(Array.from({ length: TASKS }, (_, part) => [String(part), expected]));
 }, 240_000);
 
-test('records that cannot be handled go to the dead-letter topic with the reason, the others to the target', async () => {
+test('failed records go to the dead-letter topic with the reason, and the others to the sink', async () => {
   const { operations, url } = await start(createConnector(), false);
   await client.admin().createTopics([{ name: 'mixed', partitions: 1 }]);
   const producer = client.producer();
@@ -155,7 +155,7 @@ test('records that cannot be handled go to the dead-letter topic with the reason
 }, 240_000);
 
 test.each(['retriable', 'final'])(
-  'records that the target has taken are not put again after a %s failure',
+  'records that the sink has accepted are not put again after a %s failure',
   async (failure) => {
     const { operations } = await start(createConnector(), false, { 'offset.flush.interval.ms': '3600000' });
     const topic = `narrow-${failure}`;
@@ -173,14 +173,14 @@ test.each(['retriable', 'final'])(
   240_000,
 );
 
-test('a source that fails goes on behind what it has written', async () => {
+test('a failed source resumes after the last record that it wrote', async () => {
   const more = { 'exactly.once.source.support': 'disabled', 'offset.flush.interval.ms': '3600000' };
   const { operations } = await start(createConnector(), false, more);
   await operations.create('brittle', { 'connector.class': 'BrittleSource', topic: 'brittle', limit: '3' });
   expect([...(await committedLines('brittle', 3))]).toEqual([['0', [1, 2, 3]]]);
 }, 240_000);
 
-test('a connector fails, is changed and has its offsets set while another goes on undisturbed', async () => {
+test('failing, reconfiguring and altering the offsets of one connector does not affect another', async () => {
   const { operations } = await start(createConnector(), false);
   const source = (topic: string, more: object = {}) => ({
     'connector.class': 'DemoSource',
@@ -207,7 +207,7 @@ test('a connector fails, is changed and has its offsets set while another goes o
   expect(starts.get('calm')).toBe(1);
 }, 240_000);
 
-test('topics of a source are made as their group says', async () => {
+test('source topics are created with the settings of their topic creation group', async () => {
   const { operations } = await start(createConnector(), false);
   await operations.create('grouped', {
     'connector.class': 'DemoSource',
@@ -225,14 +225,14 @@ test('topics of a source are made as their group says', async () => {
   expect(JSON.stringify(configs)).toContain('"compact"');
 }, 240_000);
 
-test('an offset is stored without a record', async () => {
+test('a source offset can be stored without a record', async () => {
   const { operations } = await start(createConnector(), false);
   await operations.create('quiet', { 'connector.class': 'QuietSource', topic: 'quiet' });
   await until(async () => JSON.stringify(await operations.offsets('quiet')).includes('{"at":3}'));
   expect([...(await committedLines('quiet', 1))]).toEqual([['0', [2]]]);
 }, 240_000);
 
-test('when a connector divides its work again, no task begins while one of the old division still writes', async () => {
+test('after a task reconfiguration, no new task starts while an old one is still writing', async () => {
   const { operations } = await start(createConnector(), false, { 'task.shutdown.graceful.timeout.ms': '60000' });
   slow.isOpen = false;
   const config = { 'connector.class': 'SlowSource', topic: 'parts', 'tasks.max': '2' };
@@ -248,7 +248,7 @@ test('when a connector divides its work again, no task begins while one of the o
   expect(slow.events.indexOf('0,1 begins')).toBeGreaterThan(slow.events.indexOf('1 ends'));
 }, 240_000);
 
-test('a source whose transaction is aborted says so, and goes on from its last commit, also where it waits for ever', async () => {
+test('a source reports an aborted transaction and resumes from its last commit, even while blocked', async () => {
   slow.isOpen = true;
   const { operations } = await start(createConnector(), false);
   const config = {
@@ -279,7 +279,7 @@ test('a source whose transaction is aborted says so, and goes on from its last c
   expect([...lines].sort()).toEqual(['0', '1'].map((part) => [part, [1, 2, 3]]));
 }, 240_000);
 
-test('a source that finds something new gets tasks for it while it runs', async () => {
+test('a running source gets new tasks when it discovers new input', async () => {
   const { operations } = await start(createConnector(), false);
   await operations.create('growing', { 'connector.class': 'GrowingSource', topic: 'growing', 'tasks.max': '5' });
   expect([...(await committedLines('growing', 3)).keys()]).toEqual(['0']);
@@ -288,7 +288,7 @@ test('a source that finds something new gets tasks for it while it runs', async 
   expect([...lines].sort()).toEqual(['0', '1', '2'].map((part) => [part, [1, 2, 3]]));
 }, 240_000);
 
-test('offsets are read past the open transaction of another task', async () => {
+test('source offsets can be read past the open transaction of another task', async () => {
   const { operations } = await start(createConnector(), false);
   await operations.create('later', { 'connector.class': 'DemoSource', topic: 'later' }, 'STOPPED');
   const write = async (id: string, connector: string) => {

@@ -69,7 +69,7 @@ describe('clients in other languages', () => {
   }
 
   ifPresent('python')(
-    'Python produces and consumes, and is a member of a group, each in fewer than 30 lines',
+    'the Python producer, consumer and group member examples work, each in fewer than 30 lines',
     async () => {
       for (const name of ['quickstart', 'subscribe']) {
         const script = path.join(repository, 'examples', 'clients', 'python', `${name}.py`);
@@ -130,7 +130,7 @@ class Reader {
   }
 }
 
-describe('members of groups in every language, over a cluster that loses nodes', () => {
+describe('group members in every language, on a cluster that loses nodes', () => {
   let dataDir: string;
   let cluster: ProcessCluster;
   let client: BarnabasClient;
@@ -179,7 +179,7 @@ describe('members of groups in every language, over a cluster that loses nodes',
   for (const language of absent) it.skip(`${language}: ${leftOut(language)}`, () => {});
 
   it.each(present)(
-    '%s joins and is given every partition',
+    'the %s member joins and is assigned every partition',
     async (language) => {
       const { bootstrap } = cluster;
       const logFile = path.join(dataDir, 'logs', `${language}.log`);
@@ -191,9 +191,9 @@ describe('members of groups in every language, over a cluster that loses nodes',
     FIRST_BUILD_MS,
   );
 
-  it('they are given what is written', writeAndRead, 60_000);
+  it('all members receive the produced records', writeAndRead, 60_000);
 
-  it('they are given what is written while a broker is lost', async () => {
+  it('all members receive the produced records while a broker is down', async () => {
     const leader = client.router.view.topic(TOPIC)?.partitions[0]?.leader ?? -1;
     const broker = cluster.broker(leader);
     if (broker === undefined) throw new Error(`broker ${leader} leads and is not there`);
@@ -202,7 +202,7 @@ describe('members of groups in every language, over a cluster that loses nodes',
     await cluster.startNode(broker);
   }, 240_000);
 
-  it('they go on as the same members at another gateway when they lose theirs', async () => {
+  it('members keep their identity when they fail over to another gateway', async () => {
     const [lost] = cluster.of('gateway');
     if (lost === undefined) throw new Error('there is a gateway');
     await cluster.kill(lost);
@@ -214,7 +214,7 @@ describe('members of groups in every language, over a cluster that loses nodes',
     }
   }, 240_000);
 
-  it('they leave in good order, and everything that they printed is committed', async () => {
+  it('members leave gracefully and commit every record that they printed', async () => {
     for (const { process } of readers.values()) process.signal('SIGTERM');
     for (const [language, { process, nonsense }] of readers) {
       expect({ language, ...(await process.exited), nonsense }).toEqual({

@@ -55,7 +55,7 @@ async function outputs(to: string, count: number): Promise<string[]> {
 }
 
 test.each(['python', 'go'] as const)(
-  '%s: each record has one result',
+  'the %s exactly-once example writes one result per input record',
   async (language) => {
     if (whyNot(language) !== undefined) return;
     const [from, to] = [`${language}-in`, `${language}-out`];

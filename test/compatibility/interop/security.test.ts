@@ -149,10 +149,10 @@ describe.each(present)('%s', (language) => {
     group = await example(language, 'group');
   }, FIRST_BUILD_MS);
 
-  it('reads with a password', () => readsAs(`${language}-plain`, secured(group, BY_PASSWORD), address), 60_000);
+  it('consumes with password authentication', () => readsAs(`${language}-plain`, secured(group, BY_PASSWORD), address), 60_000);
 
   (withScram.length > 0 ? it : it.skip)(
-    'reads after a login by SCRAM',
+    'consumes with SCRAM authentication',
     async () => {
       const BARNABAS_TOKEN = await loggedIn(language);
       expect(BARNABAS_TOKEN).toMatch(/^scram\./);
@@ -162,12 +162,12 @@ describe.each(present)('%s', (language) => {
   );
 
   it(
-    'reads with a token of OAuth',
+    'consumes with an OAuth token',
     () => readsAs(`${language}-oauth`, secured(group, { ...BY_CA, BARNABAS_TOKEN: token }), address),
     60_000,
   );
 
-  it('reads with a certificate', () => {
+  it('consumes with a client certificate', () => {
     const security = { ...BY_CA, BARNABAS_CERTIFICATE: fileOf('certs', 'ann.pem') };
     return readsAs(`${language}-certificate`, secured(group, security), certificateAddress);
   }, 180_000);
@@ -176,7 +176,7 @@ describe.each(present)('%s', (language) => {
     ['a wrong password', { ...BY_CA, BARNABAS_LOGIN: 'ann:guess' }, 'credentials are not valid'],
     ['no password', BY_CA, 'listener requires authentication'],
   ])(
-    'is told of %s, and ends',
+    'exits with an authentication error when given %s',
     async (_, security, text) => {
       const { command, args, environment } = secured(group, security);
       const env = { ...process.env, ...environment };
@@ -190,7 +190,7 @@ describe.each(present)('%s', (language) => {
 const itIf = (language: Language) => (present.includes(language) ? it : it.skip);
 
 itIf('python')(
-  'the lines of Python on the page connect',
+  'the Python snippet in the security guide connects',
   async () => {
     const { command } = await example('python', 'quickstart');
     const lines = [
@@ -209,7 +209,7 @@ itIf('python')(
 
 for (const language of ['python', 'go', 'ruby', 'cpp'] as const) {
   itIf(language)(
-    `the quickstart of ${language} writes and reads with a password`,
+    `the ${language} quickstart produces and consumes with a password`,
     async () => {
       const { command, args, environment } = secured(await example(language, 'quickstart'), BY_PASSWORD);
       const env = { ...process.env, ...environment };

@@ -49,7 +49,7 @@ for (const language of WITH_WORKER.filter((one) => !LANGUAGES.includes(one))) {
 }
 
 test(
-  'they share the records, and each is worked on once',
+  'queue workers in every language share the records and process each once',
   async () => {
     const settings = { deliveryCountLimit: 2, retryBackoffMs: 1 };
     const jobs = client.queue('jobs', settings);

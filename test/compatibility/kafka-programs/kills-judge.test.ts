@@ -20,8 +20,8 @@ const GOOD: History = {
   stretches: [{ name: 'without broker 1', done: { producer: 3 } }],
 };
 
-describe('the judge of kills', () => {
-  it('accepts a record that was not acknowledged, and a consumer that goes back to its commit', () => {
+describe('kill test checker', () => {
+  it('accepts an unacknowledged record, and a consumer that rewinds to its committed offset', () => {
     expect(judgeKills({ ...GOOD, ...reading(read(0), commit(1), read(1), read(2), read(1), read(2)) })).toEqual([]);
   });
 
@@ -40,7 +40,7 @@ describe('the judge of kills', () => {
     ['copy: skipped: the end', reading(read(0), read(1))],
     ['no progress: copier', { stretches: [{ name: 'without broker 1', done: { producer: 3, copier: 0 } }] }],
     ['no progress: no broker', { stretches: [] }],
-  ])('finds "%s"', (problem, fault) => {
+  ])('reports "%s"', (problem, fault) => {
     expect(judgeKills({ ...GOOD, ...fault })).toEqual([expect.stringContaining(problem)]);
   });
 });

@@ -3,7 +3,7 @@ import type { Outcome } from './suite.js';
 
 const outcome = (test: string, result: Outcome['result']): Outcome => ({ test, result, message: '' });
 
-test('a test with subtests is represented by them', () => {
+test('a Go test with subtests is reported as its subtests', () => {
   const subtests = [outcome('TestA/one', 'passed'), outcome('TestA/two', 'failed'), outcome('TestAB', 'passed')];
   expect(summarize([...subtests, outcome('TestA', 'failed')], ['TestA', 'TestAB'])).toEqual(subtests);
 });
@@ -13,6 +13,6 @@ test('a failure outside the subtests is reported', () => {
   expect(summarize(outcomes, ['TestA'])).toEqual(outcomes);
 });
 
-test('a test that never started has failed', () => {
+test('a test that never started counts as failed', () => {
   expect(summarize([], ['TestA'])).toMatchObject([{ test: 'TestA', result: 'failed' }]);
 });

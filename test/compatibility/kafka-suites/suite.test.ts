@@ -3,7 +3,7 @@ import type { Outcome } from './suite.js';
 
 const outcome = (test: string, result: Outcome['result']): Outcome => ({ test, result, message: '' });
 
-test('a failure is a problem unless the list has a reason', () => {
+test('a failure is reported unless it is listed as expected, with a reason', () => {
   const outcomes = [
     ...[outcome('groups::join', 'failed'), outcome('groups::leave', 'failed'), outcome('groups::beat', 'passed')],
     ...[outcome('tls::login', 'failed'), outcome('tls::logout', 'skipped')],
@@ -20,7 +20,7 @@ test('a failure is a problem unless the list has a reason', () => {
   expect(mended).toEqual(['groups::beat']);
 });
 
-test('a rare failure is known by what it says, and may stay away', () => {
+test('a known flaky failure is matched by its message, and need not occur', () => {
   const differences = [{ tests: ['read'], reason: 'slow', message: /^nothing/, isRare: true }];
   const failed = (message: string): Outcome => ({ ...outcome('read', 'failed'), message });
   expect(judge([outcome('read', 'passed')], differences)).toEqual({ problems: [], known: [], mended: [] });

@@ -9,7 +9,7 @@ const vectors = JSON.parse(fs.readFileSync(path.join(__dirname, 'vectors.json'),
   answer: Answer;
 }[];
 
-test('the results are those of Kafka Streams', async () => {
+test('stream results match those recorded from Kafka Streams', async () => {
   expect(vectors.length).toBeGreaterThanOrEqual(100);
   for (const { test: described, answer } of vectors) {
     expect({ ...(await runOurs(described)), of: described }).toEqual({ ...answer, of: described });

@@ -32,36 +32,36 @@ const final = poll(FINAL, [0, 10], [1, 11], [2, 12]);
 const kinds = (...history: Operation[]) => check(history).anomalies.map(({ kind }) => kind);
 const declared = (...history: Operation[]) => check(history).declared.map(({ kind }) => kind);
 
-describe('the checker of chaos histories', () => {
-  it('finds nothing wrong with a history that is right', () => expect(kinds(...sends, ...reads, final)).toEqual([]));
+describe('chaos history checker', () => {
+  it('accepts a correct history', () => expect(kinds(...sends, ...reads, final)).toEqual([]));
 
-  it('does not mind an unknown outcome, whether the record is there or not', () => {
+  it('accepts a write with an unknown outcome, whether or not the record is in the log', () => {
     expect(kinds(...sends, send([13]), ...reads, final)).toEqual([]);
     expect(kinds(...sends, send([13]), ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 13]))).toEqual([]);
   });
 
-  it('does not mind offsets that hold nothing', () =>
+  it('accepts gaps in offsets', () =>
     expect(
       kinds(send([10], 0, a), send([11], 5, a), poll('r', [0, 10], [5, 11]), poll(FINAL, [0, 10], [5, 11])),
     ).toEqual([]));
 
-  it('does not mind a reader that starts again elsewhere', () =>
+  it('accepts a consumer that restarts at another offset', () =>
     expect(kinds(...sends, ...reads, { kind: 'assign', process: 'r' }, poll('r', [0, 10]), final)).toEqual([]));
 
-  it('finds lost-write: acknowledged and gone', () =>
+  it('reports lost-write for an acknowledged record that is missing', () =>
     expect(kinds(...sends, ...reads.slice(0, 1), poll('r', [1, 11]), poll(FINAL, [0, 10], [1, 11]))).toEqual([
       'lost-write',
     ]));
 
-  it('finds lost-write: given to a reader and gone', () =>
+  it('reports lost-write for a consumed record that is missing', () =>
     expect(kinds(...sends, send([13]), ...reads, poll('r', [3, 13]), final)).toEqual(['lost-write']));
 
-  it('finds unseen', () => expect(kinds(...sends, poll('r', [0, 10], [1, 11]), final)).toEqual(['unseen']));
+  it('reports unseen for a record that no consumer received', () => expect(kinds(...sends, poll('r', [0, 10], [1, 11]), final)).toEqual(['unseen']));
 
-  it('finds a duplicate', () =>
+  it('reports a duplicate record', () =>
     expect(kinds(...sends, ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 12]))).toEqual(['duplicate']));
 
-  it('counts a duplicate that the API declares apart', () => {
+  it('counts duplicates that the API allows separately', () => {
     const history: History = [
       send([10], 1, { ...a, mayDuplicate: true }),
       poll('r', [0, 10], [1, 10]),
@@ -71,51 +71,51 @@ describe('the checker of chaos histories', () => {
     expect(declared(...history)).toEqual(['duplicate']);
   });
 
-  it('finds inconsistent-offsets: two values at one offset', () => {
+  it('reports inconsistent-offsets for two values at one offset', () => {
     const history = [send([13], 2), ...sends, ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 13])];
     expect(kinds(...history)).toContain('inconsistent-offsets');
   });
 
-  it('finds inconsistent-offsets: two readers disagree', () =>
+  it('reports inconsistent-offsets when two consumers disagree', () =>
     expect(
       kinds(...sends, send([13]), ...reads, { kind: 'assign', process: 's' }, poll('s', [2, 13]), final),
     ).toContain('inconsistent-offsets'));
 
-  it('finds inconsistent-offsets: acknowledged elsewhere than found', () =>
+  it('reports inconsistent-offsets when a record is not at its acknowledged offset', () =>
     expect(kinds(...sends.slice(0, 2), send([12], 7, a), ...reads, final)).toEqual(['inconsistent-offsets']));
 
-  it('finds unsent', () => {
+  it('reports unsent for a record that no producer sent', () => {
     expect(kinds(...sends, ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 99]))).toEqual(['unsent']);
     const elsewhere = send([13], undefined, { partition: 1 });
     expect(kinds(...sends, elsewhere, ...reads, poll('r', [3, 13]), final)).toContain('unsent');
   });
 
-  it('finds G1a', () => {
+  it('reports G1a (aborted read) for a failed write that is visible', () => {
     const failed = send([13], undefined, { outcome: 'fail' });
     expect(kinds(...sends, failed, ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 13]))).toEqual(['G1a']);
   });
 
-  it('finds nonmonotonic-send among acknowledged ones', () =>
+  it('reports nonmonotonic-send for acknowledged records that are out of order', () =>
     expect(
       kinds(send([10], 1, a), send([11], 0, a), poll('r', [0, 11], [1, 10]), poll(FINAL, [0, 11], [1, 10])),
     ).toEqual(['nonmonotonic-send']));
 
-  it('finds nonmonotonic-send where the first was not acknowledged', () =>
+  it('reports nonmonotonic-send even if the first record was not acknowledged', () =>
     expect(
       kinds(send([10], undefined, a), send([11], 0, a), poll('r', [0, 11], [1, 10]), poll(FINAL, [0, 11], [1, 10])),
     ).toEqual(['nonmonotonic-send']));
 
-  it('allows it where a producer without idempotence had given the first up', () => {
+  it('allows reordering after a non-idempotent producer gave up on the first record', () => {
     const late = send([10], undefined, { ...a, mayDuplicate: true });
     expect(kinds(late, send([11], 0, a), poll('r', [0, 11], [1, 10]), poll(FINAL, [0, 11], [1, 10]))).toEqual([]);
   });
 
-  it('finds int-nonmonotonic-send', () =>
+  it('reports int-nonmonotonic-send for reordering within one send', () =>
     expect(kinds(send([10, 11], 1, a), poll('r', [0, 11], [1, 10]), poll(FINAL, [0, 11], [1, 10]))).toEqual([
       'int-nonmonotonic-send',
     ]));
 
-  it('finds int-send-skip, and counts it apart where the API does not promise it', () => {
+  it('reports int-send-skip, and counts it separately if the API does not promise contiguous offsets', () => {
     const history = (isContiguous: boolean) => [
       send([10, 12], 0, { ...a, isContiguous }),
       send([11], 1),
@@ -127,12 +127,12 @@ describe('the checker of chaos histories', () => {
     expect(declared(...history(false))).toEqual(['int-send-skip']);
   });
 
-  it('finds nonmonotonic-poll between polls and int-nonmonotonic-poll within one', () => {
+  it('reports nonmonotonic-poll between polls and int-nonmonotonic-poll within one', () => {
     expect(kinds(...sends, ...reads, poll('r', [1, 11]), poll('r', [2, 12]), final)).toEqual(['nonmonotonic-poll']);
     expect(kinds(...sends, poll('r', [0, 10], [1, 11], [1, 11], [2, 12]), final)).toEqual(['int-nonmonotonic-poll']);
   });
 
-  it('finds poll-skip between polls and int-poll-skip within one', () => {
+  it('reports poll-skip between polls and int-poll-skip within one', () => {
     const other = poll('s', [0, 10], [1, 11], [2, 12]);
     expect(kinds(...sends, other, poll('r', [0, 10]), poll('r', [2, 12]), final)).toEqual(['poll-skip']);
     expect(kinds(...sends, other, poll('r', [0, 10], [2, 12]), final)).toEqual(['int-poll-skip']);

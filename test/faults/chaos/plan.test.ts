@@ -4,12 +4,12 @@ import { FAULT_KINDS, planFaults } from './plan';
 const plan = (seed: number, kinds = FAULT_KINDS.slice()) =>
   planFaults({ random: new SeededRandom(seed), totalMs: 600_000, kinds });
 
-it('makes one plan of one seed, and others of others', () => {
+it('the same seed gives the same fault plan, and different seeds give different plans', () => {
   expect(plan(1)).toEqual(plan(1));
   expect(plan(1)).not.toEqual(plan(2));
 });
 
-it('begins every fault within the time, in order, and brings every kind', () => {
+it('schedules every kind of fault, in order and within the run time', () => {
   const faults = [1, 2, 3].flatMap((seed) => plan(seed));
   expect(new Set(faults.map(({ kind }) => kind))).toEqual(new Set(FAULT_KINDS));
   for (const fault of faults) {
@@ -20,12 +20,12 @@ it('begins every fault within the time, in order, and brings every kind', () => 
   expect(times).toEqual([...times].sort((a, b) => a - b));
 });
 
-it('brings only the kinds it is given', () =>
+it('schedules only the requested kinds of fault', () =>
   expect(new Set(plan(1, ['kill-all', 'slow-link']).map(({ kind }) => kind))).toEqual(
     new Set(['kill-all', 'slow-link']),
   ));
 
-it('lets a kind last as long as it is said to, and changes nothing for the others', () => {
+it('applies a custom duration to one kind of fault without changing the others', () => {
   const most = 40_000;
   const durationOf = (kind: string) => (kind === 'pause-broker' ? { least: most - 1_000, most } : undefined);
   const kinds = FAULT_KINDS.slice();

@@ -31,38 +31,38 @@ const kinds = (...history: Operation[]) => checkTransactions(history).map(({ kin
 const first = [begin(1), send(1, 10, 0), send(1, 11, 1), ask(1)];
 const second = [begin(2), send(2, 12, 0), ask(2)];
 
-test('finds nothing wrong with what is whole and in order, or not there at all', () => {
+test('accepts transactions that are complete and in order, or entirely absent', () => {
   const history = [...first, poll('r', 0, [0, 10]), ...second, begin(3), send(3, 13, 1, 'info'), ask(3)];
   expect(kinds(...history, poll(FINAL, 0, [0, 10], [2, 12]), poll(FINAL, 1, [0, 11]))).toEqual([]);
 });
 
-test('finds precommitted-read: given before the commit was asked for', () =>
+test('reports precommitted-read for a record that was consumed before its commit was requested', () =>
   expect(kinds(begin(1), send(1, 10, 0), poll('r', 0, [0, 10]), ask(1), poll(FINAL, 0, [0, 10]))).toEqual([
     'precommitted-read',
   ]));
 
-test('finds torn', () => expect(kinds(...first, poll(FINAL, 0, [0, 10]))).toEqual(['torn']));
+test('reports a torn (partially visible) transaction', () => expect(kinds(...first, poll(FINAL, 0, [0, 10]))).toEqual(['torn']));
 
-test('finds G0: transactions of one id in another order', () =>
+test('reports G0 when the transactions of one transactional id are reordered', () =>
   expect(kinds(...first, ...second, poll(FINAL, 0, [0, 12], [2, 10]), poll(FINAL, 1, [0, 11]))).toEqual(['G0']));
 
-test('finds G1c: what was read before another began stands behind it', () => {
+test('reports G1c when a record that was read before a transaction began appears after it', () => {
   const other = [begin(2, 'v'), send(2, 12, 0), ask(2)];
   const final = [poll(FINAL, 0, [0, 12], [2, 10]), poll(FINAL, 1, [0, 11])];
   expect(kinds(...first, poll('r', 1, [0, 11]), ...other, ...final)).toEqual(['G1c']);
   expect(kinds(...first, ...other, poll('r', 1, [0, 11]), ...final)).toEqual([]);
 });
 
-describe('checker.ts judges the records of transactions too', () => {
+describe('the history checker also covers transactional records', () => {
   const found = (...history: History) => check(history).anomalies.map(({ kind }) => kind);
   const reads = (...records: readonly (readonly [number, number])[]) => [
     poll('r', 0, ...records),
     poll(FINAL, 0, ...records),
   ];
 
-  test('G1a', () => expect(found(begin(1), send(1, 10, 0, 'fail'), ...reads([0, 10]))).toEqual(['G1a', 'G1a']));
-  test('lost-write', () =>
+  test('reports G1a for a visible record of an aborted transaction', () => expect(found(begin(1), send(1, 10, 0, 'fail'), ...reads([0, 10]))).toEqual(['G1a', 'G1a']));
+  test('reports lost-write for a missing record of a committed transaction', () =>
     expect(found(begin(1), send(1, 10, 0), ask(1), ...second, ...reads([2, 12]))).toEqual(['lost-write']));
-  test('duplicate', () =>
+  test('reports a duplicate transactional record', () =>
     expect(found(begin(1), send(1, 10, 0), ask(1), ...reads([0, 10], [1, 10]))).toEqual(['duplicate']));
 });

@@ -17,28 +17,28 @@ const good: History = {
 
 const kinds = (history: Partial<History>) => check({ ...good, ...history }).map(({ kind }) => kind);
 
-describe('the checker of crash histories', () => {
-  it('finds nothing wrong with a history that is right', () => expect(kinds({})).toEqual([]));
+describe('crash history checker', () => {
+  it('accepts a correct history', () => expect(kinds({})).toEqual([]));
 
-  it('does not mind an unacknowledged record that is there, or is not', () => {
+  it('accepts an unacknowledged record, whether or not it is in the log', () => {
     expect(kinds({ acknowledged: good.acknowledged.slice(0, 2) })).toEqual([]);
     expect(kinds({ acknowledged: good.acknowledged.slice(0, 2), found: good.found.slice(0, 2) })).toEqual([]);
   });
 
-  it('finds an acknowledged record that is gone', () =>
+  it('reports a lost acknowledged record', () =>
     expect(kinds({ found: good.found.slice(0, 2) })).toEqual(['lost-write']));
 
-  it('finds a record that is there twice', () =>
+  it('reports a duplicate record', () =>
     expect(kinds({ found: [...good.found, record(2, 13)] })).toEqual(['duplicate']));
 
-  it('finds a record at another offset than acknowledged', () =>
+  it('reports a record that is not at its acknowledged offset', () =>
     expect(kinds({ found: [record(0, 10), record(1, 11), record(2, 14)] })).toEqual(['inconsistent-offsets']));
 
-  it('finds records out of order', () =>
+  it('reports records that are out of order', () =>
     expect(kinds({ acknowledged: [], found: [record(0, 10), record(2, 11), record(1, 12)] })).toEqual([
       'nonmonotonic-send',
     ]));
 
-  it('finds a record that was never sent', () =>
+  it('reports a record that was never sent', () =>
     expect(kinds({ found: [...good.found, record(7, 13, 'q')] })).toEqual(['unsent']));
 });

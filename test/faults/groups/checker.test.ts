@@ -98,8 +98,8 @@ class Story {
 /** A member has read 0 to 4 and committed 3. */
 const reading = () => new Story().assigned('a', 0, 0).given('a', 0, 0, 1, 2, 3, 4).committed(0, 3);
 
-describe('the checker of groups', () => {
-  it('finds nothing in a history in which a partition goes from one member to another in good order', () => {
+describe('consumer group checker', () => {
+  it('accepts a graceful handover of a partition between members', () => {
     const story = reading().committed(0, 5).gone('revoked', 'a', 0).later(10).assigned('b', 0, 5).given('b', 0, 5, 6);
     expect(story.anomalies()).toEqual([]);
     expect(story.handOvers()).toEqual([
@@ -107,7 +107,7 @@ describe('the checker of groups', () => {
     ]);
   });
 
-  it('counts what is given twice after a kill, and how much it may be', () => {
+  it('counts redeliveries after a kill, and their allowed maximum', () => {
     const story = reading();
     expect(story.inFlightOf('a')).toBe(2);
     story.killed('a').later(6_000).assigned('b', 0, 3).given('b', 0, 3, 4, 5);
@@ -117,7 +117,7 @@ describe('the checker of groups', () => {
     ]);
   });
 
-  it('excuses what is given twice after good order only while a node is down, and for a while after', () => {
+  it('allows redelivery after a graceful handover only during and shortly after a node outage', () => {
     const twice = (story: Story) => story.gone('revoked', 'a', 0).assigned('b', 0, 3).given('b', 0, 3, 4);
     expect(twice(reading()).anomalies()).toEqual(['needless-repeat']);
     expect(twice(reading().fault('fault').later(1_000)).anomalies()).toEqual([]);
@@ -125,12 +125,12 @@ describe('the checker of groups', () => {
     expect(twice(reading().fault('fault').fault('fault-over').later(16_000)).anomalies()).toEqual(['needless-repeat']);
   });
 
-  it('does not excuse a member that was killed long after it had given the partition up', () => {
+  it('does not allow redelivery because of a member that was killed long after it revoked the partition', () => {
     const story = reading().gone('revoked', 'a', 0).assigned('b', 0, 3).given('b', 0, 3).later(10).killed('a');
     expect(story.anomalies()).toEqual(['needless-repeat']);
   });
 
-  it('does not blame an owner that printed nothing for what was given twice after a kill', () => {
+  it('does not attribute redelivery after a kill to an owner that received no records', () => {
     const story = reading().killed('a').later(6_000).assigned('b', 0, 3).gone('revoked', 'b', 0).later(10);
     expect(story.assigned('c', 0, 3).given('c', 0, 3, 4, 5).anomalies()).toEqual([]);
     expect(story.handOvers()).toMatchObject([
@@ -139,18 +139,18 @@ describe('the checker of groups', () => {
     ]);
   });
 
-  it('blames an owner that printed and gave up in good order, though another came and went between', () => {
+  it('attributes redelivery to an owner that revoked gracefully, even with another owner in between', () => {
     const story = reading().gone('revoked', 'a', 0).later(10).assigned('b', 0, 3).killed('b').later(6_000);
     expect(story.assigned('c', 0, 3).given('c', 0, 3, 4).anomalies()).toEqual(['needless-repeat']);
   });
 
-  it('excuses a member that was told that it has lost the partition', () => {
+  it('allows redelivery after a member was notified that it lost the partition', () => {
     const story = reading().gone('lost', 'a', 0).assigned('a', 0, 3).given('a', 0, 3, 4);
     expect(story.anomalies()).toEqual([]);
     expect(story.handOvers()).toMatchObject([{ ending: 'lost', repeated: 2 }]);
   });
 
-  describe('with a member that was fenced while it stood still', () => {
+  describe('with a member that was fenced while paused', () => {
     /** The member slept from 1,000 to 9,000; another owns the partition since 7,000. */
     const woken = () =>
       reading()
@@ -165,7 +165,7 @@ describe('the checker of groups', () => {
         .later(1_900)
         .free('a');
 
-    it('counts what it is given before it hears of it, and excuses what is given twice', () => {
+    it('counts deliveries before the member learns that it is fenced, and allows their redelivery', () => {
       const story = woken()
         .given('a', 0, 5, 6)
         .later(50)
@@ -177,7 +177,7 @@ describe('the checker of groups', () => {
       expect(story.handOvers()).toMatchObject([{ ending: 'lost', repeated: 4, inFlight: 4 }]);
     });
 
-    it('excuses it too if it is killed before it says anything, or says only then that it gave up', () => {
+    it('allows redelivery if the fenced member is killed first, or reports the revocation late', () => {
       const killed = woken().later(50).killed('a').given('b', 0, 4);
       expect(killed.anomalies()).toEqual([]);
       expect(killed.handOvers()).toMatchObject([{ ending: 'hindered', repeated: 2 }]);
@@ -185,32 +185,32 @@ describe('the checker of groups', () => {
       expect(late.handOvers()).toMatchObject([{ ending: 'hindered', repeated: 2 }]);
     });
 
-    it('does not excuse what it had given up in good order before, or long after it went on', () => {
+    it('does not allow redelivery of partitions revoked before the pause or long after it', () => {
       const before = reading().hindered('a').gone('revoked', 'a', 0).later(10).assigned('b', 0, 3).given('b', 0, 3, 4);
       expect(before.anomalies()).toEqual(['needless-repeat']);
       const after = reading().hindered('a').later(10).free('a').later(11_000).assigned('b', 0, 3).given('b', 0, 3, 4);
       expect(after.anomalies()).toEqual(['needless-repeat']);
     });
 
-    it('finds one that goes on and on, once nothing is in its way', () => {
+    it('reports a fenced member that keeps consuming when no fault is active', () => {
       expect(woken().later(9_000).given('a', 0, 5).anomalies()).toEqual([]);
       expect(woken().later(11_000).given('a', 0, 5, 6).anomalies()).toEqual(['fenced-goes-on']);
       expect(woken().hindered('a').later(11_000).given('a', 0, 5).anomalies()).toEqual([]);
       expect(woken().fault('fault').later(11_000).given('a', 0, 5).anomalies()).toEqual([]);
     });
 
-    it('finds what it commits: it counts for no owner', () => {
+    it('reports an offset commit by a fenced member', () => {
       expect(woken().given('a', 0, 5, 6).given('b', 0, 4).committed(0, 5).anomalies()).toEqual([]);
       expect(woken().given('a', 0, 5, 6).given('b', 0, 4).committed(0, 7).anomalies()).toEqual(['committed-by-fenced']);
     });
 
-    it('takes no later owner for fenced, of whom the coordinator had not been asked yet', () => {
+    it('does not treat a new owner as fenced because of an older coordinator observation', () => {
       const story = reading().killed('a').later(10).assigned('b', 0, 3).owners(0, 'a').given('b', 0, 3, 4, 5);
       expect(story.givenToFenced()).toBe(0);
       expect(story.committed(0, 6).committed(0, 6).anomalies()).toEqual([]);
     });
 
-    it('counts what was committed before the coordinator named another, though it is seen later', () => {
+    it('accepts a commit made before the owner changed, even if it is observed later', () => {
       expect(reading().later(10).assigned('b', 0, 5).later(10).owners(0, 'b').committed(0, 5).anomalies()).toEqual([]);
     });
   });
@@ -231,11 +231,11 @@ describe('the checker of groups', () => {
     ['committed-unseen', reading().committed(0, 6)],
     ['begun-behind-commit', reading().killed('a').assigned('b', 0, 2)],
     ['two-owners', reading().owners(0, 'a', 'b')],
-  ])('finds %s', (kind, story) => {
+  ])('reports the anomaly %s', (kind, story) => {
     expect(story.anomalies()).toEqual([kind]);
   });
 
-  it('takes nothing amiss of what was sent and not acknowledged', () => {
+  it('accepts a record that was sent but not acknowledged', () => {
     expect(reading().sent(0, 7, undefined, false).anomalies()).toEqual([]);
   });
 });

@@ -10,8 +10,8 @@ const record = (member: string, partition: number, atMs: number): GroupEvent => 
   value: 0,
 });
 
-describe('gaps', () => {
-  it('tells the longest silence of each member and partition, the first and the last included', () => {
+describe('delivery gaps', () => {
+  it('returns the longest delivery gap per member and partition, including leading and trailing gaps', () => {
     const gaps = new Gaps(new Set(['a', 'b']), [0, 1], 100);
     for (const event of [record('a', 0, 150), record('a', 1, 160), record('a', 0, 200)]) gaps.observe(event);
     gaps.observe(record('c', 1, 210)); // is not watched

@@ -16,15 +16,15 @@ const given = (partition: number, value: number, atMs: number): GroupEvent => ({
   offset: 0,
 });
 
-describe('waits', () => {
-  it('tells how long records waited after their acknowledgement, and how long some still do', () => {
+describe('delivery delays', () => {
+  it('measures the delay from acknowledgement to delivery, including undelivered records', () => {
     const waits = new Waits(3);
     const events = [acknowledged(0, [1, 2], 100), given(0, 1, 130), given(0, 2, 170), acknowledged(1, [3], 200)];
     for (const event of events) waits.observe(event);
     expect(waits.of([0, 1, 2], 290)).toEqual([70, 90, 0]);
   });
 
-  it('does not count what a member had before its writer knew, nor a silence in which nothing was there', () => {
+  it('ignores records delivered before their acknowledgement, and idle periods', () => {
     const waits = new Waits(1);
     for (const event of [given(0, 1, 100), acknowledged(0, [1], 150), acknowledged(0, [2], 500), given(0, 2, 510)]) {
       waits.observe(event);
@@ -32,7 +32,7 @@ describe('waits', () => {
     expect(waits.of([0], 900)).toEqual([10]);
   });
 
-  it('forgets earlier waits when it begins again', () => {
+  it('discards earlier delays on reset', () => {
     const waits = new Waits(1);
     for (const event of [acknowledged(0, [1], 100), given(0, 1, 900), acknowledged(0, [2], 950)]) waits.observe(event);
     waits.begin();

@@ -12,14 +12,14 @@ const record = (offset: number, value = `${offset}`): LoggedRecord => ({
 });
 const log = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => record(from + index));
 
-test('a mirror has the same records at the same offsets', () => {
+test('checks that a mirror has the same records at the same offsets', () => {
   expect(differences(log(0, 10), log(0, 8))).toEqual([]);
   expect(differences(log(0, 10), [...log(0, 7), record(7, 'another')])).toHaveLength(1);
   expect(differences(log(0, 10), [...log(0, 3), ...log(4, 8)])).toEqual([expect.stringContaining('orders-0@3')]);
   expect(differences(log(0, 5), log(0, 6))).toHaveLength(1);
 });
 
-test('lag is not smaller than it is said to be', () => {
+test('checks that the reported lag does not understate the real lag', () => {
   const sent = log(0, 10).map((one) => ({ ...one, at: one.offset * 100 }));
   const stated = { ...at, askedAt: 2_000, sourceEndOffset: 10, lag: 4 };
   expect(hiddenLag(sent, [{ ...stated, lagMs: 1_400 }])).toEqual([]);
@@ -27,7 +27,7 @@ test('lag is not smaller than it is said to be', () => {
   expect(hiddenLag(sent, [{ ...stated, lagMs: -1 }])).toEqual([]);
 });
 
-test('a group is put to its last commit, or to where the mirror ends', () => {
+test('checks that a group resumes at its last commit or at the end of the mirror', () => {
   const commits = [3, 6, 9].map((offset) => ({ ...at, offset, at: offset * 100 }));
   const judged = (offset: number, end: number, asOf: number) =>
     wrongPositions(commits, [{ ...at, offset }], new Map([['orders-0', end]]), asOf);
@@ -38,7 +38,7 @@ test('a group is put to its last commit, or to where the mirror ends', () => {
   expect(judged(10, 20, 700)).toHaveLength(1);
 });
 
-test('a group reads on without a record twice or left out', () => {
+test('checks that a group resumes without duplicating or skipping records', () => {
   const positions = [{ ...at, offset: 4 }];
   expect(wrongReads(log(0, 8), positions, log(4, 8))).toEqual([]);
   expect(wrongReads(log(0, 8), positions, log(3, 8))).toHaveLength(1);
@@ -47,7 +47,7 @@ test('a group reads on without a record twice or left out', () => {
   expect(wrongReads(log(0, 8), positions, [...log(4, 8), record(7)])).toHaveLength(1);
 });
 
-test('jobs are done in one cluster, once, at their time and with their count', () => {
+test('checks that jobs run once, in one cluster, on time and with the right delivery count', () => {
   const job = (value: string, dueMs = 0, isHard = false) => ({ value, dueMs, isHard });
   const given = (value: string, deliveryCount = 1, isDone = true) => ({ value, deliveryCount, isDone, at: 50 });
   const [jobs, first] = [
@@ -62,7 +62,7 @@ test('jobs are done in one cluster, once, at their time and with their count', (
   expect(wrongJobs([job('c')], [], [given('c'), given('c')])).toHaveLength(1);
 });
 
-test('what is cut off is what only the old cluster had', () => {
+test('checks that only unmirrored records of the old cluster are truncated', () => {
   const current = [...log(0, 6), record(6, 'new'), record(7, 'new')];
   const judged = (fromOffset: number, toOffset: number) =>
     wrongCuts(log(0, 8), current, [{ ...at, fromOffset, toOffset }]);

@@ -21,13 +21,13 @@ const GOOD: QueueHistory = {
 };
 const kindsOf = (change: Partial<QueueHistory>) => judge({ ...GOOD, ...change }).map(({ kind }) => kind);
 
-test('what is right is found to be so', () => {
+test('accepts a correct queue history', () => {
   expect(kindsOf({})).toEqual([]);
   // A new coordinator does not know who has the record.
   expect(kindsOf({ worked: [...GOOD.worked, worked(2, 6_000, 'python-1')] })).toEqual([]);
 });
 
-test('a record may be worked on again for each delivery that has failed', () => {
+test('allows one reprocessing of a record for each failed delivery', () => {
   const history = (failures: number) => ({
     worked: [...GOOD.worked, worked(1, 1_500, 'python-1'), worked(1, 2_500)],
     failuresOf: () => failures,
@@ -36,7 +36,7 @@ test('a record may be worked on again for each delivery that has failed', () => 
   expect(kindsOf(history(1))).toEqual(['twice']);
 });
 
-test('an interrupted worker explains one repetition of each record that it can have held', () => {
+test('allows one reprocessing of each record that an interrupted worker may have held', () => {
   const interruption = { worker: 'go-1', fromMs: 0, untilMs: 1_200, maxRecords: 2 };
   const repeated = [...GOOD.worked, worked(1, 1_500, 'python-1'), worked(2, 1_600, 'python-1')];
   const kindsWith = (change: object, all = repeated) =>
@@ -53,10 +53,10 @@ test.each([
   ['twice', { worked: [...GOOD.worked, worked(2, 3_000, 'python-1')] }],
   ['order', { worked: [worked(2, 0), worked(1, 1_000)] }],
   ['counts', { letters: [{ number: 3, deliveries: 2 }] }],
-])('%s is found', (kind, change) => {
+])('reports %s', (kind, change) => {
   expect(kindsOf(change)).toEqual([kind]);
 });
 
-test('a record that always fails must be a dead letter', () => {
+test('requires a record that always fails to be dead-lettered', () => {
   expect(kindsOf({ letters: [], worked: [...GOOD.worked, worked(3, 2_000)] })).toEqual(['dead-letters']);
 });

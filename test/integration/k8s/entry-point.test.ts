@@ -30,7 +30,7 @@ function run(args: readonly string[], more: Readonly<Record<string, string>> = {
   return stdout.toString().trim();
 }
 
-test('a node has half of the memory of its container as heap, unless the operator has given it another', () => {
+test('the heap limit of a node is half of its container memory, unless overridden', () => {
   expect(run(['start'])).toBe('bin.js start||');
   write('memory.max', 'max\n');
   expect(run(['start'])).toBe('bin.js start||');
@@ -41,7 +41,7 @@ test('a node has half of the memory of its container as heap, unless the operato
   expect(run(['start'], { BARNABAS_BARNABAS_BROKERS_PER_MACHINE: '2' })).toBe('bin.js start||');
 });
 
-test('a command in a pod of the chart reaches its cluster, unless another is named', () => {
+test('a command in a chart pod connects to its own cluster by default', () => {
   expect(run(['topics', 'list'])).toBe('bin.js topics list||/of/the/pod');
   expect(run(['topics', 'list'], { BARNABAS_BOOTSTRAP: 'a:1' })).toBe('bin.js topics list||');
 });

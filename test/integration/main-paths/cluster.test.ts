@@ -117,7 +117,7 @@ test('a read_committed consumer sees committed transactions and skips aborted on
   expect(sorted(values)).toEqual(numbers(0, 6));
 });
 
-test('a Kafka client and a gRPC client read the records of each other', async () => {
+test('a Kafka client and a gRPC client read each other’s records', async () => {
   await createTopic('mixed');
   await produce('mixed', numbers(0, 6));
   const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });

@@ -53,7 +53,7 @@ function documents(name: string, files: Readonly<Record<string, string>>): strin
 const document = (kind: string, name: string, spec: object): string =>
   `---\n${JSON.stringify({ apiVersion: 'barnabas.internal/v1', kind, metadata: { name }, spec }, undefined, 2)}\n`;
 
-test('a cluster becomes what documents declare, once, and goes back to it', async () => {
+test('apply creates the declared objects, is idempotent, and reverts manual changes', async () => {
   const files = documents('shop', {
     // The user stands before what it may write to.
     'a-user.yaml': document('User', 'shop', {
@@ -103,7 +103,7 @@ test('a cluster becomes what documents declare, once, and goes back to it', asyn
   expect(await write('second')).toMatchObject({ code: 0 });
 });
 
-test('what cannot be done is named with its line, and holds up nothing else', async () => {
+test('apply reports an impossible change with its line number and applies the others', async () => {
   await barnabas(['topics', 'create', 'wide', '-p', '3']);
   const files = documents('wrong', {
     'topics.yaml': [
@@ -129,7 +129,7 @@ test('what cannot be done is named with its line, and holds up nothing else', as
   expect((await barnabas(['configs', 'describe', '--topic', 'wide'])).err).toContain('no overrides');
 });
 
-test('--prune deletes what an apply has made, and records only with a consent of their own', async () => {
+test('--prune deletes objects that apply created, and needs extra consent to delete records', async () => {
   await barnabas(['topics', 'create', 'by-hand']);
   const [kept, gone, byHand] = ['kept', 'gone', 'by-hand'].map((name) => document('Topic', name, {}));
   const all = documents('prune', {
@@ -168,7 +168,7 @@ test('--prune deletes what an apply has made, and records only with a consent of
   expect(out).not.toMatch(/^gone /m);
 });
 
-test('quotas, groups, links to other clusters and connectors, made once and pruned', async () => {
+test('apply creates quotas, groups, mirror links and connectors once, and prunes them', async () => {
   const connectors = new Map<string, unknown>();
   /** As much of a Connect worker as is asked. */
   const worker = createServer((request, response) => {
@@ -219,7 +219,7 @@ test('quotas, groups, links to other clusters and connectors, made once and prun
   }
 });
 
-test('a pipeline of SQL is made, changed and pruned', async () => {
+test('apply creates, changes and prunes a SQL pipeline', async () => {
   const statement = (name: string, sql: string) => document('SqlStatement', name, { statement: sql });
   const files = (total: string) =>
     documents('sql', {
@@ -257,7 +257,7 @@ test('a pipeline of SQL is made, changed and pruned', async () => {
   );
 });
 
-test('no documents are no reason to prune', async () => {
+test('--prune deletes nothing if no documents are given', async () => {
   const empty = documents('empty', {});
   const { code, err } = await barnabas(['apply', '-f', empty, '--prune']);
   expect(err).toContain('no documents found. Barnabas documents have "apiVersion: barnabas.internal/v1"');

@@ -20,7 +20,7 @@ const empty = (brokerId: number) => {
   }
 };
 
-test('cluster describe: controllers with who leads, brokers with state and what they hold', async () => {
+test('cluster describe shows the active controller and the state and replicas of each broker', async () => {
   cli.cluster.stopBroker(3);
   await cli.run(['brokers', 'decommission', '2', '--no-wait']);
   const { code, out } = await cli.run(['cluster', 'describe']);
@@ -40,7 +40,7 @@ test('cluster describe still works if the versions are not available', async () 
   expect([code, out, err]).toEqual([0, expect.stringContaining('BROKER'), expect.stringContaining('not available')]);
 });
 
-test('brokers list', async () => {
+test('brokers list prints the registered brokers', async () => {
   expect((await cli.run(['brokers', 'list'])).out).toMatch(/^BROKER .*\n +1 +broker-1/);
   expect(await cli.json(['brokers', 'list'])).toMatchObject([
     { id: 1, fenced: false, inControlledShutdown: false, decommissioning: false, leaders: 2, replicas: 2 },
@@ -49,7 +49,7 @@ test('brokers list', async () => {
   ]);
 });
 
-test('decommission ends when the broker is empty; unregister when it is stopped too', async () => {
+test('decommission finishes when the broker is empty, and unregister requires it to be stopped', async () => {
   let asked = 0;
   cli.cluster.intercept(({ method }) => {
     if (method === 'DecommissionBroker' && ++asked === 3) empty(3);
@@ -68,7 +68,7 @@ test('decommission ends when the broker is empty; unregister when it is stopped 
   expect((await cli.run(['brokers', 'unregister', '3'])).err).toContain('[BROKER_ID_NOT_REGISTERED]');
 });
 
-test('partitions of a topic that cannot leave for one reason are one line', async () => {
+test('decommission prints one line for partitions of a topic that are stuck for the same reason', async () => {
   cli.cluster.replicas.stuck.push({ topic: 't', partition: 1 }, { topic: 't', partition: 0 });
   const { out } = await cli.run(['brokers', 'decommission', '1']);
   expect(out).toBe(
@@ -77,7 +77,7 @@ test('partitions of a topic that cannot leave for one reason are one line', asyn
   );
 });
 
-test('of several brokers none gets what another gives away', async () => {
+test('decommission marks all given brokers before it waits for any of them', async () => {
   const asked: unknown[] = [];
   cli.cluster.intercept(({ method, message }) => {
     if (method === 'DecommissionBroker') asked.push((message as { brokerId: number }).brokerId);
@@ -90,7 +90,7 @@ test('of several brokers none gets what another gives away', async () => {
   expect(asked.slice(0, 2)).toEqual([2, 3]);
 });
 
-test('decommission is taken back, begun without waiting, and interrupted', async () => {
+test('decommission supports --no-wait, --cancel and Ctrl-C', async () => {
   const begun = await cli.run(['brokers', 'decommission', '2', '--no-wait']);
   expect(begun).toMatchObject({ code: 0, out: 'broker 2 still holds 1 partition\n' });
   expect(await cli.json(['brokers', 'decommission', '2', '--cancel'])).toMatchObject({ cancelled: true });
@@ -101,7 +101,7 @@ test('decommission is taken back, begun without waiting, and interrupted', async
   expect(err).toContain('still being decommissioned');
 });
 
-test('partitions that cannot leave are named, and a failure', async () => {
+test('decommission fails and lists the partitions that cannot be moved', async () => {
   cli.cluster.replicas.stuck.push({ topic: 't', partition: 0 });
   const { code, out, err } = await cli.run(['brokers', 'decommission', '2']);
   expect(out).toBe(
@@ -125,14 +125,14 @@ test('partitions that cannot leave are named, and a failure', async () => {
   ]);
 });
 
-test.each(['x', '-1', '1.5'])('%s is no broker', async (id) => {
+test.each(['x', '-1', '1.5'])('rejects %s as a broker id', async (id) => {
   const { code, err } = await cli.run(['brokers', 'decommission', '--', id]);
   expect(code).toBe(2);
   expect(err).toContain('Must be a whole number from 0');
 });
 
 describe('leader-election', () => {
-  test('preferred: of a topic, of a partition, of all', async () => {
+  test('elects preferred leaders for a topic, a partition or all partitions', async () => {
     cli.cluster.moveLeader('t', 0, 2);
     cli.cluster.moveLeader('t', 1, 3);
     const one = await cli.run(['leader-election', '--type', 'preferred', '-t', 't', '--partition', '1']);
@@ -147,7 +147,7 @@ describe('leader-election', () => {
     );
   });
 
-  test('of the partitions in a file of Kafka’s tool', async () => {
+  test('elects leaders for the partitions in a kafka-leader-election JSON file', async () => {
     cli.cluster.moveLeader('t', 0, 2);
     cli.cluster.moveLeader('t', 1, 3);
     const elect = (file: string) =>
@@ -159,7 +159,7 @@ describe('leader-election', () => {
     });
   });
 
-  test('unclean, and what is impossible', async () => {
+  test('runs an unclean election, and reports an election that is not possible', async () => {
     cli.cluster.moveLeader('t', 1, -1);
     cli.cluster.stopBroker(1);
     const argv = ['leader-election', '-t', 't', '--partition', '1', '--type'];
@@ -167,7 +167,7 @@ describe('leader-election', () => {
     expect((await cli.run([...argv, 'unclean'])).out).toMatch(/t +1 +3\n$/);
   });
 
-  test('who could be elected is shown where others could not, and one reason is said once', async () => {
+  test('prints the successful elections when others fail, and reports each error once', async () => {
     cli.place('t', 0, [1, 2]);
     cli.place('t', 1, [2, 3]);
     cli.cluster.moveLeader('t', 0, 2);
@@ -183,13 +183,13 @@ describe('leader-election', () => {
     [[], 'No partitions specified'],
     [['--all', '-t', 't'], 'No partitions specified'],
     [['--all', '--partition', '1'], '--partition requires --topic NAME'],
-  ])('%j is refused', async (flags, message) => {
+  ])('leader-election rejects the flags %j', async (flags, message) => {
     const { code, err } = await cli.run(['leader-election', '--type', 'preferred', ...flags]);
     expect(code).toBe(2);
     expect(err).toContain(message);
   });
 
-  test('its type must be given', async () => {
+  test('leader-election requires --type', async () => {
     expect((await cli.run(['leader-election', '--all'])).code).toBe(2);
   });
 });

@@ -12,7 +12,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const read = (name: string) => new X509Certificate(readFileSync(path.join(root, name)));
 
-test('an authority and what it signs; run again it keeps the authority and renews the rest', async () => {
+test('creates a CA and signed certificates; a second run keeps the CA and renews the certificates', async () => {
   const made = await run([
     'certs',
     'dev',
@@ -47,7 +47,7 @@ test('an authority and what it signs; run again it keeps the authority and renew
   expect(read('node.pem').fingerprint256).not.toBe(node.fingerprint256);
 });
 
-test('a client whose file would be another one is refused', async () => {
+test('rejects a client name whose file name would collide with another file', async () => {
   expect(await run(['certs', 'dev', '-d', root, '--client', '../x'])).toMatchObject({ code: 2 });
   expect(await run(['certs', 'dev', '-d', root, '--client', 'ca'])).toMatchObject({ code: 2 });
 });

@@ -9,13 +9,13 @@ beforeEach(() => {
 });
 afterEach(() => cli.close());
 
-test('all is well', async () => {
+test('cluster health reports a healthy cluster', async () => {
   const { code, out } = await cli.run(['cluster', 'health']);
   expect(out).toMatch(/^healthy: cluster \S+, 3 brokers, \d controllers?, 2 partitions\n$/);
   expect(code).toBe(0);
 });
 
-test('what is wrong is named, the worst first, with what to do', async () => {
+test('cluster health lists problems by severity, each with a remedy', async () => {
   cli.place('t', 0, [1, 2, 3], [1]);
   cli.cluster.moveLeader('t', 1, -1);
   const { code, out } = await cli.run(['cluster', 'health']);
@@ -29,7 +29,7 @@ test('what is wrong is named, the worst first, with what to do', async () => {
   expect(json.findings).toMatchObject([{ check: 'offline-partitions', items: ['t-1'] }, { check: 'under-replicated' }]);
 });
 
-test('controllers that do not answer are a finding, and no failure of the command', async () => {
+test('cluster health reports unreachable controllers as a finding, not as a command error', async () => {
   cli.cluster.intercept(onMethod('DescribeQuorum', { kind: 'error', error: 'UNKNOWN_SERVER_ERROR' }));
   const json = await cli.json(['cluster', 'health']);
   expect(json).toMatchObject({ verdict: 'unhealthy', controllers: null, findings: [{ check: 'quorum' }] });

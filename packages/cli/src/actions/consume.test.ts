@@ -27,7 +27,7 @@ async function fill(topic: string, values: readonly (string | Buffer)[], partiti
   await own.close();
 }
 
-test('prints values and newlines, bytes as they are', async () => {
+test('consume prints each value unchanged, followed by a newline', async () => {
   const values = [Buffer.from([0xff, 0x00]), Buffer.from(''), Buffer.from('é')];
   await fill('t', values);
   const { code, bytes, err } = await consume(['t', '--from-beginning', '--exit-at-end']);
@@ -35,7 +35,7 @@ test('prints values and newlines, bytes as they are', async () => {
   expect(bytes).toEqual(Buffer.concat(values.flatMap((value) => [value, Buffer.from('\n')])));
 });
 
-test('reads all partitions to the end that they had, empty ones too', async () => {
+test('consume reads every partition, including empty ones, up to its initial end offset', async () => {
   await fill('three', ['a', 'b'], 0);
   await fill('three', ['c'], 2);
   const { code, out } = await consume([
@@ -50,7 +50,7 @@ test('reads all partitions to the end that they had, empty ones too', async () =
   expect(await consume(['empty', '--from-beginning', '--exit-at-end'])).toMatchObject({ code: 0, out: '' });
 });
 
-test('the topics that match a pattern', async () => {
+test('consume reads the topics that match a pattern', async () => {
   await fill('three', ['a'], 1);
   await fill('t', ['b']);
   const read = (...argv: string[]) => consume([...argv, '--from-beginning', '--format', '%t %v\\n']);
@@ -60,14 +60,14 @@ test('the topics that match a pattern', async () => {
   expect((await read('thr.*', '--group', 'g', '-n', '1')).out).toBe('three a\n');
 });
 
-test('--partition, --offset and --max-messages', async () => {
+test('consume honours --partition, --offset and --max-messages', async () => {
   await fill('three', ['0', '1', '2', '3', '4'], 1);
   await fill('three', ['x'], 0);
   const { code, out } = await consume(['three', '--partition', '1', '--offset', '1', '--max-messages', '3']);
   expect([code, out]).toEqual([0, '1\n2\n3\n']);
 });
 
-describe('where to begin', () => {
+describe('start position', () => {
   beforeEach(async () => {
     await fill('three', ['a0', 'a1', 'a2', 'a3'], 0);
     await fill('three', ['b0', 'b1'], 1);
@@ -78,22 +78,22 @@ describe('where to begin', () => {
     return [code, out.trim().split(' ').sort().join(' '), err];
   };
 
-  test('some partitions of several topics', async () => {
+  test('reads selected partitions of several topics', async () => {
     expect(await read('three:1', 't', '--from-beginning')).toEqual([0, 'b0 b1 t0 t1', '']);
     expect(await read('three', '--partition', '0,1', '--offset', 'beginning')).toEqual([0, 'a0 a1 a2 a3 b0 b1', '']);
     expect(await read('three', 't', '--offset', 'end')).toEqual([0, '', '']);
   });
 
-  test('so many offsets before the end of each partition, or where it begins', async () => {
+  test('starts N offsets before the end of each partition, but not before the log start offset', async () => {
     expect(await read('three', '--offset', '-3')).toEqual([0, 'a1 a2 a3 b0 b1', '']);
   });
 
-  test('a time', async () => {
+  test('starts at a timestamp', async () => {
     expect(await read('three', '--since', '1970-01-01')).toEqual([0, 'a0 a1 a2 a3 b0 b1', '']);
     expect(await read('three', '--since', '-1h')).toEqual([0, '', '']);
   });
 
-  test('the newest records of all partitions, in the order of each', async () => {
+  test('prints the newest records across all partitions, in order within each partition', async () => {
     const { out } = await consume(['three', '--last', '3', '--exit-at-end', '--format', '%v ']);
     expect(out.split(' ').filter((value) => value.startsWith('a'))).toEqual(
       ['a1', 'a2', 'a3'].slice(-out.split('a').length + 1),
@@ -102,7 +102,7 @@ describe('where to begin', () => {
     expect(await read('three', 't', '--last', '100')).toEqual([0, 'a0 a1 a2 a3 b0 b1 t0 t1', '']);
   });
 
-  test('partitions without a leader are named, and the others read', async () => {
+  test('reports leaderless partitions and reads the others', async () => {
     cluster.moveLeader('three', 0, -1);
     expect(await read('three', '--from-beginning')).toEqual([
       ...[1, 'b0 b1'],
@@ -115,14 +115,14 @@ describe('where to begin', () => {
     [['--offset', '1.5'], 'Must be an offset'],
     [['--offset', '1'], '--offset requires --partition: topic three has 3 partitions'],
     [['--group', 'g', '--last', '1'], 'cannot be used with'],
-  ])('%j is a mistake in the arguments', async (argv, message) => {
+  ])('rejects %j as a usage error', async (argv, message) => {
     const { code, err } = await consume(['three', ...argv]);
     expect(err).toContain(message);
     expect(code).toBe(2);
   });
 });
 
-test('--json prints an object a line', async () => {
+test('--json prints one object per line', async () => {
   await fill('t', ['a', 'b']);
   const { out } = await consume(['t', '--from-beginning', '--exit-at-end', '--json']);
   const records = out
@@ -142,12 +142,12 @@ test('--json prints an object a line', async () => {
   );
 });
 
-test('ends when nothing came for --timeout-ms', async () => {
+test('consume exits when no record arrives within --timeout-ms', async () => {
   await fill('t', ['a']);
   expect(await consume(['t', '--from-beginning', '--timeout-ms', '50'])).toMatchObject({ code: 0, out: 'a\n' });
 });
 
-test('without --from-beginning prints only what comes, until it is interrupted', async () => {
+test('without --from-beginning, consume prints only new records until it is interrupted', async () => {
   await fill('t', ['old']);
   const stdout = new PassThrough();
   const interruption = new AbortController();
@@ -165,7 +165,7 @@ test('without --from-beginning prints only what comes, until it is interrupted',
   expect(String(await printed)).toMatch(/^(new\n)+$/);
 });
 
-test('a reader that goes away is no error', async () => {
+test('consume does not fail when its output pipe is closed', async () => {
   await fill(
     't',
     Array.from({ length: 1000 }, (_, index) => `record ${index}`),
@@ -183,12 +183,12 @@ test.each([
     'Topic nope does not exist. See "barnabas topics list", or create it with "barnabas topics create NAME". [UNKNOWN_TOPIC_OR_PARTITION]',
   ],
   [['three', '--partition', '3'], 'Topic three has no partition 3. Choose from 0 to 2. [UNKNOWN_TOPIC_OR_PARTITION]'],
-])('%j is an error that says what to do', async (argv, message) => {
+])('consume %j fails with an error that gives a remedy', async (argv, message) => {
   const { code, out, err } = await consume(argv);
   expect([code, out, err]).toEqual([1, '', `barnabas: ${message}\n`]);
 });
 
-test('an offset outside of the log is an error', async () => {
+test('consume fails for an offset that is out of range', async () => {
   await fill('t', ['a']);
   const { code, err } = await consume(['t', '--offset', '100']);
   expect(err).toContain('[OFFSET_OUT_OF_RANGE]');
@@ -203,7 +203,7 @@ describe('--group', () => {
   const committed = (topic: string, partition = 0) => cluster.groups.committed('g', topic, partition);
   const printed = (out: string) => out.split('\n').filter((line) => line !== '');
 
-  test('goes on where the group has committed, and commits what is printed and no more', async () => {
+  test('resumes at the committed offsets, and commits only the records that it printed', async () => {
     await fill('t', ['0', '1', '2', '3', '4']);
     const member = ['t', '--group', 'g', '--from-beginning', '--max-messages'];
     const first = await consume([...member, '2']);
@@ -217,7 +217,7 @@ describe('--group', () => {
     expect([nothing.code, nothing.out]).toEqual([0, '']);
   });
 
-  test('of two members each has its part, until one goes', async () => {
+  test('two members share the partitions until one leaves', async () => {
     const interruptions = [new AbortController(), new AbortController()];
     const outputs = interruptions.map(() => new PassThrough());
     const texts = outputs.map((output) => {
@@ -246,7 +246,7 @@ describe('--group', () => {
     expect([0, 1, 2].map((partition) => committed('three', partition))).toEqual([1, 1, 1]);
   });
 
-  test('what a reader that went away did not take is not committed', async () => {
+  test('does not commit records that were not written because the output pipe closed', async () => {
     await fill('t', ['0', '1']);
     const stdout = new PassThrough();
     stdout.destroy();
@@ -255,7 +255,7 @@ describe('--group', () => {
     expect((await consume(['t', '--group', 'g', '--from-beginning', '--max-messages', '2'])).out).toBe('0\n1\n');
   });
 
-  test('interrupted while its reader is slow it commits all that it has printed', async () => {
+  test('commits every printed record when interrupted while the output is slow', async () => {
     await fill(
       't',
       Array.from({ length: 100 }, (_, index) => `record ${index}`),
@@ -271,7 +271,7 @@ describe('--group', () => {
     expect(committed('t')).toBe(printed(text.join('')).length);
   });
 
-  test('says why it waits while another has its instance id', async () => {
+  test('explains that it is waiting while another member holds its group instance id', async () => {
     const interruption = new AbortController();
     const argv = ['t', '--group', 'g', '--group-instance-id', 'i', '--from-beginning'];
     const first = consume(argv, { interrupted: interruption.signal });
@@ -286,18 +286,18 @@ describe('--group', () => {
     expect((await first).code).toBe(130);
   });
 
-  test.each([['--partition', '0'], ['--offset', '0'], ['--exit-at-end']])('does not go with %s', async (...flags) => {
+  test.each([['--partition', '0'], ['--offset', '0'], ['--exit-at-end']])('--group cannot be combined with %s', async (...flags) => {
     const { code, err } = await consume(['t', '--group', 'g', ...flags]);
     expect([code, err]).toEqual([2, expect.stringContaining('cannot be used with')]);
   });
 
-  test('--group-instance-id needs a group; a topic that is not there is an error', async () => {
+  test('rejects --group-instance-id without a group, and an unknown topic', async () => {
     expect((await consume(['t', '--group-instance-id', 'i'])).code).toBe(2);
     expect((await consume(['none', '--group', 'g'])).err).toContain('[UNKNOWN_TOPIC_OR_PARTITION]');
   });
 });
 
-test('--key prints what is there of one key', async () => {
+test('--key prints only the records with that key', async () => {
   const own = client();
   const producer = own.producer({ lingerMs: 0 });
   for (const [key, value] of ['a1', 'b1', 'a2', 'a3'].map((text) => [...text]))

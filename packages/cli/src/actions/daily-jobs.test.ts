@@ -19,12 +19,12 @@ beforeEach(async () => {
 });
 afterEach(() => cli.close());
 
-test('the last records of a topic, and no more', async () => {
+test('prints only the last records of a topic', async () => {
   const { code, out } = await cli.run(['consume', 'clicks', '--last', '3', '-e', '--format', '%k ']);
   expect([code, out]).toEqual([0, 'k27 k28 k29 ']);
 });
 
-test('a mistyped topic is answered with the one that was meant', async () => {
+test('suggests the closest topic name for a mistyped one', async () => {
   expect(await cli.run(['consume', 'clcks'])).toMatchObject({
     code: 1,
     err: 'barnabas: Topic clcks does not exist. Did you mean clicks? See "barnabas topics list". [UNKNOWN_TOPIC_OR_PARTITION]\n',
@@ -34,7 +34,7 @@ test('a mistyped topic is answered with the one that was meant', async () => {
 describe('find', () => {
   const find = (...argv: string[]) => cli.run(['find', ...argv]);
 
-  test('prints where records are that contain a text, and says how many', async () => {
+  test('prints the positions and the number of records that contain a text', async () => {
     const { code, out, err } = await find('clicks', '"n":7}');
     expect([code, out, err]).toEqual([0, 'clicks-1 2 k7 {"user":"bob","n":7}\n', '1 found in 30 records of clicks\n']);
   });
@@ -45,12 +45,12 @@ describe('find', () => {
     [['clicks', 'k2'], 11],
     [['clicks', 'Ann', '-n', '2'], 2],
     [['cl.*', 'bob', '--json'], 15],
-  ])('%j finds %d', async (argv, count) => {
+  ])('find %j matches %d records', async (argv, count) => {
     const { code, out } = await find(...argv);
     expect([code, out.split('\n').length - 1]).toEqual([0, count]);
   });
 
-  test.each(['clicks', 'empty'])('ends with 1 where nothing in %s has it', async (topic) => {
+  test.each(['clicks', 'empty'])('exits with status 1 if no record in %s matches', async (topic) => {
     expect(await find(topic, 'ANN')).toMatchObject({
       code: 1,
       out: '',
@@ -58,7 +58,7 @@ describe('find', () => {
     });
   });
 
-  test('shows a person how far it is', async () => {
+  test('shows progress on a terminal', async () => {
     const { err } = await cli.run(['find', 'clicks', 'n'], { stderrIsTerminal: true, environment: { NO_COLOR: '1' } });
     expect(err).toContain('30 found in 30 records');
   });
@@ -67,7 +67,7 @@ describe('find', () => {
 describe('topics copy', () => {
   const copy = (...argv: string[]) => cli.run(['topics', 'copy', ...argv]);
 
-  test('makes the same topic with the same records', async () => {
+  test('creates an identical topic with the same records', async () => {
     expect(await copy('clicks', 'copy')).toMatchObject({
       code: 0,
       out: 'created copy: 3 partitions, 30 records of clicks\n',
@@ -84,7 +84,7 @@ describe('topics copy', () => {
     expect(entries.map(({ key }) => key)).toEqual(['retention.ms']);
   });
 
-  test('adds to no topic that is there', async () => {
+  test('does not copy into an existing topic', async () => {
     expect(await copy('clicks', 'empty')).toMatchObject({
       code: 1,
       err: expect.stringContaining('Topic empty already exists') as string,
@@ -94,7 +94,7 @@ describe('topics copy', () => {
   });
 });
 
-test('groups explain says in words why a group is behind', async () => {
+test('groups explain describes why a group is lagging', async () => {
   const client = cli.client();
   await client.admin().alterGroupOffsets('g', [{ topic: 'clicks', partition: 0, offset: 8 }]);
   await client.close();

@@ -55,7 +55,7 @@ test.each([
   ['[{"id":1},{"id":2}]', ['--key-field', 'id'], '1 {"id":1}\n2 {"id":2}\n'],
   ['[{"key":"k","value":"v"}]', ['-f', 'json'], 'k v\n'],
   ['["a",1]\n', ['--key-field', '0'], 'a ["a",1]\n'],
-])('JSON %j with %j', async (text, flags, records) => {
+])('produce converts the JSON input %j to records with the flags %j', async (text, flags, records) => {
   expect([(await produce(text, ...flags)).code, await stored()]).toEqual([0, records]);
 });
 
@@ -70,7 +70,7 @@ test.each([
   expect((await consume()).out).toBe(text);
 });
 
-test('rows of a slow pipe are sent before it ends', async () => {
+test('produce sends rows from a slow pipe before the input ends', async () => {
   const stdin = openInput();
   const running = cli.run(['produce', 't', '-f', 'csv'], { stdin });
   stdin.write('a,b\n1,2\n');
@@ -79,7 +79,7 @@ test('rows of a slow pipe are sent before it ends', async () => {
   expect((await running).code).toBe(0);
 });
 
-test('a doubtful layout loads nothing, and the option that it names decides', async () => {
+test('produce loads nothing from an ambiguous CSV layout until the suggested option is given', async () => {
   const text = 'id\ttitle\n1\t"Untitled\n2\tSingle 12"\n';
   const { code, err } = await produce(text, '-f', 'tsv');
   expect([code, await stored()]).toEqual([1, '']);

@@ -44,7 +44,7 @@ function as(username: string, password: string, mechanism = 'PLAIN'): BarnabasCl
 const tokens = (client: BarnabasClient) => client.admin().delegationTokens();
 const refused = (errorName: string) => expect.objectContaining({ errorName });
 
-test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])('a token logs in as its owner by %s', async (mechanism) => {
+test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])('a delegation token authenticates as its owner with %s', async (mechanism) => {
   const { tokenId, hmac } = await tokens(as('ann', 'a')).create();
   const process = as(tokenId, hmac, mechanism);
   // Only a super user may.
@@ -59,7 +59,7 @@ test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])('a token logs in as its o
   );
 });
 
-test('its owner and its renewers renew and end a token, and no other user sees it', async () => {
+test('only the owner and the renewers of a token can see, renew and expire it', async () => {
   const [ann, bob, eve] = [tokens(as('ann', 'a')), tokens(as('bob', 'b')), tokens(as('eve', 'e'))];
   const { tokenId, maxTimestampMs, issueTimestampMs, expiryTimestampMs } = await bob.create({
     renewers: ['User:eve'],
@@ -77,7 +77,7 @@ test('its owner and its renewers renew and end a token, and no other user sees i
   await expect(eve.renew(tokenId)).rejects.toEqual(refused('DELEGATION_TOKEN_NOT_FOUND'));
 });
 
-test('the command prints a profile that logs in, and says what it does not do', async () => {
+test('delegation-tokens prints a working client profile, and reports unsupported requests', async () => {
   const environment = { BARNABAS_PROFILE: path.join(directory, 'ann.properties') };
   const { writeFileSync } = await import('node:fs');
   const head = `bootstrap.servers=${node.bootstrap}\nsecurity.protocol=SASL_PLAINTEXT\n`;

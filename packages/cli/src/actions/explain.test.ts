@@ -22,8 +22,8 @@ async function entries(...argv: readonly string[]): Promise<readonly Entry[]> {
 const found = async (...argv: readonly string[]) =>
   (await entries(...argv)).map(({ section, name }) => `${section} ${name}`);
 
-describe('a name', () => {
-  test('of a key tells type, default and meaning, and which keys have it in their names', async () => {
+describe('explain with an exact name', () => {
+  test('shows the type, default and description of a configuration key, and related keys', async () => {
     const { code, out, err } = await explain('retention.ms');
     expect([code, err]).toEqual([0, '']);
     const [entry, also] = out.split('\n\n');
@@ -33,18 +33,18 @@ describe('a name', () => {
     expect(also).toContain('log.retention.ms');
   });
 
-  test('of a key is told for each place that knows it', async () => {
+  test('shows a configuration key for each component that has it', async () => {
     expect(await found('node.id')).toEqual(['controller node.id', 'broker node.id']);
     expect(await found('topics')).toEqual(expect.arrayContaining(['mirror topics', 'sink-connector topics']));
   });
 
-  test.each([['linger.ms'], ['lingerMs']])('of an option of a program tells its default: %s', async (name) => {
+  test.each([['linger.ms'], ['lingerMs']])('shows the default of a client option: %s', async (name) => {
     const { out } = await explain(name);
     expect(out).toContain('lingerMs (producer-options)\n  default   5 ms\n  in Kafka  linger.ms\n  meaning   How long');
   });
 
   test.each([['NOT_LEADER_OR_FOLLOWER'], ['not_leader_or_follower'], ['6']])(
-    'of an error tells what to do: %s',
+    'shows the remedy for an error: %s',
     async (name) => {
       const { out } = await explain(name);
       expect(out).toMatch(
@@ -54,7 +54,7 @@ describe('a name', () => {
     },
   );
 
-  test('may be a gRPC status, or a negative number', async () => {
+  test('accepts a gRPC status or a negative error code', async () => {
     const ofStatus = Object.entries(ERRORS).filter(([, { status }]) => status === 'UNAVAILABLE');
     expect((await found('UNAVAILABLE')).sort()).toEqual(ofStatus.map(([name]) => `errors ${name}`).sort());
     expect(await found('-1')).toEqual(['errors UNKNOWN_SERVER_ERROR']);
@@ -65,14 +65,14 @@ describe('a name', () => {
     ['barnabas_bytes_in_total{topic="clicks"}', 'barnabas_bytes_in_total'],
     ['barnabas_log_write_seconds_bucket', 'barnabas_log_write_seconds'],
     ['BytesInPerSec', 'barnabas_bytes_in_total'],
-  ])('of a metric, as it is found: %s', async (name, metric) => {
+  ])('finds a metric by the name %s', async (name, metric) => {
     expect(await found(name)).toEqual([`metrics ${metric}`]);
   });
 
   test.each([
     ['BARNABAS_LOG_RETENTION_MS', 'broker log.retention.ms'],
     ['listener.name.client.ssl.client.auth', 'listener ssl.client.auth'],
-  ])('of a key, as it is given: %s', async (name, key) => {
+  ])('finds a configuration key from an environment variable or listener prefix: %s', async (name, key) => {
     expect(await found(name)).toEqual([key]);
   });
 
@@ -86,11 +86,11 @@ describe('a name', () => {
       'barnabas_connect_sink_put_seconds_total',
     ],
     ['kafka.consumer:type=consumer-fetch-manager-metrics,client-id=a:records-lag-max', 'barnabas_group_lag_records'],
-  ])('of a metric, as JMX and its exporter have it: %s', async (name, metric) => {
+  ])('finds a metric by its JMX or JMX exporter name: %s', async (name, metric) => {
     expect(await found(name)).toEqual([`metrics ${metric}`]);
   });
 
-  test('of what has keys lists them all', async () => {
+  test('lists all configuration keys of a component or connector', async () => {
     expect(await found('topic')).toEqual(expect.arrayContaining([...topicConfig.names].map((name) => `topic ${name}`)));
     for (const name of ['FileSourceConnector', 'FileSource', 'filesource']) {
       const keys = connectors['FileSourceConnector']?.config.map((key) => `FileSourceConnector ${key.name}`);
@@ -99,8 +99,8 @@ describe('a name', () => {
   });
 });
 
-describe('anything else', () => {
-  test('a part of a name lists what has it, a line each', async () => {
+describe('explain with a partial or unknown name', () => {
+  test('lists one line for each entry that matches a partial name', async () => {
     const { code, out } = await explain('Retention.M');
     const lines = out.trimEnd().split('\n');
     expect(code).toBe(0);
@@ -109,7 +109,7 @@ describe('anything else', () => {
     expect(lines.slice(1).every((line) => line.includes('retention.m'))).toBe(true);
   });
 
-  test('a part of what has keys names it, in each format', async () => {
+  test('finds a connector by a partial name, in each output format', async () => {
     expect(await found('SyslogSour')).toEqual(['SyslogSourceConnector SyslogSourceConnector']);
     expect((await explain('SyslogSour')).out).toMatch(/^SyslogSourceConnector +Connect configuration keys +/m);
     expect((await explain('SyslogSour', '--format', 'markdown')).out).toMatch(/\n## SyslogSourceConnector\n\nKeys /);
@@ -122,20 +122,20 @@ describe('anything else', () => {
     ['zookeeper.connect', 'remove it, because Barnabas does not use ZooKeeper'],
     ['qqqqqqqq', 'run "barnabas explain"'],
     ['', 'run "barnabas explain"'],
-  ])('%j is not found, and the error says what is', async (name, advice) => {
+  ])('suggests an alternative for the unknown name %j', async (name, advice) => {
     const { code, out, err } = await explain(name);
     expect([code, out]).toEqual([1, '']);
     expect(err).toContain(`No entry found for ${JSON.stringify(name)}: ${advice}`);
   });
 
-  test('one of several names that is missing does not hide the others', async () => {
+  test('still explains the other names when one is unknown', async () => {
     const { code, out, err } = await explain('6', 'qqqqqqqq');
     expect(code).toBe(1);
     expect(out).toContain('NOT_LEADER_OR_FOLLOWER');
     expect(err).toContain('qqqqqqqq');
   });
 
-  test('without a name it says what there is, and --all takes no names', async () => {
+  test('prints an overview without a name, and rejects names with --all', async () => {
     const { code, out } = await explain();
     expect(code).toBe(0);
     expect(out).toMatch(/\btopic\b[\s\S]*\bFileSourceConnector\b[\s\S]*\berrors\b[\s\S]*\bmetrics\b/);
@@ -144,7 +144,7 @@ describe('anything else', () => {
   });
 });
 
-test('everything has every key, error and connector of the code, in each format', async () => {
+test('the full reference has every configuration key, error and connector, in each format', async () => {
   const all = new Set((await entries('--all')).map(({ section, name }) => `${section} ${name}`));
   const expected = [
     ...[...brokerConfig.names].map((name) => `broker ${name}`),
@@ -164,13 +164,13 @@ test('everything has every key, error and connector of the code, in each format'
   }
 });
 
-test('every metric that Kafka tells operators to watch is found here, or what to watch instead', () => {
+test('every metric that Kafka recommends monitoring has an entry or an alternative', () => {
   const sections = loadReference();
   expect(KAFKA_METRICS.filter((name) => find(sections, name).matches.length === 0)).toEqual([]);
   expect(find(sections, 'kafka.server:type=Nothing,name=NothingPerSec').matches).toEqual([]);
 });
 
-test('Markdown survives what stands in meanings', () => {
+test('Markdown output escapes special characters in descriptions', () => {
   const entry = { kind: 'kafka-metric' as const, name: 'a', meaning: '<b> | `c|<d>` __e' };
   const section = { name: 's', chapter: 'Metrics' as const, about: '', entries: [entry] };
   expect(asMarkdown([{ section, entries: [entry], isWhole: false }])).toContain(

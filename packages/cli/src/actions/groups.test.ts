@@ -61,7 +61,7 @@ function join(groupId = 'g'): void {
 }
 
 describe('list', () => {
-  test('groups by id, and of some states', async () => {
+  test('lists groups sorted by id, and filters them by state', async () => {
     expect(await groups('list')).toMatchObject({ code: 0, out: '', err: 'no groups found\n' });
     expect((await groups('list', '--state', 'Stable,Empty')).err).toBe('no group is Stable or Empty\n');
     await commit({ 'clicks/0': 1 });
@@ -77,7 +77,7 @@ describe('list', () => {
 });
 
 describe('describe', () => {
-  test('offsets, lag in records and in time, and who owns what', async () => {
+  test('shows offsets, lag in records and in time, and the owner of each partition', async () => {
     await commit({ 'clicks/0': 1, 'orders/0': 0 });
     join();
     const { code, out } = await groups('describe', 'g');
@@ -117,7 +117,7 @@ describe('describe', () => {
     ]);
   });
 
-  test('members and what they own', async () => {
+  test('shows members and their assigned partitions', async () => {
     await commit({ 'clicks/0': 1 }, 'empty');
     join();
     const { out } = await groups('describe', 'g', '--members');
@@ -129,7 +129,7 @@ describe('describe', () => {
     });
   });
 
-  test('state, of all groups', async () => {
+  test('shows the state of all groups', async () => {
     join();
     await commit({ 'clicks/0': 1 }, 'a');
     const { out, err } = await groups('describe', '--all-groups', '--state');
@@ -138,7 +138,7 @@ describe('describe', () => {
     expect(err).toBe('group a has no active members\n');
   });
 
-  test('a group that is not there, and flags that make no sense', async () => {
+  test('rejects an unknown group and conflicting flags', async () => {
     await commit({ 'clicks/0': 1 });
     const { code, err } = await groups('describe', 'none');
     expect([code, err]).toEqual([
@@ -153,7 +153,7 @@ describe('describe', () => {
 });
 
 describe('delete', () => {
-  test('groups without members; the others stay, and are named', async () => {
+  test('deletes empty groups, and reports the groups that still have members', async () => {
     await commit({ 'clicks/0': 1 });
     join('busy');
     const { code, out, err } = await groups('delete', 'g', 'busy');
@@ -166,7 +166,7 @@ describe('delete', () => {
     expect(await json('list')).toMatchObject([{ groupId: 'busy' }]);
   });
 
-  test('offsets of topics and partitions', async () => {
+  test('deletes the committed offsets of topics and partitions', async () => {
     await commit({ 'clicks/0': 1, 'clicks/1': 1, 'orders/0': 0 });
     expect(await groups('delete-offsets', 'g', '-t', 'clicks:1', '-t', 'orders')).toMatchObject({
       code: 0,
@@ -187,7 +187,7 @@ describe('delete', () => {
 describe('reset-offsets', () => {
   const reset = (...argv: string[]) => groups('reset-offsets', 'g', ...argv);
 
-  test('shows what it would do, and does it with --execute', async () => {
+  test('prints a dry run by default, and resets offsets with --execute', async () => {
     await commit({ 'clicks/0': 3, 'clicks/1': 2 });
     const dry = await reset('--all-topics', '--to-earliest');
     expect(dry.code).toBe(0);
@@ -216,14 +216,14 @@ describe('reset-offsets', () => {
     [['-t', 'clicks', '--by-duration', 'P1D'], [0, 0], ''],
     [['-t', 'clicks', '--to-datetime', '2020-01-01T00:00:00.000'], [0, 0], ''],
     [['-t', 'clicks', '--to-current'], [2, 1], ''],
-  ])('%j', async (argv, expected, warning) => {
+  ])('reset-offsets %j commits the expected offsets', async (argv, expected, warning) => {
     await commit({ 'clicks/0': 2, 'clicks/1': 1 });
     const { code, err } = await reset(...argv, '--execute');
     expect([code, err]).toEqual([0, `${warning}reset 1 group\n`]);
     expect([committed('clicks', 0), committed('clicks', 1)]).toEqual(expected);
   });
 
-  test('an export is read again, by group where there are several', async () => {
+  test('imports exported offsets, per group if there are several', async () => {
     await commit({ 'clicks/0': 3, 'orders/0': 0 });
     const backup = await reset('--all-topics', '--to-current', '--export');
     expect(backup.out).toBe('clicks,0,3\norders,0,0\n');
@@ -256,7 +256,7 @@ describe('reset-offsets', () => {
     expect((await reset('--from-file', path.join(directory, 'none'))).err).toContain('(ENOENT)');
   });
 
-  test('an export of all groups names them, also while there is one; groups that a file does not name are left alone', async () => {
+  test('an export of all groups includes group ids even for one group; an import skips unlisted groups', async () => {
     await commit({ 'clicks/0': 3 });
     const all = ['reset-offsets', '--all-groups'];
     const backup = await groups(...all, '--all-topics', '--to-current', '--export');
@@ -268,7 +268,7 @@ describe('reset-offsets', () => {
     expect([code, err, committed('clicks', 0)]).toEqual([0, 'reset 1 group\n', 3]);
   });
 
-  test('a backup needs no leaders', async () => {
+  test('exports the current offsets without partition leaders', async () => {
     await commit({ 'clicks/0': 3 });
     cli.cluster.intercept(({ method }) => {
       if (method === 'ListOffsets') throw new Error('asked');
@@ -277,7 +277,7 @@ describe('reset-offsets', () => {
     expect((await reset('--all-topics', '--to-current', '--export')).out).toBe('clicks,0,3\n');
   });
 
-  test('says only of what has come to pass that it was executed', async () => {
+  test('reports only successful resets as executed', async () => {
     await commit({ 'clicks/0': 3 });
     await commit({ 'clicks/0': 3 }, 'other');
     const refuse = () =>
@@ -306,7 +306,7 @@ describe('reset-offsets', () => {
     ['clicks,7,1', 'Topic clicks has no partition 7. Choose from 0 to 1'],
     ['clicks,0,-1', 'standard input is not a valid offsets file: line 1 is "clicks,0,-1"'],
     ['', 'standard input is not a valid offsets file: it is empty'],
-  ])('a file with %j is refused before anything is asked of leaders', async (line, message) => {
+  ])('rejects an offsets file containing %j before it contacts any leader', async (line, message) => {
     cli.cluster.intercept(({ method }) => {
       if (method === 'ListOffsets') throw new Error('asked');
       return undefined;
@@ -316,7 +316,7 @@ describe('reset-offsets', () => {
     expect([code, out, err]).toEqual([1, '', expect.stringContaining(message)]);
   });
 
-  test('makes a group that is not there, and shifts nothing that is not committed', async () => {
+  test('creates a missing group, but does not shift a partition without a committed offset', async () => {
     expect((await reset('-t', 'clicks', '--to-earliest', '--execute')).code).toBe(0);
     expect([committed('clicks', 0), committed('clicks', 1)]).toEqual([0, 0]);
     const shift = await reset('-t', 'orders', '--shift-by', '1', '--execute');
@@ -325,7 +325,7 @@ describe('reset-offsets', () => {
     expect([nothing.code, nothing.err]).toEqual([1, expect.stringContaining('Specify its topics with --topic')]);
   });
 
-  test('is refused while the group has members, also if they come at the last moment', async () => {
+  test('fails while the group has members, even if they join just before the commit', async () => {
     await commit({ 'clicks/0': 3 });
     cli.cluster.intercept(
       times(1, ({ method }) => {
@@ -356,7 +356,7 @@ describe('reset-offsets', () => {
     [['-t', 'clicks', '--to-offset', '-1'], 'at least 0'],
     [['-t', 'clicks', '--by-duration', 'an hour'], 'Must be a duration'],
     [['-t', 'clicks', '--to-datetime', 'noon'], 'Must be a time'],
-  ])('%j is refused', async (argv, message) => {
+  ])('reset-offsets rejects %j', async (argv, message) => {
     const { code, err } = await reset(...argv);
     expect([code, err]).toEqual([2, expect.stringContaining(message)]);
   });
@@ -365,7 +365,7 @@ describe('reset-offsets', () => {
 describe('watch', () => {
   const line = /^\d{4}-\d\d-\d\dT[\d:.]+Z g Empty, 0 members, lag 3 records, [4-9]\.\ds$/;
 
-  test('a line for each group and look, until it is interrupted', async () => {
+  test('prints one line per group on each refresh until interrupted', async () => {
     await commit({ 'clicks/0': 1 });
     const interruption = new AbortController();
     let looks = 0;
@@ -381,7 +381,7 @@ describe('watch', () => {
     for (const one of lines) expect(one).toMatch(line);
   });
 
-  test('holds on to nothing, however often it looks', async () => {
+  test('does not leak resources across refreshes', async () => {
     await commit({ 'clicks/0': 1 });
     const any = jest.spyOn(AbortSignal, 'any');
     expect((await groups('watch', 'g', '--interval-ms', '1', '--count', '12')).code).toBe(0);
@@ -390,7 +390,7 @@ describe('watch', () => {
     expect(Math.max(...signals.map((signal) => getEventListeners(signal, 'abort').length))).toBe(0);
   });
 
-  test('JSON, a line for each', async () => {
+  test('prints one JSON line per refresh', async () => {
     await commit({ 'clicks/0': 1 });
     const { out } = await groups('watch', '--all-groups', '--count', '2', '--interval-ms', '1', '--json');
     const looks = out
@@ -403,7 +403,7 @@ describe('watch', () => {
     ]);
   });
 
-  test('a person sees one table, drawn over', async () => {
+  test('redraws a single table on a terminal', async () => {
     await commit({ 'clicks/0': 1 });
     const argv = ['groups', 'watch', 'g', '--looks', '2', '--interval-ms', '1'];
     const { out } = await cli.run(argv, { stdoutIsTerminal: true });
@@ -413,7 +413,7 @@ describe('watch', () => {
     expect(second).toMatch(/g Empty, 0 members, lag 3 records/);
   });
 
-  test('of all groups goes on when one of them goes', async () => {
+  test('keeps watching all groups when one is deleted', async () => {
     await commit({ 'clicks/0': 1 });
     let looks = 0;
     cli.cluster.intercept(({ method }) =>
@@ -427,7 +427,7 @@ describe('watch', () => {
     expect((await groups(...argv, 'g')).code).toBe(1);
   });
 
-  test('says soon that it cannot look, where no broker answers', async () => {
+  test('reports a failed refresh promptly when the coordinator is unavailable', async () => {
     const environment = testEnvironment();
     const { time } = environment;
     const away = new FakeClusterCli({ brokers: 2, topics: { clicks: 2 }, timers: time });
@@ -447,7 +447,7 @@ describe('watch', () => {
     away.close();
   });
 
-  test('goes on over what passes, and ends with what does not', async () => {
+  test('continues after a retriable error and exits on a fatal one', async () => {
     await commit({ 'clicks/0': 1 });
     let looks = 0;
     cli.cluster.intercept((request) => {

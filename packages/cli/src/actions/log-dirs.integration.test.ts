@@ -45,7 +45,7 @@ async function places(): Promise<Record<number, string>> {
 
 const otherThan = (directory = '') => (directory === disks[0] ? disks[1] : disks[0]);
 
-test('directories are listed with what is in them; a log is moved with all of its records', async () => {
+test('log-dirs lists directories with their logs, and moves a log without losing records', async () => {
   const before = await places();
   expect(Object.values(before).sort()).toEqual([...disks]);
   const { out } = await barnabas('log-dirs', 'list');
@@ -62,7 +62,7 @@ test('directories are listed with what is in them; a log is moved with all of it
   expect(consumed.out.trim().split('\n').sort()).toEqual([...VALUES].sort());
 });
 
-test('a plan puts logs into directories', async () => {
+test('a reassignment plan places logs in the given directories', async () => {
   const before = await places();
   const plan = path.join(root, 'plan.json');
   const partition = (number: number, directory: string) => ({
@@ -81,7 +81,7 @@ test('a plan puts logs into directories', async () => {
   expect((await barnabas('reassign', 'execute', '--plan', plan)).err).toContain('has 1 replicas but 2 log_dirs');
 });
 
-test('a directory, a broker and a partition that are not there are named', async () => {
+test('log-dirs reports an unknown directory, broker or partition', async () => {
   const [there] = disks;
   const failures = [
     [

@@ -93,7 +93,7 @@ async function describes(topic: string, secret: string): Promise<boolean> {
   return (await run(['topics', 'describe', topic, '--profile', profile])).code === 0;
 }
 
-test('a user logs in by its certificate, and may do what its rules say', async () => {
+test('a user authenticates with its certificate and is authorized by its ACLs', async () => {
   kubernetes.create(`${API}/users`, { metadata: { name: 'shop' }, spec });
   await becomes('users/shop', 'AsDeclared');
   expect(kubernetes.get(`${API}/users/shop`)?.status).toMatchObject({ name: 'CN=shop', secret: 'shop-barnabas' });
@@ -109,7 +109,7 @@ test('a user logs in by its certificate, and may do what its rules say', async (
   );
 });
 
-test("Kafka's clients take the keystore", async () => {
+test("Kafka clients accept the generated keystore", async () => {
   const secret = (key: string) => valueOf('shop-barnabas', key);
   const ssl = { pfx: secret('user.p12'), passphrase: secret('user.password').toString(), ca: secret('cluster-ca.crt') };
   const admin = new Kafka({ brokers: [`127.0.0.1:${kafkaPort}`], ssl, logLevel: logLevel.NOTHING }).admin();
@@ -121,7 +121,7 @@ test("Kafka's clients take the keystore", async () => {
   }
 });
 
-test('a new authority signs a new certificate, and a password takes its place', async () => {
+test('a new CA reissues the user certificate, and a password can replace the certificate', async () => {
   const next = makeAuthority({ commonName: 'Next', days: 1 });
   const data = { 'tls.crt': next.certificate, 'tls.key': next.key, 'ca.crt': next.certificate };
   kubernetes.patch(`${SECRETS}/clients`, { stringData: data });

@@ -35,7 +35,7 @@ async function told(...argv: readonly string[]): Promise<readonly Readonly<Recor
   return JSON.parse(await done(...argv, '--json')) as readonly Readonly<Record<string, unknown>>[];
 }
 
-test('acls: the rules that hold for a topic, those of a principal, and an end to all of them', async () => {
+test('acls lists the ACLs that match a topic or a principal, and removes them all', async () => {
   const ann = ['--principal', 'User:ann', '--operation', 'read'];
   await done('acls', 'add', '--topic', 'orders', ...ann);
   await done('acls', 'add', '--topic', 'ord', '--prefixed', ...ann);
@@ -63,7 +63,7 @@ test('acls: the rules that hold for a topic, those of a principal, and an end to
   expect((await barnabas('acls', 'remove', '--all', ...ann)).code).toBe(2);
 });
 
-test('acls: options that are repeated, as kafka-acls takes them, all count', async () => {
+test('acls honours every repeated option, like kafka-acls', async () => {
   const both = ['--principal', 'User:ann', '--principal', 'User:bob'];
   const topics = ['--topic', 'a', '--topic', 'b'];
   const denied = [...both, ...topics, '--operation', 'read', '--operation', 'write,delete', '--host', '10.0.0.1'];
@@ -84,7 +84,7 @@ test('acls: options that are repeated, as kafka-acls takes them, all count', asy
   });
 });
 
-test('topics: patterns, and what is set for topics themselves', async () => {
+test('topics supports name patterns and shows topic-level overrides', async () => {
   await done('topics', 'create', 'visits.eu', 'visits.us');
   await done('topics', 'create', 'bills', '--config', 'retention.ms=60000');
   const names = async (...argv: readonly string[]) => (await told('topics', ...argv)).map(({ name }) => name).sort();
@@ -111,7 +111,7 @@ test('topics: patterns, and what is set for topics themselves', async () => {
   });
 });
 
-test('configs: lists that are given in several options add up', async () => {
+test('configs merges lists that are given in several options', async () => {
   await done('topics', 'create', 'lists');
   const lists = ['--topic', 'lists', '--add-config', 'retention.ms=70000,segment.ms=80000', '--add-config'];
   await done('configs', 'alter', ...lists, 'max.message.bytes=9000');
@@ -127,7 +127,7 @@ test('configs: lists that are given in several options add up', async () => {
   expect((await barnabas('configs', 'describe', '--topic', 'lists')).err).toContain('no overrides');
 });
 
-test('transactions: the producers of a partition', async () => {
+test('transactions lists the active producers of a partition', async () => {
   await done('topics', 'create', 'ledger');
   const client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
   try {
@@ -154,12 +154,12 @@ test.each([
     'log.dirs cannot be changed while the broker is running',
   ],
   [['configs', 'alter', '--broker', '1', '--set', 'log.dir.s=/d'], 1, 'Unknown configuration key "log.dir.s"'],
-])('%j is refused, and the argument named', async (argv, code, message) => {
+])('rejects %j and names the invalid argument', async (argv, code, message) => {
   const answer = await barnabas(...argv);
   expect([answer.code, answer.out, answer.err]).toEqual([code, '', expect.stringContaining(message)]);
 });
 
-test('configs: the level of a broker’s log, as that of its root logger', async () => {
+test('configs exposes the log level of a broker as the level of its root logger', async () => {
   const broker = ['--entity-type', 'broker-loggers', '--entity-name', '1'];
   await done('configs', 'alter', ...broker, '--add-config', 'root=WARN');
   expect(await done('configs', 'describe', ...broker)).toMatch(/\nroot +WARN\n$/);

@@ -76,7 +76,7 @@ const conditionOf = (resource: string) => kubernetes.get(`${API}/${resource}`)?.
 const becomes = (resource: string, reason: string) => until(() => conditionOf(resource)?.reason === reason);
 const users = async () => (await run(['users', 'list', '--json', '--bootstrap', node.bootstrap ?? ''])).out;
 
-test('a user that is renamed is refused, and goes with its resource', async () => {
+test('the operator rejects renaming a user, and deletes the user with its resource', async () => {
   const spec = { name: 'Shop', acls: [{ topic: 'orders', operation: 'read' }] };
   kubernetes.create(`${API}/users`, { metadata: { name: 'shop', labels: { cluster: 'a' } }, spec });
   await becomes('users/shop', 'AsDeclared');
@@ -95,7 +95,7 @@ test('a user that is renamed is refused, and goes with its resource', async () =
   expect(await users()).not.toContain('Shop');
 });
 
-test('a connector is ready while its tasks run, and is kept in the state that is declared', async () => {
+test('a connector is ready while its tasks run, and is kept in its declared state', async () => {
   const spec = { config: { 'connector.class': 'FileSourceConnector' } };
   kubernetes.create(`${API}/connectors`, { metadata: { name: 'files' }, spec });
   await becomes('connectors/files', 'AsDeclared');
@@ -114,7 +114,7 @@ test('a connector is ready while its tasks run, and is kept in the state that is
   expect(told).toEqual(['/connectors/files/pause']);
 });
 
-test('a topic shows its id', async () => {
+test('the status of a topic resource shows the topic id', async () => {
   kubernetes.create(`${API}/topics`, { metadata: { name: 'orders' } });
   await becomes('topics/orders', 'AsDeclared');
   const [topic] = JSON.parse(

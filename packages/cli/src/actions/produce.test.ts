@@ -24,7 +24,7 @@ const produce = (argv: readonly string[], stdin: readonly Buffer[] | RunOptions[
 const values = (topic: string, partition = 0) =>
   cluster.records(topic, partition).map(({ value }) => Buffer.from(value ?? []).toString('latin1'));
 
-test('with --encoding binary every line becomes a record, byte for byte, however standard input is cut', async () => {
+test('--encoding binary sends each line unchanged, however standard input is chunked', async () => {
   const arbitraryInput = fc.array(fc.oneof(fc.constant(0x0a), fc.integer({ min: 0, max: 255 })), { maxLength: 60 });
   await fc.assert(
     fc.asyncProperty(arbitraryInput, fc.array(fc.nat(60), { maxLength: 4 }), async (bytes, cuts) => {
@@ -46,7 +46,7 @@ test('with --encoding binary every line becomes a record, byte for byte, however
   );
 });
 
-test('keys end at the first separator; the same key goes to the same partition', async () => {
+test('splits the key at the first separator, and sends equal keys to the same partition', async () => {
   const lines = Array.from({ length: 200 }, (_, index) => `key-${index % 20}::value:${index}`);
   const { code } = await produce(['eight', '--key-separator', '::'], [Buffer.from(lines.join('\n'))]);
   expect(code).toBe(0);
@@ -63,14 +63,14 @@ test('keys end at the first separator; the same key goes to the same partition',
   expect(seen.sort()).toEqual([...lines].sort());
 });
 
-test('a line without the separator is an error that names the line; what was sent before is counted', async () => {
+test('a line without the separator fails with its line number and the count of sent records', async () => {
   const { code, err } = await produce(['t', '--key-separator', ':'], [Buffer.from('a:1\nb:2\nc\n')]);
   expect(err).toContain('line 3 has no key separator ":"');
   expect(err).toContain('(2 of 2 records were acknowledged)');
   expect(code).toBe(1);
 });
 
-test('a line longer than a request may be is an error that says what to raise', async () => {
+test('a line above the request size limit fails with the setting to raise', async () => {
   const { code, err } = await produce(
     ['t', '--max-request-size', '1000'],
     [Buffer.from('ok\n'), Buffer.alloc(1001, 'x')],
@@ -89,21 +89,21 @@ test('succeeds only if every record was acknowledged', async () => {
   expect(code).toBe(1);
 });
 
-test('a lost answer is asked for again, and nothing is written twice', async () => {
+test('retries after a lost response without writing duplicates', async () => {
   cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' })));
   const { code } = await produce(['t'], [Buffer.from('a\nb\nc\n')]);
   expect(code).toBe(0);
   expect(values('t')).toEqual(['a', 'b', 'c']);
 });
 
-test('--partition and --json', async () => {
+test('produce honours --partition and --json', async () => {
   const { code, out, err } = await produce(['eight', '--partition', '5', '--json'], [Buffer.from('a\n')]);
   expect(values('eight', 5)).toEqual(['a']);
   expect(JSON.parse(out)).toMatchObject({ records: 1, bytes: 2, interrupted: false });
   expect([code, err]).toEqual([0, '']);
 });
 
-test('an interruption ends reading; what was read is sent, and the code says that it was not all', async () => {
+test('an interrupt stops reading, flushes pending records and exits with a nonzero status', async () => {
   const stdin = openInput();
   const interruption = new AbortController();
   const running = run(['produce', 't'], withCluster({ stdin, interrupted: interruption.signal }));
@@ -117,13 +117,13 @@ test('an interruption ends reading; what was read is sent, and the code says tha
   expect(code).toBe(130);
 });
 
-test('a topic that does not exist is an error, not a wait without end', async () => {
+test('produce fails instead of hanging when the topic does not exist', async () => {
   const { code, err } = await produce(['nope'], [Buffer.from('a\n')]);
   expect(err).toMatch(/nope.*create it with "barnabas topics create NAME"\. \[UNKNOWN_TOPIC_OR_PARTITION\]/);
   expect(code).toBe(1);
 });
 
-describe('what people bring', () => {
+describe('input formats', () => {
   const clean = 'ann:one\nbob:zwei ü\n';
   const pairs = () =>
     cluster
@@ -136,13 +136,13 @@ describe('what people bring', () => {
     ['UTF-16, big end first', Buffer.from(`\uFEFF${clean}`, 'utf16le').swap16()],
     ['CRLF', Buffer.from(clean.replaceAll('\n', '\r\n'))],
     ['an empty line', Buffer.from(clean.replace('\n', '\n\n'))],
-  ])('keyed lines with %s are those of the clean file', async (_, input) => {
+  ])('keyed lines with %s give the same records as a clean file', async (_, input) => {
     const { code } = await produce(['t', '-k', ':'], [input]);
     expect(code).toBe(0);
     expect(pairs()).toEqual(['ann:one', 'bob:zwei ü']);
   });
 
-  test('JSON of consume goes to another topic without loss', async () => {
+  test('copies the JSON output of consume to another topic without loss', async () => {
     const json = [
       '{"topic":"x","partition":5,"offset":9,"timestamp":1700000000000,"key":null,"valueBase64":"/w==","headers":[{"key":"a","value":null}]}',
       '{"key":"gone","value":null}',
@@ -156,7 +156,7 @@ describe('what people bring', () => {
     expect(all.filter(({ value }) => value === null)).toHaveLength(1);
   });
 
-  test('a partition that is not there stops before its record; --repartition chooses another', async () => {
+  test('stops at a record for an unknown partition, unless --repartition is given', async () => {
     const input = () => [Buffer.from('{"partition":7,"value":"a"}\n')];
     const { code, err } = await produce(['t', '--format', 'json'], input());
     expect(err).toContain(
@@ -167,17 +167,17 @@ describe('what people bring', () => {
     expect(values('t')).toEqual(['a']);
   });
 
-  test('headers of all records, and text that stands for null', async () => {
+  test('adds headers to all records, and converts the null marker to null', async () => {
     await produce(['t', '-k', '\\t', '--null-marker', '\\N', '-H', 'source=a=b'], [Buffer.from('k\t\\N\n')]);
     expect(cluster.records('t')).toMatchObject([{ value: null, headers: [{ key: 'source' }] }]);
   });
 
-  test('empty input asks for no topic', async () => {
+  test('empty input does not look up the topic', async () => {
     const { code, err } = await produce(['nope'], []);
     expect([code, err.slice(0, 9)]).toEqual([0, '0 records']);
   });
 
-  test('the counter is not drawn into what is being typed', async () => {
+  test('does not draw the progress counter over typed input', async () => {
     const options = { stdin: [Buffer.from('a\n')], stdinIsTerminal: true, stderrIsTerminal: true };
     const { err } = await run(['produce', 't', '--linger-ms', '0'], withCluster(options));
     expect(err).toMatch(/^each line becomes a record; press Ctrl-D to finish\n1 record acknowledged.*\n$/);
@@ -186,14 +186,14 @@ describe('what people bring', () => {
   test.each([
     [['--format', '%v%k'], '--format: %v and %k need a separator'],
     [['--encoding', 'klingon'], 'Unknown --encoding klingon'],
-  ])('%j is a mistake in the arguments', async (argv, message) => {
+  ])('rejects %j as a usage error', async (argv, message) => {
     const { code, err } = await produce(['t', ...argv], []);
     expect(err).toContain(message);
     expect(code).toBe(2);
   });
 });
 
-test('several megabytes through a small buffer: everything arrives, in order', async () => {
+test('delivers several megabytes in order through a small buffer', async () => {
   const line = Buffer.alloc(99, 'x');
   const input = Buffer.concat(
     Array.from({ length: runs(100_000, 25_000) }, () => Buffer.concat([line, Buffer.from('\n')])),
@@ -208,7 +208,7 @@ test('several megabytes through a small buffer: everything arrives, in order', a
   expect(hash.digest('hex')).toBe(createHash('sha256').update(input).digest('hex'));
 });
 
-test('with an expectation all lines are appended together, or none', async () => {
+test('a conditional append writes all lines atomically, or none', async () => {
   const create = ['t', '--key-separator', ':', '--expect-last-offset', '-1'];
   const lines = [Buffer.from('a:1\na:2\n')];
   expect(await produce(create, lines)).toMatchObject({ code: 0 });
@@ -220,13 +220,13 @@ test('with an expectation all lines are appended together, or none', async () =>
   expect(values('t')).toEqual(['1', '2', '3']);
 });
 
-describe('a topic that does not exist', () => {
+describe('producing to a missing topic', () => {
   beforeEach(() => {
     cluster.close();
     cluster = new FakeCluster({ brokers: 1, topics: { orders: 1 }, autoCreateTopics: true });
   });
 
-  test('is made, and the person is told, with the name that may have been meant', async () => {
+  test('creates the topic, and prints a notice that suggests a similar existing name', async () => {
     expect(await produce(['ordres'], [Buffer.from('a\n')])).toMatchObject({
       code: 0,
       err: expect.stringMatching(
@@ -236,20 +236,20 @@ describe('a topic that does not exist', () => {
     expect((await produce(['ordres'], [Buffer.from('a\n')])).err).toMatch(/^1 record ack/);
   });
 
-  test('gets the partitions that records of another topic name', async () => {
+  test('creates enough partitions for records copied from another topic', async () => {
     const lines = [0, 2, 1, 2].map((partition) => JSON.stringify({ value: `v${partition}`, partition }));
     const { code, err } = await produce(['copy', '--format', 'json'], [Buffer.from(lines.join('\n'))]);
     expect([code, err]).toEqual([0, expect.stringContaining('topic copy to 3 partitions') as string]);
     expect([0, 1, 2].map((partition) => values('copy', partition))).toEqual([['v0'], ['v1'], ['v2', 'v2']]);
   });
 
-  test('is not made without input, nor where the cluster makes none', async () => {
+  test('does not create the topic for empty input, or if auto-creation is disabled', async () => {
     expect((await produce(['new'])).code).toBe(0);
     expect(() => cluster.records('new')).toThrow();
   });
 });
 
-test('a field of JSON lines is the key', async () => {
+test('uses a field of each JSON line as the key', async () => {
   const lines = ['{"user":{"id":"ann"},"n":1}', '', '{"user":{"id":7}}', '{"user.id":null}', '{"user":{}}'];
   const { code, err } = await produce(['t', '--key-field', 'user.id'], [Buffer.from(lines.join('\n'))]);
   const records = cluster.records('t').map(({ key, value }) => [key && Buffer.from(key).toString(), String(value)]);

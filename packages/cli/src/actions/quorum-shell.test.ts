@@ -14,7 +14,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const shell = (...words: string[]) => run(['quorum', 'shell', '-d', root, ...words]);
 
-test('one command from the arguments, as words or as a line', async () => {
+test('the metadata shell runs one command from separate arguments or a single string', async () => {
   expect(await shell('cat', '/local/clusterId')).toMatchObject({ code: 0, out: 'CCCCCCCCQAAAgAAAAAAAAA\n', err: '' });
   expect((await shell('find /local -name node*')).out).toBe('/local/nodeId\n');
   expect((await shell('--json', 'cat', '/image/provenance')).out).toBe('{"offset":0,"term":0}\n');
@@ -25,14 +25,14 @@ test('one command from the arguments, as words or as a line', async () => {
   });
 });
 
-test('a script goes on behind a mistake, and its exit code tells of it', async () => {
+test('a shell script continues after an error and exits with a nonzero status', async () => {
   const script = (text: string) => run(['quorum', 'shell', '-d', root], { stdin: [Buffer.from(text)] });
   expect(await script('cd local\npwd\nexit\npwd\n')).toMatchObject({ code: 0, out: '/local\n', err: '' });
   const { code, out, err } = await script('cd nowhere\npwd\n');
   expect([code, out, err]).toEqual([1, '/\n', 'Path nowhere not found in /. Use "ls" to list paths.\n']);
 });
 
-test('a directory that a node has open, and one without metadata, are refused', async () => {
+test('the metadata shell rejects a directory that is in use or has no metadata', async () => {
   const lock = lockDirectory(root);
   try {
     const { code, err } = await shell('ls');

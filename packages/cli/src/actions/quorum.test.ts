@@ -12,7 +12,7 @@ afterEach(() => cli.close());
 
 const quorum = (...argv: string[]) => cli.run(['quorum', ...argv]);
 
-test('describe: status and replication, both or one', async () => {
+test('quorum describe shows the status, the replication state, or both', async () => {
   const both = (await quorum('describe')).out;
   expect(both).toMatch(/^cluster +fake-cluster\nleader +1\nterm +1\nhigh watermark +10\nsnapshot +0\n/);
   expect(both).toMatch(/^max voter lag +3$/m);
@@ -32,7 +32,7 @@ test('describe: status and replication, both or one', async () => {
   });
 });
 
-test('a voter is added, the lead handed over, the old leader removed', async () => {
+test('adds a voter, transfers leadership and removes the old leader', async () => {
   expect(await quorum('add-voter', '3')).toMatchObject({ code: 0, out: 'controller 3 is now a voter\n' });
   expect(await quorum('transfer-leader', '3')).toMatchObject({ code: 0, out: 'controller 3 is now the leader\n' });
   expect(await quorum('remove-voter', '1', '--directory-id', 'directory-1')).toMatchObject({
@@ -43,7 +43,7 @@ test('a voter is added, the lead handed over, the old leader removed', async () 
   expect(await cli.json(['quorum', 'transfer-leader'])).toEqual({ leaderId: 2 });
 });
 
-test('the observer and its address can be named exactly', async () => {
+test('adds a voter from an explicitly specified observer and address', async () => {
   const argv = ['quorum', 'add-voter', '3', '--directory-id', 'directory-3', '--address', 'elsewhere:7'];
   expect(await cli.json(argv)).toEqual({ id: 3, directoryId: 'directory-3', address: 'elsewhere:7', added: true });
   expect(cli.cluster.quorum.voters.at(-1)).toMatchObject({ host: 'elsewhere', port: 7 });
@@ -57,7 +57,7 @@ test.each([
   [['transfer-leader', '3'], 1, '[VOTER_NOT_FOUND]'],
   [['add-voter', 'x'], 2, 'Must be a whole number from 0'],
   [['remove-voter'], 2, "missing required argument 'controller'"],
-])('%j is refused', async (argv, exit, message) => {
+])('quorum rejects %j', async (argv, exit, message) => {
   const { code, out, err } = await quorum(...argv);
   expect(err).toContain(message);
   expect(err).toMatch(/^barnabas: [^\n]+\n$/);
@@ -72,14 +72,14 @@ describe('features', () => {
   });
   const features = (...argv: string[]) => cli.run(['features', ...argv]);
 
-  test('describe', async () => {
+  test('features describe lists the feature levels', async () => {
     expect((await features('describe')).out).toMatch(
       /^FEATURE +LEVEL +SUPPORTED\nmetadata.version +1 +1 to 3\nother +2 +0 to 2\n$/,
     );
     expect(await cli.json(['features', 'describe'])).toHaveLength(2);
   });
 
-  test('upgrade to what is named, or everything to the highest', async () => {
+  test('upgrades the named features, or all features to their highest levels', async () => {
     expect((await features('upgrade', '--feature', 'metadata.version=2')).out).toBe(
       'set metadata.version to level 2\n',
     );
@@ -89,7 +89,7 @@ describe('features', () => {
     expect((await features('upgrade')).err).toBe('all features are already at their highest level\n');
   });
 
-  test('a downgrade has its own command', async () => {
+  test('lowering a feature level requires the downgrade command', async () => {
     expect((await features('upgrade', '--feature', 'other=1')).err).toContain('[FEATURE_UPDATE_FAILED]');
     expect((await features('downgrade', '--feature', 'other=0')).out).toBe('set other to level 0\n');
     expect((await features('downgrade')).code).toBe(2);

@@ -34,7 +34,7 @@ afterAll(async () => {
 const barnabas = (argv: readonly string[], options: RunOptions = {}) =>
   run([...argv, '--bootstrap', node.bootstrap ?? ''], options);
 
-test('a topic’s life: create, list, describe, alter, delete', async () => {
+test('creates, lists, describes, alters and deletes a topic', async () => {
   expect(await barnabas(['topics', 'create', 'life', '-p', '2', '-c', 'retention.ms=1000'])).toMatchObject({
     code: 0,
     out: 'created life: 2 partitions, replication factor 1\n',
@@ -66,7 +66,7 @@ test('a topic’s life: create, list, describe, alter, delete', async () => {
   expect((await barnabas(['topics', 'list', '--json'])).out).not.toContain('life');
 });
 
-test('doctor finds nothing wrong with a node that runs here', async () => {
+test('doctor finds no problems with a healthy local node', async () => {
   const { out } = await barnabas(['doctor', '--data-dir', root, '--json']);
   const { examined, findings } = JSON.parse(out) as {
     readonly examined: readonly string[];
@@ -77,7 +77,7 @@ test('doctor finds nothing wrong with a node that runs here', async () => {
   expect(findings.filter(({ area }) => area !== 'machine')).toEqual([]);
 });
 
-test('the usual mistakes about topics', async () => {
+test('topics commands report common mistakes', async () => {
   await barnabas(['topics', 'create', 'there']);
   const errors: readonly (readonly [readonly string[], string])[] = [
     [['topics', 'create', 'there'], 'Choose another name, or add --if-not-exists. [TOPIC_ALREADY_EXISTS]'],
@@ -104,7 +104,7 @@ test('the usual mistakes about topics', async () => {
   });
 });
 
-test('configs: what was set is shown with its source, and --all shows the rest', async () => {
+test('configs shows overrides with their source, and every key with --all', async () => {
   await barnabas(['topics', 'create', 'configured']);
   const alter = ['configs', 'alter', '--topic', 'configured', '--set', 'retention.ms=7', '--set', 'flush.ms=9'];
   expect((await barnabas(alter)).code).toBe(0);
@@ -120,7 +120,7 @@ test('configs: what was set is shown with its source, and --all shows the rest',
   );
 });
 
-test('configs: a properties file', async () => {
+test('configs reads settings from a properties file', async () => {
   await barnabas(['topics', 'create', 'by-file']);
   const stdin = [Buffer.from('# for a week\nretention.ms=1\nretention.ms=604800000\nflush.ms = 9\n')];
   const argv = ['configs', 'alter', '--topic', 'by-file', '--add-config-file', '-'];
@@ -128,7 +128,7 @@ test('configs: a properties file', async () => {
   expect((await barnabas(['configs', 'describe', '--topic', 'by-file'])).out).toMatch(/\nretention\.ms +604800000 /);
 });
 
-test('acls: what a producer and a consumer need', async () => {
+test('acls adds the ACLs that a producer and a consumer need', async () => {
   const change = (verb: string, ...more: readonly string[]) =>
     barnabas(['acls', verb, '--principal', 'User:ann', '--topic', 'bills', ...more]);
   const names = async () =>
@@ -148,7 +148,7 @@ test('acls: what a producer and a consumer need', async () => {
   expect(await names()).toEqual([]);
 });
 
-test('cluster describe', async () => {
+test('cluster describe shows the running node', async () => {
   const { out } = await barnabas(['cluster', 'describe']);
   expect(out).toContain(`cluster ${node.clusterId}`);
   expect(out).toMatch(/BROKER +ADDRESS +STATE.*\n +1 +127\.0\.0\.1:\d+ +serving/);
@@ -156,7 +156,7 @@ test('cluster describe', async () => {
 });
 
 test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'])(
-  'produce and consume give the same bytes, compression %s',
+  'consume returns the produced bytes with compression %s',
   async (compression) => {
     const lines = Array.from({ length: 2000 }, (_, index) => `${index} ${'x'.repeat(index % 300)}`);
     const input = Buffer.from(`${lines.join('\n')}\n`);
@@ -168,7 +168,7 @@ test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'])(
   },
 );
 
-test('consume ends behind the marker of a transaction', async () => {
+test('consume exits when the log ends with a transaction marker', async () => {
   const client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
   const producer = client.producer({ transactionalId: 'ledger' });
   await producer.transaction(async (transaction) => {
@@ -180,7 +180,7 @@ test('consume ends behind the marker of a transaction', async () => {
   expect(await consume('--last', '2')).toMatchObject({ code: 0, out: 'one\n' });
 });
 
-test('consume decodes what coordinators keep', async () => {
+test('consume decodes the records of coordinator topics', async () => {
   client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
   await barnabas(['topics', 'create', 'kept']);
   await client.admin().alterGroupOffsets('keeper', [{ topic: 'kept', partition: 0, offset: 0, metadata: 'mine' }]);
@@ -195,7 +195,7 @@ test('consume decodes what coordinators keep', async () => {
   ]);
 });
 
-test('offsets are set for a group that does not exist, and its first member begins there', async () => {
+test('the first member of a new group starts at offsets that were set in advance', async () => {
   await barnabas(['produce', 'planned'], { stdin: [Buffer.from('a\nb\nc\n')] });
   const reset = ['groups', 'reset-offsets', 'planned-readers', '-t', 'planned', '--to-offset', '2'];
   expect((await barnabas(reset)).err).toBe(
@@ -211,7 +211,7 @@ test('offsets are set for a group that does not exist, and its first member begi
   expect((await barnabas([...reset, '--execute'])).err).toBe('reset 1 group\n');
 });
 
-test('bench sends the values of a file, and reads as a member of a group', async () => {
+test('bench produces payloads from a file and consumes as a group member', async () => {
   const file = path.join(root, 'payloads.txt');
   writeFileSync(file, 'one;four');
   const payloads = ['--payload-file', file, '--payload-delimiter', ';'];
@@ -239,7 +239,7 @@ test('bench sends the values of a file, and reads as a member of a group', async
     expect((await barnabas([...produce, ...alone])).err).toContain(`${alone[0]} requires --`);
 });
 
-test('bench measures and prints one JSON object', async () => {
+test('bench prints its measurements as one JSON object', async () => {
   const produced = await barnabas(['bench', 'produce', '-n', '500', '-s', '10', '--acks', '1', '--json']);
   expect(JSON.parse(produced.out)).toMatchObject({ records: 500, bytes: 5000 });
   const consumed = await barnabas(['bench', 'consume', '--json']);
@@ -257,7 +257,7 @@ describe('log dump', () => {
     return path.join(logs, readdirSync(logs).find((name) => name.startsWith(`${topic}-0.`)) ?? 'missing');
   };
 
-  test('shows batches and records, and holds while a broker has the log open', async () => {
+  test('prints batches and records while a broker has the log open', async () => {
     await barnabas(['produce', 'dumped', '--key-separator', ':'], { stdin: [Buffer.from('k:one\nk:two\n')] });
     const text = await run(['log', 'dump', partition('dumped'), '--records']);
     expect(text.out).toMatch(/\(dumped-0, topic id \S+\)/);
@@ -273,7 +273,7 @@ describe('log dump', () => {
     expect(kinds.filter((kind) => kind !== 'segmentEnd')).toEqual(['log', 'batch', 'record', 'record', 'summary']);
   });
 
-  test('prints the batches around an offset, and checks all', async () => {
+  test('prints the batches around an offset, and verifies all batches', async () => {
     for (const line of ['a', 'b', 'c', 'd'])
       await barnabas(['produce', 'long'], { stdin: [Buffer.from(`${line}1\n${line}2\n`)] });
     const { out } = await run(['log', 'dump', partition('long'), '--offset', '3', '--max-batches', '2', '--records']);
@@ -284,7 +284,7 @@ describe('log dump', () => {
     expect([metadata.code, metadata.err]).toEqual([2, expect.stringContaining('--offset')]);
   });
 
-  test('a damaged batch is found, named, and a failure', async () => {
+  test('reports a corrupt batch and fails', async () => {
     await barnabas(['produce', 'damaged'], { stdin: [Buffer.from('needle-in-the-log\n')] });
     const directory = partition('damaged');
     const copy = path.join(root, path.basename(directory));
@@ -296,7 +296,7 @@ describe('log dump', () => {
     expect(code).toBe(1);
   });
 
-  test('records of internal topics are JSON; one that is unreadable is named, and the rest goes on', async () => {
+  test('prints internal records as JSON, and continues after an undecodable one', async () => {
     await barnabas(['produce', 'foreign'], { stdin: [Buffer.from('one\ntwo\n')] });
     client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
     await client.admin().alterGroupOffsets('dumpers', [{ topic: 'foreign', partition: 0, offset: 1 }]);
@@ -318,7 +318,7 @@ describe('log dump', () => {
     expect([code, err]).toEqual([1, expect.stringContaining('2 records of') as string]);
   });
 
-  test('a controller’s directory: the entries of the metadata log', async () => {
+  test('prints the metadata log entries of a controller directory', async () => {
     const { code, out } = await run(['log', 'dump', path.join(root, 'controller'), '--records']);
     expect(out).toMatch(/^\S+ \(metadata log of controller 1, cluster \S+\)\nsnapshot /);
     expect(out).toMatch(/^ {2}\d+ {2}\{"type":"clusterId","data":\{"clusterId":"\S+"\}\}$/m);
@@ -327,7 +327,7 @@ describe('log dump', () => {
     expect(JSON.parse(json.out.trim().split('\n').at(-1) ?? '')).toMatchObject({ kind: 'summary', corrupt: 0 });
   });
 
-  test('a directory without a log says what would be one', async () => {
+  test('explains which path is expected when a directory has no log', async () => {
     const { code, err } = await run(['log', 'dump', root]);
     expect(err).toContain('does not contain a partition log. Specify a directory such as DATA-DIR/broker/TOPIC-0.');
     expect(code).toBe(1);
@@ -353,7 +353,7 @@ async function copyLog(from: string, to: string, text?: string): Promise<void> {
   await target.close();
 }
 
-test('a share group gets records of open transactions if it is set to, and no more when it is not', async () => {
+test('a share group receives records of open transactions only while it is configured to', async () => {
   const isolation = (level: string) =>
     barnabas(['configs', 'alter', '--group', 'dirty', '--set', `share.isolation.level=${level}`]);
   expect((await isolation('read_uncommitted')).code).toBe(0);
@@ -382,7 +382,7 @@ test('a share group gets records of open transactions if it is set to, and no mo
   expect((await barnabas(['share-groups', 'delete', 'dirty'])).code).toBe(0);
 });
 
-test('configs of a share group count before what its consumers ask for', async () => {
+test('share group configs override the settings that its consumers request', async () => {
   const configs = (action: string, ...more: string[]) =>
     barnabas(['configs', action, '--entity-type', 'groups', '--entity-name', 'parcels', ...more]);
   const added = 'share.delivery.count.limit=3,share.auto.offset.reset=latest,barnabas.share.retry.backoff.ms=0';
@@ -411,7 +411,7 @@ test('configs of a share group count before what its consumers ask for', async (
   await barnabas(['share-groups', 'delete', 'parcels']);
 });
 
-test('a queue’s share group: depth, dead letters sent back, a reset, and its end', async () => {
+test('share-groups shows queue depth, redrives dead letters, and resets and deletes a group', async () => {
   client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
   const queue = client.queue('jobs', { deliveryCountLimit: 1 });
   let isDown = true;
@@ -457,7 +457,7 @@ test('a queue’s share group: depth, dead letters sent back, a reset, and its e
   expect((await barnabas(['share-groups', 'describe', 'jobs'])).code).toBe(1);
 });
 
-test('a queue’s records are printed and accepted, released or rejected on the command line', async () => {
+test('share-groups consume prints records and accepts, releases or rejects them', async () => {
   client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
   const queue = client.queue('letters', { deliveryCountLimit: 7, retryBackoffMs: 0 });
   for (const value of ['a', 'b', 'c']) await queue.send({ key: 'k', value });
@@ -487,7 +487,7 @@ test('a queue’s records are printed and accepted, released or rejected on the 
   await barnabas(['share-groups', 'delete', 'letters']);
 });
 
-test('records by schemas: registered, written from JSON, printed as JSON, and refused where they do not fit', async () => {
+test('registers a schema, produces and consumes JSON with it, and rejects records that do not match', async () => {
   const field = (name: string, type: string) => ({ name, type });
   const file = (...fields: readonly object[]) => [Buffer.from(JSON.stringify({ type: 'record', name: 'R', fields }))];
   const stdin = file(field('id', 'long'), field('ratio', 'double'));
@@ -516,7 +516,7 @@ test('records by schemas: registered, written from JSON, printed as JSON, and re
   expect((await barnabas(['schemas', 'get', 'typed-value'])).err).toContain('[RESOURCE_NOT_FOUND]');
 });
 
-test('an administrator takes members out of their groups, and producers out of their transactions', async () => {
+test('an administrator can remove group members and fence transactional producers', async () => {
   const { bootstrap } = node;
   client ??= new BarnabasClient({ bootstrap: bootstrap ?? '', route: 'bootstrap' });
   const admin = client.admin();

@@ -40,7 +40,7 @@ const configsOf = async (kind: string, name: string) =>
     .sort();
 
 describe('generate', () => {
-  test('prints a plan in Kafka’s format for what changes, and where replicas are now on demand', async () => {
+  test('prints the changes as a plan in Kafka’s format, and the current assignment on request', async () => {
     const backup = path.join(directory, 'before.json');
     const { code, out, err } = await reassign('generate', '--backup', backup);
     expect(code).toBe(0);
@@ -52,7 +52,7 @@ describe('generate', () => {
     expect(readFileSync(backup, 'utf8')).toBe(`${plan(['a', 0, [1, 2]], ['a', 1, [2, 1]], ['b', 0, [1, 2]])}\n`);
   });
 
-  test('for some topics, onto some brokers, with another replication factor', async () => {
+  test('generates a plan for selected topics, brokers and replication factor', async () => {
     const { out } = await reassign('generate', '-t', 'b', '--brokers', '2,3');
     expect(JSON.parse(out)).toMatchObject({ partitions: [{ topic: 'b', partition: 0, replicas: [2, 3] }] });
     const more = JSON.parse((await reassign('generate', '-t', 'b', '-r', '3')).out) as {
@@ -61,7 +61,7 @@ describe('generate', () => {
     expect(more.partitions[0].replicas).toEqual([1, 2, 3]);
   });
 
-  test('a broker that is decommissioned is not used', async () => {
+  test('does not assign replicas to a decommissioned broker', async () => {
     await cli.run(['brokers', 'decommission', '3', '--no-wait']);
     const { code, out, err } = await reassign('generate');
     expect([code, out]).toEqual([0, '']);
@@ -73,14 +73,14 @@ describe('generate', () => {
     [['--brokers', '1,1'], 2, 'distinct broker ids'],
     [['--brokers', '1'], 2, '2 replicas: the number of eligible brokers is 1'],
     [['-t', 'none'], 1, '[UNKNOWN_TOPIC_OR_PARTITION]'],
-  ])('%j is refused', async (flags, exit, message) => {
+  ])('reassign generate rejects %j', async (flags, exit, message) => {
     const { code, out, err } = await reassign('generate', ...flags);
     expect(err).toContain(message);
     expect([code, out]).toEqual([exit, '']);
   });
 });
 
-test('a plan’s life: execute, list, verify until it is complete', async () => {
+test('executes and lists a plan, and verifies it until it completes', async () => {
   const file = fileOf(plan(['a', 0, [3, 2]], ['b', 0, [1, 2]]));
   expect(await reassign('execute', '--plan', file)).toMatchObject({
     code: 0,
@@ -100,7 +100,7 @@ test('a plan’s life: execute, list, verify until it is complete', async () => 
   expect(replicasOf('a', 0)).toEqual([3, 2]);
 });
 
-test('a plan on standard input; a partition that never moved is said to be none of it', async () => {
+test('verify reads a plan from standard input and reports partitions that never started to move', async () => {
   const input = { stdin: [Buffer.from(plan(['a', 1, [3, 1]], ['gone', 0, [1]]))] };
   const { code, out, err } = await cli.run(['reassign', 'verify', '--plan', '-'], input);
   expect(code).toBe(1);
@@ -114,7 +114,7 @@ test('a plan on standard input; a partition that never moved is said to be none 
 });
 
 describe('throttles', () => {
-  test('are set before anything moves, as Kafka’s tool sets them, and removed when nothing moves any more', async () => {
+  test('sets throttles before the move, like kafka-reassign-partitions, and removes them afterwards', async () => {
     const file = fileOf(plan(['a', 0, [3, 2]], ['a', 1, [2, 1]]));
     const order: string[] = [];
     cli.cluster.intercept(({ method }) => void order.push(method));
@@ -135,7 +135,7 @@ describe('throttles', () => {
     expect([await configsOf('topic', 'a'), await configsOf('broker', '1')]).toEqual([[], []]);
   });
 
-  test('stay on brokers while others move', async () => {
+  test('keeps broker throttles while other reassignments are in progress', async () => {
     await reassign('execute', '--plan', fileOf(plan(['b', 0, [3, 2]])), '--throttle', '5');
     const file = fileOf(plan(['a', 0, [3, 2]]));
     const beside = ['execute', '--plan', file, '--throttle', '7'];
@@ -151,7 +151,7 @@ describe('throttles', () => {
     ]);
   });
 
-  test('go when the reassignment is refused as a whole', async () => {
+  test('removes throttles when the whole reassignment is rejected', async () => {
     cli.cluster.intercept(
       onMethod('AlterPartitionReassignments', { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' }),
     );
@@ -161,7 +161,7 @@ describe('throttles', () => {
   });
 });
 
-test('a throttle counts what moves of the same topic already', async () => {
+test('a new throttle includes the replicas of the topic that are already moving', async () => {
   await reassign('execute', '--plan', fileOf(plan(['a', 1, [3, 1]])), '--throttle', '5');
   await reassign('execute', '--plan', fileOf(plan(['a', 0, [3, 2]])), '--throttle', '7', '--additional');
   expect(await configsOf('topic', 'a')).toEqual([
@@ -170,7 +170,7 @@ test('a throttle counts what moves of the same topic already', async () => {
   ]);
 });
 
-test('the throttle of a plan under way is changed by executing it again, in addition', async () => {
+test('executing a running plan again with --additional changes its throttle', async () => {
   const file = fileOf(plan(['a', 0, [3, 2]]));
   await reassign('execute', '--plan', file, '--throttle', '5');
   expect((await reassign('execute', '--plan', file, '--throttle', '50')).code).toBe(1);
@@ -180,7 +180,7 @@ test('the throttle of a plan under way is changed by executing it again, in addi
   expect((await reassign('list')).out).toMatch(/a +0 +3,2,1 +3 +1\n/);
 });
 
-test('--wait ends when nothing moves any more; a person sees a bar meanwhile', async () => {
+test('--wait shows a progress bar and returns when the reassignment completes', async () => {
   const file = fileOf(plan(['a', 0, [3, 2]], ['b', 0, [1, 3]]));
   let looks = 0;
   cli.cluster.intercept(({ method }) => {
@@ -194,7 +194,7 @@ test('--wait ends when nothing moves any more; a person sees a bar meanwhile', a
   expect(looks).toBeGreaterThanOrEqual(3);
 });
 
-test('Ctrl-C ends the waiting and not the reassignment', async () => {
+test('Ctrl-C stops waiting but does not cancel the reassignment', async () => {
   const interruption = new AbortController();
   cli.cluster.intercept(({ method }) => {
     if (method === 'ListPartitionReassignments') interruption.abort();
@@ -209,7 +209,7 @@ test('Ctrl-C ends the waiting and not the reassignment', async () => {
   expect((await reassign('list')).out).toContain('a');
 });
 
-test('cancel takes back what is under way, of a plan or all', async () => {
+test('cancel reverts the running reassignments of one plan, or all of them', async () => {
   const file = fileOf(plan(['a', 0, [3, 2]]));
   await reassign('execute', '--plan', file, '--throttle', '9');
   await reassign('execute', '--additional', '--plan', fileOf(plan(['b', 0, [3, 2]])));
@@ -225,7 +225,7 @@ test('cancel takes back what is under way, of a plan or all', async () => {
   for (const flags of [[], ['--all', '--plan', file]]) expect((await reassign('cancel', ...flags)).code).toBe(2);
 });
 
-test('what Kafka’s tool prints with --generate is a plan, in UTF-16 too', async () => {
+test('accepts the output of kafka-reassign-partitions --generate, even in UTF-16', async () => {
   const text = `Current partition replica assignment\n${plan(['a', 0, [1, 2]])}\n\nProposed partition reassignment configuration\n${plan(['a', 0, [3, 2]])}\n`;
   writeFileSync(path.join(directory, 'generated'), `\uFEFF${text}`, 'utf16le');
   expect((await reassign('execute', '--plan', path.join(directory, 'generated'))).code).toBe(0);
@@ -239,14 +239,14 @@ test.each([
   ['{"version":1,"partitions":[{"topic":"a","partition":0,"replicas":[]}]}', 'at partitions.0.replicas'],
   [plan(['a', 0, [1, 1]]), 'a-0 lists a broker twice: 1,1'],
   [plan(['a', 0, [1]], ['a', 0, [2]]), 'a-0 appears twice'],
-])('%s is no plan', async (text, message) => {
+])('rejects %s as a plan', async (text, message) => {
   const { code, err } = await reassign('execute', '--plan', fileOf(text));
   expect(err).toContain(message);
   expect(err).toContain('as printed by "barnabas reassign generate"');
   expect(code).toBe(1);
 });
 
-test('a plan about a partition that does not exist begins nothing; a plan that is not there says how to make one', async () => {
+test('a plan with an unknown partition starts nothing, and a missing plan explains how to generate one', async () => {
   const { code, err } = await reassign('execute', '--plan', fileOf(plan(['a', 0, [3, 2]], ['a', 7, [1]])));
   expect([code, err]).toEqual([
     1,

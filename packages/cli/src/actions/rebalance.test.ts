@@ -14,7 +14,7 @@ const rebalance = (...argv: string[]) => cli.run(['rebalance', '--measure-ms', '
 const replicasOf = (partition: number) => cli.cluster.replicas.of(cli.partition('a', partition)).replicas;
 const all = () => Array.from({ length: 6 }, (_, at) => replicasOf(at));
 
-test('moves replicas and leaderships, in portions, until brokers are even', async () => {
+test('moves replicas and leaders in batches until the brokers are balanced', async () => {
   cli.cluster.intercept(({ method }) => {
     if (method === 'ListPartitionReassignments') cli.cluster.replicas.completeReassignments();
     return undefined;
@@ -52,7 +52,7 @@ test('a dry run and a plan change nothing', async () => {
   }
 });
 
-test('waits its turn behind other moves', async () => {
+test('waits for other reassignments to finish first', async () => {
   await cli
     .client()
     .admin()

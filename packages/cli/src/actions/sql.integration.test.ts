@@ -77,7 +77,7 @@ async function rowsOf(client: BarnabasClient, sql: string, options: SqlOptions =
   return rows;
 }
 
-test('a SELECT reads a topic that nothing is known of', async () => {
+test('SELECT reads a topic that has no schema or definition', async () => {
   const sql = 'SELECT user, count(*) AS n, sum(ms) AS ms FROM clicks GROUP BY user ORDER BY n DESC, user';
   expect(await rowsOf(ann, sql)).toEqual([
     { user: 'ann', n: 3, ms: 60 },
@@ -87,7 +87,7 @@ test('a SELECT reads a topic that nothing is known of', async () => {
   expect(await rowsOf(ann, 'SELECT ms FROM clicks LIMIT 3')).toEqual([{ ms: 0 }, { ms: 10 }, { ms: 20 }]);
 });
 
-test('the newest records tell the columns, whatever lines came before them', async () => {
+test('infers columns from the newest records, whatever precedes them', async () => {
   await admin.admin().createTopics([{ name: 'mixed' }]);
   const producer = admin.producer();
   for (const value of ['one', 'two', 'three', '{"page":"/"}', '{"page":"/"}']) {
@@ -96,7 +96,7 @@ test('the newest records tell the columns, whatever lines came before them', asy
   expect(await rowsOf(admin, 'SELECT page, count(*) AS n FROM mixed GROUP BY page')).toEqual([{ page: '/', n: 2 }]);
 });
 
-test('the command prints tables or JSON, and texts as they are', async () => {
+test('sql prints tables or JSON, and leaves text values unchanged', async () => {
   const connect = () => {
     const security = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.username': 'ann', 'sasl.password': 'b' } as const;
     return new BarnabasClient({ bootstrap: node.bootstrap ?? '', route: 'bootstrap', security });
@@ -115,7 +115,7 @@ test('the command prints tables or JSON, and texts as they are', async () => {
   expect(wrong.err).toContain('line 1, column 16');
 });
 
-test('callers see, read and write what they may', async () => {
+test('ACLs limit what a SQL caller can list, read and write', async () => {
   await expect(rowsOf(ann, 'SELECT * FROM secret')).rejects.toThrow('stream or table secret does not exist');
   expect(await rowsOf(admin, 'SELECT plan FROM secret')).toEqual([{ plan: 'x' }]);
   await rowsOf(admin, 'CREATE STREAM hidden (plan VARCHAR) WITH (topic=secret)');
@@ -135,7 +135,7 @@ test('callers see, read and write what they may', async () => {
   await rowsOf(admin, 'DROP STREAM hidden; DROP STREAM c');
 });
 
-test('streams are put together: by UNION ALL, and by a query that adds to one', async () => {
+test('merges streams with UNION ALL and with a query that inserts into a stream', async () => {
   const messages: string[] = [];
   const say = (sql: string) => rowsOf(admin, sql, { onMessage: (message) => messages.push(message) });
   await say(`CREATE STREAM web (user VARCHAR KEY, page VARCHAR) WITH (partitions=2);
@@ -182,7 +182,7 @@ test('streams are put together: by UNION ALL, and by a query that adds to one', 
   await rowsOf(admin, ['visits', 'web', 'app', 'old'].map(drop).join(';'));
 });
 
-test('a result may be larger than what the gateway holds in memory', async () => {
+test('returns a result that is larger than the memory buffer of the gateway', async () => {
   const producer = admin.producer();
   const line = 'x'.repeat(100_000);
   const sent = Array.from({ length: 30 }, (_, n) =>
@@ -194,7 +194,7 @@ test('a result may be larger than what the gateway holds in memory', async () =>
   await expect(rowsOf(admin, `${sql} ORDER BY n`)).rejects.toThrow('barnabas.sql.query.max.bytes');
 });
 
-test('records are written by registered schemas, which are made of the columns', async () => {
+test('writes records with registered schemas that are derived from the columns', async () => {
   const schemas = admin.admin().schemas();
   await rowsOf(
     admin,
@@ -243,7 +243,7 @@ test('records are written by registered schemas, which are made of the columns',
   await rowsOf(admin, 'DROP STREAM theirs DELETE TOPIC; DROP STREAM orders DELETE TOPIC');
 });
 
-test('a kept table has one record for each row that a commit changes', async () => {
+test('a materialized table emits one record for each row that a commit changes', async () => {
   const producer = admin.producer();
   await admin.admin().createTopics([{ name: 'many', partitions: 2 }]);
   const values = Array.from({ length: 5_000 }, (_, n) => ({ k: `k${n % 3}`, n }));
@@ -261,7 +261,7 @@ test('a kept table has one record for each row that a commit changes', async () 
   await rowsOf(admin, 'DROP TABLE sums DELETE TOPIC; DROP STREAM many DELETE TOPIC');
 });
 
-test('a table is kept up to date, also over a restart, until it is dropped', async () => {
+test('a materialized table stays up to date across a restart until it is dropped', async () => {
   const messages: string[] = [];
   const create = `CREATE STREAM clicks (user VARCHAR, ms BIGINT);
     CREATE TABLE totals WITH (partitions=2) AS SELECT user, count(*) AS n, max(ms) AS most FROM clicks GROUP BY user;`;

@@ -51,7 +51,7 @@ const isRunning = (pid: number) => {
   }
 };
 
-test('two brokers are one machine; one that is killed comes back; all end with the node', async () => {
+test('a node runs two brokers as one machine, restarts a killed one, and stops both on exit', async () => {
   const interruption = new AbortController();
   const stdout = new PassThrough();
   const port = await twoFreePorts();
@@ -95,13 +95,13 @@ test('two brokers are one machine; one that is killed comes back; all end with t
   for (const { pid } of ready.brokers) expect(isRunning(pid)).toBe(false);
 }, 120_000);
 
-test('an id that leaves no room for others is refused, and the directory stays free for another', async () => {
+test('rejects a node id that is too high for additional brokers, and leaves the directory unclaimed', async () => {
   const refused = await run(argv('--node-id', '1001'));
   expect([refused.code, refused.err]).toEqual([2, expect.stringContaining('node.id must be below 1000')]);
   expect(readIdentity(root)).toBeUndefined();
 });
 
-test('a broker that cannot start ends the node with its words', async () => {
+test('the node exits with the error of a broker that fails to start', async () => {
   const { code, err } = await run(argv('--set', 'log.dirs=/proc/nowhere'));
   expect(code).not.toBe(0);
   expect(err).toMatch(/Broker \d+ cannot start: .*\/proc\/nowhere/);

@@ -29,7 +29,7 @@ async function start(argv: readonly string[], options: RunOptions = {}) {
   return { ended, said: await Promise.race([said, ended.then(({ err }) => Promise.reject(new Error(err)))]) };
 }
 
-test('says where it serves, stops in good order when interrupted, and gives its directory free', async () => {
+test('start prints its addresses, stops gracefully on interrupt, and releases its directory', async () => {
   const interruption = new AbortController();
   const { ended, said } = await start(['--json'], { interrupted: interruption.signal });
   const ready = JSON.parse(said) as Ready;
@@ -43,7 +43,7 @@ test('says where it serves, stops in good order when interrupted, and gives its 
   expect((await run(['topics', 'list', '--bootstrap', ready.bootstrap])).code).toBe(1);
 });
 
-test('says the same to people, with the console and what to do next', async () => {
+test('start prints a readable summary with the console URL and next steps', async () => {
   const interruption = new AbortController();
   const { ended, said } = await start([], { interrupted: interruption.signal });
   expect(said).toMatch(/^Barnabas is running; data in .*\n {2}controller +127\.0\.0\.1:\d+\n {2}broker +127/);
@@ -53,14 +53,14 @@ test('says the same to people, with the console and what to do next', async () =
   await ended;
 });
 
-test('a child of up stops when its standard input ends', async () => {
+test('a node started by "barnabas up" stops when its standard input closes', async () => {
   const stdin = openInput();
   const { ended } = await start(['--json', '--stop-with-stdin'], { stdin });
   stdin.end();
   expect((await ended).code).toBe(0);
 });
 
-test('stops also while it is starting and waits for controllers that do not come', async () => {
+test('start can be interrupted while it waits for unreachable controllers', async () => {
   const interruption = new AbortController();
   const nowhere = await reservePort();
   const argv = ['start', '--role', 'gateway', '--data-dir', root, '--log-level', 'silent', '--json'];
@@ -70,7 +70,7 @@ test('stops also while it is starting and waits for controllers that do not come
   expect(await ended).toMatchObject({ code: 0, out: '' });
 });
 
-test('--set wins over flags, flags over the environment; a role is started alone', async () => {
+test('--set overrides flags, flags override the environment, and a single role can be started', async () => {
   const interruption = new AbortController();
   const { ended, said } = await start(
     ['--json', '--role', 'controller', '--cluster-id', 'flagged', '--set', 'cluster.id=set'],
@@ -85,7 +85,7 @@ test('--set wins over flags, flags over the environment; a role is started alone
   await ended;
 });
 
-test('a directory in use is one line that says what to do', async () => {
+test('a locked data directory gives a one-line error with a remedy', async () => {
   const interruption = new AbortController();
   const { ended } = await start(['--json'], { interrupted: interruption.signal });
   const second = await run(['start', '--data-dir', root, '--log-level', 'silent']);

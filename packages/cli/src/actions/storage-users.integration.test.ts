@@ -20,7 +20,7 @@ const format = (argv: readonly string[], stdin: readonly string[] = []) =>
     stdin: stdin.map((text) => Buffer.from(text)),
   });
 
-test('users that a directory was formatted with log in to the cluster', async () => {
+test('users added by storage format can authenticate to the cluster', async () => {
   const port = await reservePort();
   const users = ['--add-scram', 'SCRAM-SHA-512=[name=klamm]', '--add-scram', 'SCRAM-SHA-256=[name=k,password="a,b"]'];
   const place = ['--standalone', '--host', '127.0.0.1', '--controller-port', String(port)];
@@ -65,7 +65,7 @@ test('users that a directory was formatted with log in to the cluster', async ()
   }
 });
 
-test('what is no user is refused before anything is written', async () => {
+test('storage format rejects an invalid user before it writes anything', async () => {
   expect(parseFirstUser('SCRAM-SHA-256=[name=ann,password=x,iterations=8192]')).toEqual({
     name: 'ann',
     mechanism: 'SCRAM-SHA-256',

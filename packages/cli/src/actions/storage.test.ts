@@ -24,13 +24,13 @@ const uuids = async (count: number) => {
   return made;
 };
 
-test('ids are different, 22 characters, and never taken for an option', async () => {
+test('generated ids are unique, 22 characters long, and never look like an option', async () => {
   const made = await uuids(50);
   expect(new Set(made).size).toBe(50);
   for (const id of made) expect(id).toMatch(/^[A-Za-z0-9_][A-Za-z0-9_-]{21}$/);
 });
 
-test('a controller alone: formatted once, and described', async () => {
+test('formats a standalone controller once, and describes its directory', async () => {
   const { code, out } = await format('one', '--standalone');
   expect(code).toBe(0);
   const [, directoryId] =
@@ -46,7 +46,7 @@ test('a controller alone: formatted once, and described', async () => {
   expect((await infoOf('one'))['directoryId']).toBe(directoryId);
 });
 
-test('the first controllers have the directory ids of the list', async () => {
+test('initial controllers get their directory ids from the voter list', async () => {
   const ids = await uuids(3);
   const list = ids.map((id, index) => `${index + 1}@127.0.0.1:${7801 + index}:${id}`).join(',');
   for (const index of [0, 1, 2]) {
@@ -62,20 +62,20 @@ test('the first controllers have the directory ids of the list', async () => {
   expect(existsSync(path.join(at('4'), 'meta', 'meta.properties'))).toBe(false);
 });
 
-test('one that joins gets an id of its own; its configuration may come from a file', async () => {
+test('a joining controller gets a new directory id, and can read its configuration from a file', async () => {
   const file = at('node.yaml');
   writeFileSync(file, 'node.id: 5\ncontroller.quorum.bootstrap.servers: 127.0.0.1:7800\n');
   expect((await format('five', '--config', file, '--no-initial-controllers')).code).toBe(0);
   expect(await infoOf('five')).toMatchObject({ nodeId: 5, directoryId: expect.stringMatching(/^\S{22}$/) as string });
 });
 
-test('a broker’s directory learns its cluster only', async () => {
+test('formatting a broker directory stores only its identity', async () => {
   expect((await format('broker', '--role', 'broker', '--node-id', '3')).out).not.toContain('directory id');
   expect(await infoOf('broker')).toMatchObject({ nodeId: 3, directoryId: null });
   expect((await format('broker', '--role', 'broker', '--node-id', '3')).err).toContain('is already formatted');
 });
 
-test('a directory of another cluster or node is refused, and stays as it was', async () => {
+test('rejects a directory of another cluster or node, and leaves it unchanged', async () => {
   await format('one', '--standalone');
   const before = await infoOf('one');
   const other = await storage(
@@ -109,14 +109,14 @@ test.each([
   [['--initial-controllers', '1@host:7800'], 'distinct id@host:port:directoryId'],
   [['--initial-controllers', `1@a:1:${CLUSTER_ID},1@b:1:${OTHER_CLUSTER_ID}`], 'distinct'],
   [['--role', 'king'], 'Unknown --role king'],
-])('format %j is refused', async (argv, message) => {
+])('storage format rejects %j', async (argv, message) => {
   const { code, out, err } = await format('refused', ...argv);
   expect(err).toContain(message);
   expect([code, out]).toEqual([2, '']);
   expect(existsSync(path.join(at('refused'), 'meta', 'meta.properties'))).toBe(false);
 });
 
-test('a directory that nothing was written to says so', async () => {
+test('reports a directory that is not formatted', async () => {
   const { code, err } = await storage('info', '-d', at('nothing'));
   expect([code, err]).toEqual([1, expect.stringContaining('is not formatted') as string]);
 });

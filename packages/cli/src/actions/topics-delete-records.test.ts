@@ -18,7 +18,7 @@ const starts = async (...argv: readonly string[]) => {
 };
 const left = async () => (await cli.run(['consume', 't', '--from-beginning', '--exit-at-end'])).out.length / 2;
 
-test('before an offset, a time, or the end', async () => {
+test('deletes records before an offset, a timestamp or the log end', async () => {
   expect(await starts('t:0', '--before-offset', '3', '--dry-run')).toEqual(['0:3']);
   expect(await left()).toBe(8);
   expect(await starts('t:0', '--before-offset', '3')).toEqual(['0:3']);
@@ -28,7 +28,7 @@ test('before an offset, a time, or the end', async () => {
   expect(await left()).toBe(0);
 });
 
-test('with the file of Kafka’s tool, from standard input', async () => {
+test('reads a kafka-delete-records JSON file from standard input', async () => {
   const file = '{"partitions":[{"topic":"t","partition":1,"offset":2}],"version":1}';
   const { out } = await cli.run(['topics', 'delete-records', '--from-file', '-'], { stdin: [Buffer.from(file)] });
   expect(out).toBe('TOPIC  PARTITION  FIRST-OFFSET  NOW\nt              1             0    2\n');
@@ -46,7 +46,7 @@ test.each([
   ],
   [['t:7', '--all'], 1, 'Topic t has no partition 7'],
   [['--from-file', '/nowhere'], 1, 'Cannot read the file /nowhere (ENOENT)'],
-])('%j is refused', async (argv, wanted, message) => {
+])('delete-records rejects %j', async (argv, wanted, message) => {
   const { code, err } = await cli.run(['topics', 'delete-records', ...argv]);
   expect(err).toContain(message);
   expect(code).toBe(wanted);
@@ -56,7 +56,7 @@ test.each([
   ['{"partitions":[{"topic":"t","partition":0}]}', 'at partitions.0.offset'],
   ['[]', 'at the top'],
   ['{"partitions":[{"topic":"t","partition":0,"offset":1},{"topic":"t","partition":0,"offset":1}]}', 'twice'],
-])('%s names no records', async (text, message) => {
+])('rejects the offsets file %s', async (text, message) => {
   const { code, err } = await cli.run(['topics', 'delete-records', '--from-file', '-'], { stdin: [Buffer.from(text)] });
   expect(err).toContain(message);
   expect(code).toBe(1);

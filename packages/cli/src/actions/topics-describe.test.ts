@@ -22,7 +22,7 @@ async function lines(...argv: string[]): Promise<string[][]> {
     .map((line) => line.trim().split(/ {2,}/));
 }
 
-test('leaders, replicas, ISR, ELR and lag', async () => {
+test('topics describe shows leaders, replicas, ISR, ELR and lag', async () => {
   const { replicas } = cli.cluster;
   replicas.of(cli.partition('bad', 0)).lag.set(2, 7).set(3, 2);
   replicas.of(cli.partition('bad', 0)).eligibleLeaderReplicas = [3];
@@ -36,7 +36,7 @@ test('leaders, replicas, ISR, ELR and lag', async () => {
   ]);
 });
 
-test('JSON tells of each replica', async () => {
+test('JSON output includes the state of each replica', async () => {
   // The leader does not know its own lag: its log has not been opened yet.
   cli.cluster.replicas.of(cli.partition('good', 0)).lag.set(1, -1).set(2, 7);
   expect(await cli.json(['topics', 'describe', 'good'])).toMatchObject([
@@ -56,7 +56,7 @@ test('JSON tells of each replica', async () => {
   ]);
 });
 
-test('a move is shown beside the replicas, and what it adds is not missed yet', async () => {
+test('shows a reassignment next to the replicas, and does not count it as under-replicated', async () => {
   await cli.run(['topics', 'create', 'moving', '--replica-assignment', '1:2']);
   const set = cli.cluster.replicas.of(cli.partition('moving', 0));
   set.target = [2, 3];
@@ -75,7 +75,7 @@ test.each([
     ['--unavailable', '--at-min-isr'],
     ['1', '3'],
   ],
-])('%j shows only such partitions, and no topic without any', async (flags, partitions) => {
+])('%j shows only matching partitions and omits topics without any', async (flags, partitions) => {
   for (const topic of ['good', 'bad']) {
     await cli.run(['configs', 'alter', '--topic', topic, '--set', 'min.insync.replicas=2']);
   }
@@ -84,7 +84,7 @@ test.each([
   expect(rows.map(([partition]) => partition)).toEqual(partitions);
 });
 
-test('--unavailable tells of partitions that refuse only writes with acks=all', async () => {
+test('--unavailable includes partitions that reject only acks=all writes', async () => {
   cli.place('good', 0, [1, 2, 3], [1, 2]);
   await cli.run(['configs', 'alter', '--topic', 'good', '--set', 'min.insync.replicas=3']);
   const { err } = await cli.run(['topics', 'describe', 'good', '--unavailable']);
@@ -92,7 +92,7 @@ test('--unavailable tells of partitions that refuse only writes with acks=all', 
   expect(err).toContain('no partition is offline');
 });
 
-test('no such partition is no failure', async () => {
+test('succeeds when no partition matches the filter', async () => {
   expect(await cli.run(['topics', 'describe', 'good', '--under-replicated'])).toEqual({
     code: 0,
     out: '',
@@ -105,7 +105,7 @@ test('no such partition is no failure', async () => {
   expect(await cli.json(['topics', 'describe', 'good', '--unavailable'])).toEqual([]);
 });
 
-test('what needs a look is looked for in topics of the cluster’s own too', async () => {
+test('problem filters also cover internal topics', async () => {
   const own = new FakeClusterCli({ brokers: 2, topics: { t: 1, __consumer_offsets: 1 } });
   try {
     own.place('__consumer_offsets', 0, [1, 2], [1]);
@@ -119,7 +119,7 @@ test('what needs a look is looked for in topics of the cluster’s own too', asy
 });
 
 describe('create', () => {
-  test('with a replication factor, and with replicas placed by hand', async () => {
+  test('creates a topic with a replication factor or a manual replica assignment', async () => {
     expect((await cli.run(['topics', 'create', 'three', '-p', '2', '-r', '3'])).out).toBe(
       'created three: 2 partitions, replication factor 3\n',
     );
@@ -135,7 +135,7 @@ describe('create', () => {
     [['--replica-assignment', '1:1'], 'Must list the brokers of each partition, as in 1:2,2:3; see'],
     [['--replica-assignment', '1:x'], 'Must list the brokers of each partition'],
     [['--replica-assignment', '1:2', '-p', '3'], 'cannot be used with option'],
-  ])('%j is refused', async (flags, message) => {
+  ])('topics create rejects %j', async (flags, message) => {
     const { code, err } = await cli.run(['topics', 'create', 't', ...flags]);
     expect(code).toBe(2);
     expect(err).toContain(message);

@@ -16,11 +16,11 @@ test.each([
   [['--time', '-5'], 't:0:\nt:1:\n'],
   [['--time', 'max-timestamp'], 't:0:\nt:1:1\n'],
   [['--time', '2026-07-01T12:00'], 't:0:\nt:1:\n'],
-])('%j', async (flags, out) => {
+])('topics offsets %j prints the expected offsets', async (flags, out) => {
   expect(await cli.run(['topics', 'offsets', 't', ...flags])).toMatchObject({ code: 0, out });
 });
 
-test('of one partition, of all topics, and of a partition that does not exist', async () => {
+test('prints offsets for one partition or all topics, and rejects an unknown partition', async () => {
   expect((await cli.run(['topics', 'offsets', 't:1'])).out).toBe('t:1:3\n');
   expect((await cli.run(['topics', 'offsets'])).out).toBe('t:0:0\nt:1:3\n');
   expect((await cli.run(['topics', 'offsets', '[s-u]'])).out).toBe('t:0:0\nt:1:3\n');

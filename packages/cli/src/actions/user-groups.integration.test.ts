@@ -53,7 +53,7 @@ test('apply sets exactly the declared groups', async () => {
   await prints(/unchanged/, 'apply', '-f', file);
 });
 
-test('the doctor warns that metrics need no credentials', async () => {
+test('doctor warns that metrics are served without authentication', async () => {
   expect((await barnabas('doctor', '--data-dir', directory)).out).toMatch(
     /warning: security: .*\n.*http.metrics.require.credentials/,
   );

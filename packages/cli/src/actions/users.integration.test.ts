@@ -44,7 +44,7 @@ async function clusterSeenBy(mechanism: string, password: string): Promise<strin
   }
 }
 
-test('a user logs in with the password that it has now, by every mechanism, until it is removed', async () => {
+test('a user authenticates with its current password over every mechanism until it is removed', async () => {
   const set = (password: string, ...more: string[]) =>
     run(['users', 'set', 'olga', ...more, '--bootstrap', node.bootstrap ?? ''], {
       stdin: [Buffer.from(`${password}\n`)],
@@ -68,7 +68,7 @@ test('a user logs in with the password that it has now, by every mechanism, unti
   expect(await users('set', 'a:b')).toMatchObject({ code: 2 });
 });
 
-test('a password is the one that its file shows, in whatever encoding that is', async () => {
+test('reads a password file correctly in any text encoding', async () => {
   const set = (bytes: Buffer) => run(['users', 'set', 'olga', '--bootstrap', node.bootstrap ?? ''], { stdin: [bytes] });
   const marked = '\uFEFFhöhle7\r\n';
   for (const bytes of [Buffer.from(marked), Buffer.from(marked, 'utf16le'), Buffer.from('höhle7')]) {
@@ -83,7 +83,7 @@ test('a password is the one that its file shows, in whatever encoding that is', 
   await users('remove', 'olga');
 });
 
-test('quotas are set with the options of kafka-configs, and shown by whose they are', async () => {
+test('sets quotas with kafka-configs options, and describes them by entity', async () => {
   const configs = async (...argv: string[]) => {
     const { code, out, err } = await run(['configs', ...argv, '--bootstrap', node.bootstrap ?? '']);
     return { code, text: out + err };

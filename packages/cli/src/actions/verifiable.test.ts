@@ -20,7 +20,7 @@ async function events(...argv: readonly string[]): Promise<readonly [code: numbe
   return [code, ...told.map(({ timestamp: _, avg_throughput: __, ...event }) => event)] as never;
 }
 
-test('what was acknowledged is what a member consumes and commits', async () => {
+test('the verifiable consumer reads and commits the records that the producer had acknowledged', async () => {
   const [code, first, ...sends] = await events(
     'produce',
     't',
@@ -63,7 +63,7 @@ test('what was acknowledged is what a member consumes and commits', async () => 
   expect(rest).toContainEqual({ name: 'offsets_committed', offsets: [{ ...place, offset: 3 }], success: true });
 });
 
-test('a record that is refused is an event, and a failure of the command', async () => {
+test('a rejected record is reported as an event and fails the command', async () => {
   const refused: Interception = { kind: 'entries', error: () => 'TOPIC_AUTHORIZATION_FAILED' };
   cli.cluster.intercept(({ method }) => (method === 'ProduceStream' ? refused : undefined));
   const [code, , failed, , data] = await events('produce', 't', '-n', '1');
@@ -74,7 +74,7 @@ test('a record that is refused is an event, and a failure of the command', async
   expect(data).toMatchObject({ sent: 1, acked: 0 });
 });
 
-test('a commit that fails is an event', async () => {
+test('a failed commit is reported as an event', async () => {
   await events('produce', 't', '-n', '1');
   const refused: Interception = { kind: 'offsets', error: () => 'GROUP_AUTHORIZATION_FAILED' };
   cli.cluster.intercept(({ method }) => (method === 'CommitOffsets' ? refused : undefined));

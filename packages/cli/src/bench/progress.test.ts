@@ -1,6 +1,6 @@
 import { Progress, withReports } from './progress.js';
 
-test('tells of each interval by itself', () => {
+test('reports statistics for each interval separately', () => {
   const progress = new Progress();
   progress.add(1_000, 100_000);
   progress.add(500, 50_000);
@@ -8,7 +8,7 @@ test('tells of each interval by itself', () => {
   expect(progress.take(500)).toBe('0 records, 0 records/s, 0 B/s');
 });
 
-test('reports end with the work, also when it fails', async () => {
+test('stops reporting when the benchmark ends or fails', async () => {
   const said: string[] = [];
   const twice = (progress: Progress | undefined) =>
     new Promise<string>((resolve) => {

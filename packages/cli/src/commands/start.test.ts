@@ -11,7 +11,7 @@ const variablesOf = (command: Command): string[] => [
   ...command.commands.flatMap(variablesOf),
 ];
 
-test('--set and --config take keys, with values as people type them, and --config a file besides', async () => {
+test('--set and --config accept values with units, and --config also accepts a file', async () => {
   let flags: object = {};
   const asked =
     () =>
@@ -29,7 +29,7 @@ test('--set and --config take keys, with values as people type them, and --confi
   });
 });
 
-test('a node starts in a shell that has the variables of clients', () => {
+test('a node starts even if client environment variables are set', () => {
   const variables = [...variablesOf(program), 'BARNABAS_PROFILE', 'BARNABAS_CA', 'BARNABAS_LOGIN'];
   expect(variables).toEqual(expect.arrayContaining(['BARNABAS_BOOTSTRAP', 'BARNABAS_CONNECT_URL']));
   // Commands that read a node's files take its keys from where the node does.

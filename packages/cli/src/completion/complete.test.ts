@@ -13,7 +13,7 @@ const program = createProgram({
 const values = (...words: readonly string[]) => complete(program, words).candidates.map(({ value }) => value);
 const wanted = (...words: readonly string[]) => complete(program, words).wanted;
 
-test('commands, options and choices', () => {
+test('completes commands, options and option values', () => {
   expect(values('top')).toEqual(['topics']);
   expect(values('')).not.toContain('completion-words');
   expect(values('topics', 'cr')).toEqual(['create']);
@@ -26,7 +26,7 @@ test('commands, options and choices', () => {
   expect(values('completion', '')).toEqual(['bash', 'zsh', 'fish']);
 });
 
-test('names that the cluster or the disk knows', () => {
+test('completes names from the cluster and from the file system', () => {
   expect(wanted('consume', 'a', '')).toBe('topics');
   expect(wanted('topics', 'describe', '')).toBe('topics');
   expect(wanted('topics', 'create', '')).toBeUndefined();
@@ -41,7 +41,7 @@ test('names that the cluster or the disk knows', () => {
   });
 });
 
-test('takes whatever is typed', () => {
+test('completion never throws, whatever is typed', () => {
   const word = fc.constantFrom(
     'topics',
     'create',

@@ -2,18 +2,18 @@ import { unknownKeys, unknownWorkerKeys } from './unknown-keys.js';
 
 const KNOWN = ['name', 'connector.class', 'topics', 'flush.size', 'value.converter', 'transforms'];
 
-test('a mistyped key is told with the nearest one', () => {
+test('suggests the closest key for a mistyped one', () => {
   expect(unknownKeys(['topics', 'flush.sise'], KNOWN)).toEqual([
     'Unknown configuration key "flush.sise": the nearest known key is flush.size',
   ]);
 });
 
-test('keys of converters and clients are their own business', () => {
+test('does not check the keys of converters and clients', () => {
   const own = ['value.converter.schemas.enable', 'consumer.override.max.poll.records'];
   expect(unknownKeys([...own, 'topic.creation.wide.partitions', 'name'], KNOWN)).toEqual([]);
 });
 
-test('a worker’s file of Kafka Connect is taken, and told what does nothing', () => {
+test('accepts a Kafka Connect worker file, and warns about keys that have no effect', () => {
   const known = ['bootstrap.servers', 'key.converter.schemas.enable', 'producer.acks', 'config.providers.a.class'];
   const needless = ['offset.storage.file.filename', 'session.timeout.ms', 'plugin.discovery'];
   expect(unknownWorkerKeys([...known, ...needless, 'offset.flush.interval', 'access.control.allow.origin'])).toEqual([

@@ -8,7 +8,7 @@ const placed = (partition: number, offset: number, timestamp: number): PlacedRec
   record: { offset, timestamp, key: null, value: null, headers: [] },
 });
 
-test('takes ends of partitions, in their order, and leaves out nothing newer than what it takes', () => {
+test('selects the tail of each partition in order, and never omits a newer record', () => {
   const timestamps = fc.array(fc.array(fc.nat(20), { maxLength: 8 }), { maxLength: 4 });
   fc.assert(
     fc.property(timestamps, fc.nat(20), (times, count) => {

@@ -11,7 +11,7 @@ const row = fc.record({
   offset: fc.nat(),
 });
 
-test('what is exported is read again', () => {
+test('an exported offsets file can be imported again', () => {
   const rows = fc.uniqueArray(row, {
     minLength: 1,
     selector: ({ topic, partition, groupId }) => `${groupId}/${topic}/${partition}`,
@@ -30,25 +30,25 @@ test('what is exported is read again', () => {
   );
 });
 
-describe('what spreadsheets make of a file', () => {
+describe('offsets files saved by a spreadsheet', () => {
   const clean = 'clicks,0,12\nclicks,1,3\n"a-b",0,7\n';
   const wanted = parseOffsets(clean, 'f');
 
   test.each([
     ['semicolons', clean.replaceAll(',', ';')],
     ['tabs', clean.replaceAll(',', '\t')],
-    ['a line that tells the separator', `sep=;\r\n${clean.replaceAll(',', ';')}`],
-    ['old line ends', clean.replaceAll('\n', '\r')],
+    ['a sep= line', `sep=;\r\n${clean.replaceAll(',', ';')}`],
+    ['CR line endings', clean.replaceAll('\n', '\r')],
     ['empty rows and columns', clean.replaceAll('\n', ',,\n,,\n \n')],
     ['exponents that keep all digits', clean.replace('12', '1.2E+01')],
-    ['titles', `TOPIC,PARTITION,CURRENT-OFFSET\n${clean}`],
-    ['a heading over the titles', `Offsets of billing\n\nTopic;Partition;Offset\n${clean.replaceAll(',', ';')}`],
+    ['a header row', `TOPIC,PARTITION,CURRENT-OFFSET\n${clean}`],
+    ['a title above the header row', `Offsets of billing\n\nTopic;Partition;Offset\n${clean.replaceAll(',', ';')}`],
     ['columns in another order', 'offset,topic,partition\n12,clicks,0\n3,clicks,1\n7,a-b,0'],
-  ])('%s', (_, text) => {
+  ])('parses an offsets file with %s', (_, text) => {
     expect(parseOffsets(text, 'f')).toEqual(wanted);
   });
 
-  test('cells that would be formulas stay text, and are read as they were', () => {
+  test('escapes cells that look like formulas, and restores them on import', () => {
     const groupId = '=cmd|"/c calc"!A1';
     const offsets = [{ groupId, topic: '-t', partition: 0, offset: 1 }];
     const text = formatOffsets(offsets, false);
@@ -57,7 +57,7 @@ describe('what spreadsheets make of a file', () => {
   });
 });
 
-test('whatever a file holds, it gives offsets or a CliError', () => {
+test('any file content yields either offsets or a CliError', () => {
   const text = fc.string({ unit: fc.constantFrom('a', '0', '1', ',', ';', '"', '\n', '\r', '\t', ' ', '=', 'E', '.') });
   fc.assert(
     fc.property(text, (file) => {
@@ -71,7 +71,7 @@ test('whatever a file holds, it gives offsets or a CliError', () => {
   );
 });
 
-test('files of Kafka’s tool are read, with quotes, blank lines and carriage returns', () => {
+test('parses kafka-consumer-groups files with quotes, blank lines and carriage returns', () => {
   expect(parseOffsets('"clicks",0,5\r\n\r\n clicks , 1 , 6\r\n', 'f')).toEqual([
     { groupId: undefined, topic: 'clicks', partition: 0, offset: 5 },
     { groupId: undefined, topic: 'clicks', partition: 1, offset: 6 },
@@ -89,7 +89,7 @@ test.each([
   ['clicks,0,1.23E+05', 'a spreadsheet has rounded 1.23E+05 (export the file again'],
   ['clicks,0,12.0', 'line 1 is "clicks,0,12.0"'],
   ['clicks,0,1\nclicks,0,2', 'clicks-0 appears twice'],
-])('%j is refused', (text, message) => {
+])('rejects the offsets file %j', (text, message) => {
   expect(() => parseOffsets(text, 'offsets.csv')).toThrow(message);
   expect(() => parseOffsets(text, 'offsets.csv')).toThrow('offsets.csv is not a valid offsets file');
 });

@@ -22,7 +22,7 @@ const reset: fc.Arbitrary<Reset> = fc.oneof(
 const nearest = (wanted: number, { logStartOffset, logEndOffset }: PartitionFacts) =>
   [wanted, logStartOffset, logEndOffset].sort((one, other) => one - other)[1];
 
-test('every reset but to what is committed leads into the log, and says so where it was asked for elsewhere', () => {
+test('every reset except --to-current is clamped to the log, with a warning if it was out of range', () => {
   fc.assert(
     fc.property(reset, facts, (asked, at) => {
       const planned = planOffset(asked, at);
@@ -47,7 +47,7 @@ test('every reset but to what is committed leads into the log, and says so where
   );
 });
 
-test('a shift there and back is where it was, unless the log ended on the way', () => {
+test('shifting by N and then by -N restores the offset, unless it was clamped', () => {
   fc.assert(
     fc.property(facts, fc.integer({ min: -500, max: 500 }), (at, by) => {
       fc.pre(at.committed !== undefined && at.committed >= at.logStartOffset && at.committed <= at.logEndOffset);
@@ -73,7 +73,7 @@ test.each<[Reset, Partial<PartitionFacts>, number | undefined, string | undefine
   [{ to: 'shift', by: -1 }, { committed: 12 }, 11, undefined],
   [{ to: 'shift', by: -5 }, { committed: 12 }, 10, 'offset 7 is before the start of t-0; using 10'],
   [{ to: 'shift', by: 1 }, {}, undefined, undefined],
-])('%j with %j', (asked, given, expected, warning) => {
+])('plans the offset for the reset %j with partition state %j', (asked, given, expected, warning) => {
   const at = { topic: 't', partition: 0, committed: undefined, logStartOffset: 10, logEndOffset: 20, ...given };
   const planned = planOffset(asked, at);
   expect([planned?.offset, planned?.warning]).toEqual([expected, warning]);

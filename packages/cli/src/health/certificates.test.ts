@@ -6,7 +6,7 @@ import { judgeReach, reach } from './machine.js';
 
 const DAY_MS = 86_400_000;
 
-test('certificates that end soon, have ended, or are of another name', async () => {
+test('reports certificates that expire soon, have expired, or do not match the host name', async () => {
   const authority = makeAuthority({ commonName: 'a', days: 100 });
   const texts = async (hosts: readonly string[], days: number, laterMs = 0) => {
     const { key, certificate } = makeCertificate({ commonName: 'node', hosts, days }, authority);

@@ -47,7 +47,7 @@ function facts(changes: Partial<ClusterFacts> = {}): ClusterFacts {
 const checks = (changes: Partial<ClusterFacts>) =>
   judge(facts(changes)).map(({ check, severity }) => `${severity} ${check}`);
 
-test('each thing that can be wrong, and nothing where all is well', () => {
+test('reports each kind of problem, and nothing for a healthy cluster', () => {
   expect(judge(facts())).toEqual([]);
   expect(checks({ brokers: [] })).toEqual(['critical brokers']);
   expect(checks({ brokers: [broker(1, false), broker(2, true)] })).toEqual(['warning fenced-brokers']);
@@ -60,7 +60,7 @@ test('each thing that can be wrong, and nothing where all is well', () => {
   expect(checks({ topics })).toEqual(['warning under-replicated']);
 });
 
-test('a partition whose leader takes no records is offline, and named once', () => {
+test('reports a partition as offline, once, if its leader accepts no records', () => {
   const reason = new BarnabasError('KAFKA_STORAGE_ERROR', 'the disk of /data on broker 1 is full');
   const dead = { ...partition([1, 2, 3]), partition: 1, leader: -1 };
   const topics = [{ name: 't', topicId: '', internal: false, partitions: [partition([1, 2, 3]), dead] }];
@@ -71,7 +71,7 @@ test('a partition whose leader takes no records is offline, and named once', () 
   ]);
 });
 
-test('a controller that is silent is named, and that no other may go', () => {
+test('reports an unresponsive controller, and that the quorum cannot tolerate another failure', () => {
   const { quorum } = facts();
   if (quorum === undefined) throw new Error('there is one');
   const silent = judge(facts({ quorum: { ...quorum, voters: [voter(1, 0), voter(2, 11_000), voter(3, 100)] } }));
@@ -80,7 +80,7 @@ test('a controller that is silent is named, and that no other may go', () => {
   ]);
 });
 
-test('replicas that are all on one machine are named, where there is another', () => {
+test('reports replicas that share one machine when another machine is available', () => {
   const on = (machines: readonly string[]) => machines.map((machine, at) => ({ ...broker(at + 1, false), machine }));
   const spread = { ...partition([1, 2, 3]), partition: 1, replicas: [1, 4], isr: [1, 4] };
   const topics = [{ name: 't', topicId: '', internal: false, partitions: [partition([1, 2, 3]), spread] }];

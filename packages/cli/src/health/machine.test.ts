@@ -13,7 +13,7 @@ async function addressOf(server: Server): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('a node answers with its clock; another kind of server and a closed port are told apart', async () => {
+test('a probe returns the clock of a node, and distinguishes other servers from closed ports', async () => {
   const node = createServer((_, response) => response.end());
   const other = createTcpServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
   const [address, wrong] = [await addressOf(node), await addressOf(other)];
@@ -30,7 +30,7 @@ test('a node answers with its clock; another kind of server and a closed port ar
   ]);
 });
 
-test('clocks and names', () => {
+test('reports clock skew and host names that do not resolve', () => {
   const place = { name: 'broker 2', address: 'b:1', problem: undefined, code: undefined };
   const texts = (clockMs: readonly [number, number]) => judgeReach([{ ...place, clockMs }]).map(({ text }) => text);
   expect(texts([-900, 200])).toEqual([]);
@@ -40,7 +40,7 @@ test('clocks and names', () => {
   expect(judgeReach([nameless])).toMatchObject([{ check: 'names', severity: 'critical' }]);
 });
 
-test('disk and open files', () => {
+test('reports low disk space and a low open file limit', () => {
   const disk = (freeBytes: number) => ({ directory: '/d', freeBytes, totalBytes: 100e9 });
   expect(judgeMachine({ disk: disk(50e9), openFiles: 100_000 })).toEqual([]);
   expect(judgeMachine({ disk: disk(5e9), openFiles: 1024 })).toMatchObject([
@@ -50,7 +50,7 @@ test('disk and open files', () => {
   expect(judgeMachine({ disk: disk(1e6), openFiles: undefined })).toMatchObject([{ severity: 'critical' }]);
 });
 
-test('settings that bear no failure', () => {
+test('reports settings that cannot tolerate a broker failure', () => {
   const partition = (replicas: readonly number[]) => ({
     partition: 0,
     leader: 1,

@@ -20,7 +20,7 @@ beforeEach(() => {
 });
 const run = (line: string) => [...shell.run(line)];
 
-test('paths begin at the root or where one is, and lead up again', () => {
+test('resolves absolute, relative and parent paths', () => {
   expect(run('pwd')).toEqual(['/']);
   expect(run('cd image/topics')).toEqual([]);
   expect(run('ls')).toEqual(['clicks', 'new orders']);
@@ -32,14 +32,14 @@ test('paths begin at the root or where one is, and lead up again', () => {
   expect(run('pwd')).toEqual(['/']);
 });
 
-test('patterns name all that match, and quotes keep blanks', () => {
+test('expands glob patterns, and preserves spaces inside quotes', () => {
   expect(run('cat image/topics/*/0')).toEqual(['leader 1', 'leader 3']);
   expect(run('ls image/topics/clic?s/*')).toEqual(['/image/topics/clicks/0', '/image/topics/clicks/1']);
   expect(run('cat "image/topics/new orders/0"')).toEqual(['leader 3']);
   expect(run('ls image/topics/*')).toEqual(['/image/topics/clicks:', '0', '1', '/image/topics/new orders:', '0']);
 });
 
-test('what is below a directory: as a tree, as paths, as JSON', () => {
+test('prints the contents of a directory as a tree, as paths or as JSON', () => {
   expect(run('tree image/topics/clicks')).toEqual(['/image/topics/clicks', '  0', '  1']);
   expect(run('find local')).toEqual(['/local', '/local/nodeId']);
   expect(run('find -name n*')).toEqual(['/image/topics/new orders', '/local/nodeId']);
@@ -58,12 +58,12 @@ test.each([
   ['cat', 'cat requires a path. Use "ls"'],
   ['cat "local', 'Unterminated quote'],
   ['find -name', '-name must come last'],
-])('%s is refused', (line, why) => {
+])('rejects the command %s', (line, why) => {
   expect(() => run(line)).toThrow(why);
   expect(shell.isOver).toBe(false);
 });
 
-test('the tab key goes on with commands and paths', () => {
+test('Tab completes commands and paths', () => {
   expect(shell.complete('c')).toEqual([['cd ', 'cat '], 'c']);
   expect(shell.complete('cat im')).toEqual([['image/'], 'im']);
   expect(shell.complete('cat /image/topics/cl')).toEqual([['/image/topics/clicks/'], '/image/topics/cl']);
@@ -71,7 +71,7 @@ test('the tab key goes on with commands and paths', () => {
   expect(shell.complete('cat nowhere/n')).toEqual([[], 'nowhere/n']);
 });
 
-test('an empty line does nothing; help lists every command; exit ends', () => {
+test('ignores an empty line, lists every command on help, and quits on exit', () => {
   expect(run('  ')).toEqual([]);
   expect(run('help').join('\n')).toMatch(/^ls .*\n(.*\n)*exit /);
   run('exit');

@@ -9,7 +9,7 @@ const FILE = {
   'replication.factor': '3',
 };
 
-test('a flow is a link of its target, with MirrorMaker’s defaults', () => {
+test('converts a MirrorMaker flow to a link on its target cluster, with MirrorMaker’s defaults', () => {
   const { links, notes } = planOf(FILE, undefined);
   expect(links).toEqual([
     {
@@ -27,7 +27,7 @@ test('a flow is a link of its target, with MirrorMaker’s defaults', () => {
   expect(notes).toEqual(["replication.factor: mirror topics use the brokers' default.replication.factor"]);
 });
 
-test('keys of the flow come before those of the file, and the shortest interval serves for all', () => {
+test('flow-level keys override file-level keys, and the shortest refresh interval is used', () => {
   const { links, notes } = planOf(
     {
       ...FILE,
@@ -59,7 +59,7 @@ test('keys of the flow come before those of the file, and the shortest interval 
   expect(notes.join()).not.toContain('east->west');
 });
 
-test('a login needs a file with its password, and stores must be PEM', () => {
+test('requires a password file for SASL, and PEM key and trust stores', () => {
   const login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="mm" password="secret";';
   const secured = { ...FILE, 'west.security.protocol': 'SASL_SSL', 'west.sasl.jaas.config': login };
   expect(() => planOf(secured, 'east')).toThrow('--set sasl.password.location=FILE');
@@ -79,6 +79,6 @@ test.each([
   [{ 'connector.class': 'x' }, undefined, 'Not a MirrorMaker configuration file'],
   [{ ...FILE, 'west.bootstrap.servers': undefined }, undefined, 'no west.bootstrap.servers'],
   [{ ...FILE, 'replication.policy.class': 'com.example.Own' }, undefined, 'topic.prefix'],
-])('what cannot be taken is refused with the reason: %#', (file, into, reason) => {
+])('rejects an unsupported MirrorMaker file with the reason: case %#', (file, into, reason) => {
   expect(() => planOf(JSON.parse(JSON.stringify(file)) as Record<string, string>, into)).toThrow(reason);
 });

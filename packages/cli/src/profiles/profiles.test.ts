@@ -22,7 +22,7 @@ const target = (changes: object, environment: object = {}) =>
     environment: { HOME: home, XDG_CONFIG_DIRS: path.join(home, 'shared'), ...environment },
   });
 
-test('directories by the XDG rules', () => {
+test('locates profile directories by the XDG specification', () => {
   const own = (environment: Record<string, string>) => profileDirectories(environment).map((one) => path.dirname(one));
   expect(own({ HOME: '/h' })).toEqual(['/h/.config/barnabas', '/etc/xdg/barnabas']);
   expect(own({ HOME: '/h', XDG_CONFIG_HOME: '/x', XDG_CONFIG_DIRS: '/a:/b' })).toEqual(
@@ -31,7 +31,7 @@ test('directories by the XDG rules', () => {
   expect(own({ HOME: '/h', XDG_CONFIG_HOME: 'relative' })[0]).toBe('/h/.config/barnabas');
 });
 
-test('made, listed and shown, and kept from others', async () => {
+test('creates, lists and shows profiles, and keeps their files private', async () => {
   expect((await profiles()).err).toContain('no profiles found');
   const { code, out } = await profiles('set', 'prod', 'bootstrap.servers=a:1,b:2', 'client.id=ann');
   expect([code, out]).toEqual([0, `wrote ${path.join(home, '.config/barnabas/profiles/prod.yaml')}\n`]);
@@ -42,7 +42,7 @@ test('made, listed and shown, and kept from others', async () => {
   expect(target({ profile: 'prod' })).toEqual({ bootstrap: ['a:1', 'b:2'], clientId: 'ann', security: undefined });
 });
 
-test('secrets are never shown, and settings that would not be kept to are refused', async () => {
+test('never prints secrets, and rejects unknown profile keys', async () => {
   const shared = path.join(home, 'shared/barnabas/profiles');
   mkdirSync(shared, { recursive: true });
   writeFileSync(path.join(shared, 'safe.properties'), 'bootstrap.servers=a:1\nsasl.password=hunter2\n');
@@ -64,7 +64,7 @@ test('secrets are never shown, and settings that would not be kept to are refuse
   });
 });
 
-test('what was said most nearly to the command wins', async () => {
+test('command-line options override the environment, which overrides the default profile', async () => {
   await profiles('set', 'default', 'bootstrap.servers=default:1');
   await profiles('set', 'p', 'bootstrap.servers=p:1');
   const environment = { BARNABAS_PROFILE: 'p' };

@@ -34,7 +34,7 @@ function deviations(loads: ReadonlyMap<number, Load>): number[] {
   });
 }
 
-test('a new broker gets its share, and nothing else moves', () => {
+test('a new broker gets its share of replicas, and nothing else moves', () => {
   const partitions = Array.from({ length: 60 }, (_, at) => partition(at, [1 + (at % 3), 1 + ((at + 1) % 3)]));
   const { changes, after, copiedBytes } = balance(partitions, options([1, 2, 3, 4].map((id) => broker(id))));
   for (const deviation of deviations(after)) expect(deviation).toBeLessThanOrEqual(0.1);
@@ -43,7 +43,7 @@ test('a new broker gets its share, and nothing else moves', () => {
   expect(moved).toBeLessThanOrEqual(33);
 });
 
-test('busy leaders change places without a copy', () => {
+test('balances busy leaders without copying data', () => {
   const partitions = Array.from({ length: 12 }, (_, at) => partition(at, [1, 2, 3]));
   const { changes, after, copiedBytes } = balance(partitions, options([1, 2, 3].map((id) => broker(id))));
   expect(copiedBytes).toBe(0);
@@ -51,13 +51,13 @@ test('busy leaders change places without a copy', () => {
   expect([...after.values()].map(([, , led]) => Math.round((led ?? 0) / MB / 0.1))).toEqual([4, 4, 4]);
 });
 
-test('sizes count, where numbers alone are even', () => {
+test('balances by size when replica counts are already even', () => {
   const partitions = Array.from({ length: 12 }, (_, at) => partition(at, [1 + (at % 2)], at % 2 === 0 ? 900 : 100, 0));
   const { after } = balance(partitions, options([broker(1), broker(2)], { tolerance: 0.15 }));
   expect(deviations(after)[0]).toBeLessThanOrEqual(0.15);
 });
 
-test('a topic is not gathered on the new broker', () => {
+test('does not concentrate one topic on a new broker', () => {
   const small = Array.from({ length: 3 }, (_, at) => ({ ...partition(at, [1], 0, 0), topic: 'small' }));
   const large = Array.from({ length: 6 }, (_, at) => partition(at, [1 + (at % 3), 1 + ((at + 1) % 3)], 0, 0));
   const { changes } = balance([...small, ...large], options([1, 2, 3, 4].map((id) => broker(id))));
@@ -65,14 +65,14 @@ test('a topic is not gathered on the new broker', () => {
   expect(new Set(onNew)).toEqual(new Set(['small', 't']));
 });
 
-test('a disk that is nearly full gets nothing, and busy partitions stay', () => {
+test('moves nothing to a nearly full disk, and leaves busy partitions in place', () => {
   const partitions = Array.from({ length: 10 }, (_, at) => ({ ...partition(at, [1]), isBusy: at < 5 }));
   const { changes } = balance(partitions, options([broker(1), broker(2, '', 110 * MB), broker(3)]));
   expect(changes.flatMap(({ replicas }) => replicas)).toEqual(changes.map(() => 3));
   expect(changes.every(({ partition: at }) => at >= 5)).toBe(true);
 });
 
-test('no more is copied than allowed, and an idle cluster goes by numbers', () => {
+test('respects the copy limit, and balances an idle cluster by replica count', () => {
   const partitions = Array.from({ length: 10 }, (_, at) => partition(at, [1], 100, 0));
   const brokers = [broker(1), broker(2)];
   expect(balance(partitions, options(brokers, { maxBytes: 250 * MB })).copiedBytes).toBe(200 * MB);
@@ -80,7 +80,7 @@ test('no more is copied than allowed, and an idle cluster goes by numbers', () =
   expect(balance(idle, options(brokers)).changes).toHaveLength(5);
 });
 
-test('every balance keeps BA1 to BA5, and is at rest when it is done', () => {
+test('every plan satisfies invariants BA1 to BA5, and replanning moves nothing', () => {
   for (let seed = 1; seed <= 30; seed++) {
     const random = new SeededRandom(seed);
     const racks = 1 + random.below(3);

@@ -29,7 +29,7 @@ class SlowWritable extends Writable {
   }
 }
 
-test('everything arrives, in order, whatever the sizes of the pieces', async () => {
+test('writes all bytes in order for any chunk sizes', async () => {
   const piece = fc.oneof(
     fc.uint8Array({ maxLength: 50 }),
     fc.string({ unit: 'grapheme', maxLength: 50 }),
@@ -66,7 +66,7 @@ async function takeAll(output: ByteOutput, stream: SlowWritable): Promise<Buffer
   return Buffer.concat(stream.written);
 }
 
-test.each([10, 100_000])('the giver may use its memory again at once, for %d bytes', async (size) => {
+test.each([10, 100_000])('the caller can reuse its buffer immediately after writing %d bytes', async (size) => {
   const stream = new SlowWritable(true, 1);
   const output = new ByteOutput(stream);
   const value = Buffer.alloc(size, 'a');
@@ -76,7 +76,7 @@ test.each([10, 100_000])('the giver may use its memory again at once, for %d byt
   expect((await takeAll(output, stream)).toString()).toBe(`${'a'.repeat(size)}\n`);
 });
 
-test('what the stream still holds is not written over by what comes next', async () => {
+test('does not overwrite a buffer that the stream still holds', async () => {
   const stream = new SlowWritable(true);
   const output = new ByteOutput(stream);
   const lines = Array.from({ length: 30_000 }, (_, index) => `line ${index}`);
@@ -84,7 +84,7 @@ test('what the stream still holds is not written over by what comes next', async
   expect((await takeAll(output, stream)).toString()).toBe(`${lines.join('\n')}\n`);
 });
 
-test('small pieces are gathered into few writes', async () => {
+test('coalesces small chunks into few writes', async () => {
   const stream = new SlowWritable(false);
   const output = new ByteOutput(stream);
   for (let index = 0; index < 10_000; index++) output.line('ten bytes');
@@ -92,7 +92,7 @@ test('small pieces are gathered into few writes', async () => {
   expect(stream.written.length).toBeLessThan(5);
 });
 
-test('a slow reader is waited for', async () => {
+test('applies backpressure for a slow reader', async () => {
   const stream = new SlowWritable(true);
   const output = new ByteOutput(stream);
   output.bytes(Buffer.alloc(100_000));
@@ -108,7 +108,7 @@ test('a slow reader is waited for', async () => {
   expect(output.full).toBe(false);
 });
 
-test('a reader that goes away is no error, and ends waiting', async () => {
+test('a closed pipe is not an error, and releases a waiting writer', async () => {
   const stream = new SlowWritable(true);
   const output = new ByteOutput(stream);
   output.bytes(Buffer.alloc(100_000));
@@ -120,7 +120,7 @@ test('a reader that goes away is no error, and ends waiting', async () => {
   await output.flush();
 });
 
-test('a disk that is full is an error', async () => {
+test('a full disk is an error', async () => {
   const stream = new PassThrough();
   const output = new ByteOutput(stream);
   output.line('x');

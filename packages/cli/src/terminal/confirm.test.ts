@@ -18,7 +18,7 @@ const typed = (text: string) => ({
   environment: { NO_COLOR: '1' },
 });
 
-test.each(['n\n', '\n', '', 'yesterday\n'])('%j is no yes', async (answer) => {
+test.each(['n\n', '\n', '', 'yesterday\n'])('the reply %j does not confirm a deletion', async (answer) => {
   const { code, out, err } = await cli.run(['topics', 'delete', 't'], typed(answer));
   expect(err).toBe(
     'delete t (2 partitions, 1 record)? This cannot be undone. [y/N] barnabas: Nothing was changed. Answer y to confirm, or use --yes.\n',
@@ -31,12 +31,12 @@ test.each([
   ['--yes', ['topics', 'delete', 't', '--yes'], typed('')],
   ['a CI job', ['topics', 'delete', 't'], { ...typed(''), environment: { CI: 'true' } }],
   ['a script', ['topics', 'delete', 't'], {}],
-])('%s deletes', async (_, argv, options) => {
+])('deletes the topic with %s', async (_, argv, options) => {
   expect(await cli.run(argv, options)).toMatchObject({ code: 0, out: 'deleted t\n' });
   expect(await topics()).toEqual([]);
 });
 
-test('records are deleted after a question with their number', async () => {
+test('asks for confirmation, with the record count, before deleting records', async () => {
   const { code, err } = await cli.run(['topics', 'delete-records', 't', '--all'], typed('n\n'));
   expect([code, err]).toEqual([1, expect.stringMatching(/^delete 1 record of t-1\? /) as string]);
   expect((await cli.run(['topics', 'delete-records', 't', '--all', '-y'], typed(''))).code).toBe(0);

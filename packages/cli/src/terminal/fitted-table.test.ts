@@ -20,7 +20,7 @@ test.each([
   [75, HEAD.slice(0, 7)],
   [50, ['group', 'topic', 'partition', 'current-offset', 'lag']],
   [10, ['group', 'topic', 'partition', 'lag']],
-])('%d places have room for %j', (room, titles) => {
+])('a width of %d fits the columns %j', (room, titles) => {
   expect(fittingColumns(HEAD, [ROW], room).map((column) => HEAD[column])).toEqual(titles);
 });
 
@@ -29,7 +29,7 @@ test('essential and unlisted columns are never omitted', () => {
   expect(fittingColumns(head, [head], 10, ['consumer-id'])).toEqual([0, 1, 3, 4]);
 });
 
-test('a screen shortens names, never the lag', () => {
+test('a narrow screen truncates names, but never the lag', () => {
   const [head, [row]] = fittedTable(HEAD, [ROW.with(0, `a${'x'.repeat(60)}z`).with(1, 'y'.repeat(60))], 40);
   expect([head, row]).toEqual([
     ['group', 'topic', 'partition', 'lag'],
@@ -45,7 +45,7 @@ describe('on a terminal', () => {
   afterEach(() => cli.close());
   const list = ['topics', 'list'];
 
-  test('a table has the columns that fit, and a line says which are missing', async () => {
+  test('prints the columns that fit, and lists the omitted ones', async () => {
     const environment = { NO_COLOR: '1' };
     const { out, err } = await cli.run(list, { stdoutIsTerminal: true, environment });
     expect(out).toMatch(/^TOPIC +PARTITIONS +REPLICAS\norders/);
@@ -58,7 +58,7 @@ describe('on a terminal', () => {
     [{ NO_COLOR: '' }, true],
     [{ NO_COLOR: '1' }, false],
     [{ TERM: 'dumb' }, false],
-  ])('with %j colours are there: %s', async (environment, isColoured) => {
+  ])('the environment %j enables colours: %s', async (environment, isColoured) => {
     const { out } = await cli.run(list, { stdoutIsTerminal: true, environment });
     expect(out.includes('\u001B[')).toBe(isColoured);
     const described = await cli.run(['topics', 'describe'], { stdoutIsTerminal: true, environment });

@@ -34,14 +34,14 @@ test.each([
   ['ListOffsets', ['consume', 't', '--from-beginning'], ''],
   ['CreateTopics', ['topics', 'create', 'new'], UNDONE],
 ])(
-  'while %s is not answered, Ctrl-C ends %j',
+  'while %s has no response, Ctrl-C stops %j',
   async (method, argv, said) => {
     expect(await interruptedAt(method, argv)).toEqual([130, said]);
   },
   30_000,
 );
 
-test('Ctrl-C ends produce, which says what was not acknowledged', async () => {
+test('Ctrl-C stops produce, which reports the unacknowledged records', async () => {
   const [code, err] = await interruptedAt('ProduceStream', ['produce', 't', '--linger-ms', '0']);
   expect(err).toContain('(0 of 1 records were acknowledged) [REQUEST_TIMED_OUT]');
   expect(code).toBe(130);

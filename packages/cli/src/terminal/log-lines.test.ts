@@ -2,7 +2,7 @@ import { Writable } from 'node:stream';
 import { commandLogger } from './log-lines.js';
 import type { Terminal } from './terminal.js';
 
-test('who watches a node reads its warnings as lines with what to do', () => {
+test('prints the warnings of a node as readable lines with a remedy', () => {
   const lines: string[] = [];
   const stderr = new Writable({ write: (chunk, _, done) => done(void lines.push(String(chunk)) as undefined) });
   const terminal = { stderr, stderrIsTerminal: true, environment: { NO_COLOR: '1' } } as unknown as Terminal;

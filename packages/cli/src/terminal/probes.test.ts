@@ -3,7 +3,7 @@ import { startProbes } from './probes.js';
 
 const metrics = new PrometheusMetrics({ processMetrics: false });
 
-test('a command is ready once it does its work, and shows its metrics all the time', async () => {
+test('a command reports ready once it is working, and always serves metrics', async () => {
   let problem: string | undefined = 'it is starting';
   const server = await startProbes('127.0.0.1:0', metrics, () => problem);
   const statusOf = async (path: string) => (await fetch(`http://127.0.0.1:${server?.port}${path}`)).status;
@@ -16,7 +16,7 @@ test('a command is ready once it does its work, and shows its metrics all the ti
   }
 });
 
-test('a place that is no address is refused, and none serves nothing', async () => {
+test('rejects an invalid --http address, and starts no server without one', async () => {
   await expect(startProbes('nonsense', metrics, () => undefined)).rejects.toThrow(
     '--http must be host:port, not nonsense',
   );

@@ -1,6 +1,6 @@
 import { formatTable } from './table.js';
 
-test('columns are aligned, numbers to the right, whatever letters take', () => {
+test('aligns columns by display width, and right-aligns numbers', () => {
   const rows = [
     ['a', '1'],
     ['東京', '20'],
@@ -17,7 +17,7 @@ test('columns are aligned, numbers to the right, whatever letters take', () => {
   ]);
 });
 
-test('the longest lists are shown, and take no longer for each row than short ones', () => {
+test('formats very long tables in linear time', () => {
   const rows = Array.from({ length: 150_000 }, (_, index) => [`topic-${index}`, '3']);
   expect(formatTable(['topic', 'partitions'], rows)).toHaveLength(150_001 * 25 - 1);
 });

@@ -17,7 +17,7 @@ function linesOf(input: Buffer, encoding = 'auto', cuts: readonly number[] = [])
 const MARK = '\uFEFF';
 const utf16be = (text: string) => Buffer.from(text, 'utf16le').swap16();
 
-test('a file is the same in each encoding and with each line end that its mark or first line tells', () => {
+test('detects the encoding from the BOM and the line ending from the first line', () => {
   const line = fc.string({ unit: 'grapheme' }).filter((text) => !/[\0-\x08\n-\x1F\uFEFF]/.test(text));
   const cuts = fc.array(fc.nat(200), { maxLength: 5 });
   fc.assert(
@@ -37,7 +37,7 @@ test('a file is the same in each encoding and with each line end that its mark o
   );
 });
 
-test('binary is cut at newlines and changed nowhere; nothing but an InputError is thrown for others', () => {
+test('splits binary input at newlines without changes; other encodings throw only InputError', () => {
   fc.assert(
     fc.property(fc.uint8Array(), fc.array(fc.nat(50), { maxLength: 3 }), (value, places) => {
       const input = Buffer.from(value);
@@ -56,14 +56,14 @@ test('binary is cut at newlines and changed nowhere; nothing but an InputError i
   );
 });
 
-test('a carriage return at the end belongs to the value where the first line has none, and is told', () => {
+test('keeps a trailing carriage return, with a warning, if the first line has none', () => {
   const lines = new InputLines('auto', 1000);
   expect([...lines.push(Buffer.from('a\nb\r\nc\r\n'))].map(String)).toEqual(['a', 'b\r', 'c\r']);
   expect(lines.remarks().join()).toContain('the values include carriage returns at the end of 2 lines (first: line 2)');
   expect(linesOf(Buffer.from('a\nb\r\n'), 'utf-8')).toEqual(['a', 'b']);
 });
 
-test('text in another encoding is sent as it is, and told', () => {
+test('sends text in an unexpected encoding unchanged, with a warning', () => {
   const lines = new InputLines('auto', 1000);
   const input = Buffer.from('one\nZ\xfcrich\nB\xe2le\n', 'latin1');
   expect(Buffer.concat([...lines.push(input)]).equals(Buffer.from('oneZ\xfcrichB\xe2le', 'latin1'))).toBe(true);
@@ -75,7 +75,7 @@ test('text in another encoding is sent as it is, and told', () => {
   expect(bytes.remarks()).toEqual([]);
 });
 
-test('what is no text keeps all its bytes', () => {
+test('preserves all bytes of input that is not text', () => {
   expect(linesOf(Buffer.from('a\0\r\nb\r\n'))).toEqual(['a\0\r', 'b\r']);
 });
 
@@ -84,6 +84,6 @@ test.each([
   [utf16be('key:1\n'), 'auto', 'Add --encoding utf-16be'],
   [Buffer.from('a\nZ\xfcrich\n', 'latin1'), 'utf-8', 'line 2 is not UTF-8'],
   [Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 'auto', 'UTF-32 is not supported'],
-])('%j as %s is refused', (input, encoding, message) => {
+])('rejects %j as %s', (input, encoding, message) => {
   expect(() => linesOf(input, encoding)).toThrow(message);
 });

@@ -26,13 +26,13 @@ const record: PrintedRecord = {
   ],
 };
 
-test('every field and escape', () => {
+test('formats every field and escape sequence', () => {
   expect(print(compileFormat('%t %p %o %T %k|%h%%\\t\\r\\0\\x41\\\\é\\n'), record).toString()).toBe(
     'clicks 3 42 1700000000000 k|a=1,b=%\t\r\0A\\é\n',
   );
 });
 
-test('values are the same bytes, whatever they are', () => {
+test('prints arbitrary value bytes unchanged', () => {
   fc.assert(
     fc.property(fc.uint8Array(), fc.option(fc.uint8Array()), (value, key) => {
       const printed = { ...record, value, key };
@@ -43,7 +43,7 @@ test('values are the same bytes, whatever they are', () => {
   );
 });
 
-test('a string without fields and escapes prints itself', () => {
+test('prints a format without fields or escapes literally', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), (text) => {
       fc.pre(!/[%\\]/.test(text) && text !== 'json');
@@ -52,7 +52,7 @@ test('a string without fields and escapes prints itself', () => {
   );
 });
 
-test('a per cent doubled and a backslash doubled print any string', () => {
+test('any string can be printed by doubling percent signs and backslashes', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), (text) => {
       fc.pre(text !== 'json');
@@ -68,11 +68,11 @@ test.each([
   ['\\q', '\\q is not a valid escape'],
   ['\\x4', '\\x is not a valid escape'],
   ['%constructor', '%c is not a record field'],
-])('refuses %j', (format, message) => {
+])('rejects the format %j', (format, message) => {
   expect(() => compileFormat(format)).toThrow(message);
 });
 
-test('JSON: text as text, other bytes as base64, null as null', () => {
+test('JSON output has text as strings, other bytes as base64, and null as null', () => {
   const lines = print(compileFormat('json'), record).toString();
   expect(lines.endsWith('\n')).toBe(true);
   expect(JSON.parse(lines)).toEqual({

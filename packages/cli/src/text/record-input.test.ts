@@ -32,7 +32,7 @@ const records = fc.record({
   headers: fc.array(fc.record({ key: fc.string(), value: orNull }), { maxLength: 3 }),
 });
 
-test('JSON that consume prints is read back without loss', () => {
+test('parses the JSON output of consume without loss', () => {
   fc.assert(
     fc.property(records, (record) => {
       const { key, value, headers, timestamp } = record;
@@ -43,7 +43,7 @@ test('JSON that consume prints is read back without loss', () => {
   );
 });
 
-test('whatever a line is, a reader gives a record or says what is wrong with the line', () => {
+test('any input line yields either a record or an error that explains the problem', () => {
   const line = fc.oneof(
     fc.uint8Array(),
     fc.json(),
@@ -69,7 +69,7 @@ test('whatever a line is, a reader gives a record or says what is wrong with the
   );
 });
 
-test('whatever a format is, it compiles or is a FormatError', () => {
+test('any format either compiles or throws a FormatError', () => {
   const format = fc.string({ unit: fc.constantFrom('%', '\\', 'k', 'v', 'x', 'T', '0', 'n', ' ', 'ü') });
   fc.assert(
     fc.property(format, (text) => {
@@ -83,7 +83,7 @@ test('whatever a format is, it compiles or is a FormatError', () => {
   );
 });
 
-test('fields with text between them', () => {
+test('parses fields that are separated by literal text', () => {
   const line = '1700000000000 2 [a=1,b=NULL] k=v=w';
   expect(read({ format: '%T %p [%h] %k=%v\\n', nullMarker: 'NULL' }, line)).toEqual({
     timestamp: 1_700_000_000_000,
@@ -109,11 +109,11 @@ test.each<[InputFormat, string, string]>([
   [{ format: '%k\\t%v' }, 'a b', 'does not match "%k\\\\t%v": "\\t" is missing after %k'],
   [{ format: '%p %v' }, 'x y', 'invalid partition "x"'],
   [{ keySeparator: '\\t' }, 'a b', 'has no key separator "\\\\t"'],
-])('%j refuses %s', (format, line, message) => {
+])('the format %j rejects %s', (format, line, message) => {
   expect(() => read(format, line)).toThrow(message);
 });
 
-test('separators have escapes; what is no escape is itself', () => {
+test('decodes escapes in separators, and keeps unknown escapes literally', () => {
   expect(read({ keySeparator: '\\t' }, 'a\tb')).toEqual({ key: Buffer.from('a'), value: Buffer.from('b') });
   expect(read({ keySeparator: '\\|' }, 'a\\|b')).toEqual({ key: Buffer.from('a'), value: Buffer.from('b') });
 });

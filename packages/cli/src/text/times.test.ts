@@ -6,10 +6,10 @@ test.each([
   ['P1DT2H3M4.5S', 93_784_500],
   ['P2W', 1_209_600_000],
   ['PT0S', 0],
-])('%s is a duration', (text, ms) => expect(parseDuration(text)).toBe(ms));
+])('parses %s as a duration', (text, ms) => expect(parseDuration(text)).toBe(ms));
 
 test.each(['', 'P', 'PT', 'P1', '1D', 'P1M', 'P1Y', 'PT1D', 'P-1D', 'PT1.5H', 'P1DT', `PT${'9'.repeat(20)}H`])(
-  '%j is none',
+  'rejects %j as a duration',
   (text) => expect(parseDuration(text)).toBeUndefined(),
 );
 
@@ -22,13 +22,13 @@ test.each([
   ['90 s', 90_000],
   ['500ms', 500],
   ['PT1H', 3_600_000],
-])('%s is a span', (text, ms) => expect(parseSpan(text)).toBe(ms));
+])('parses %s as a time span', (text, ms) => expect(parseSpan(text)).toBe(ms));
 
-test.each(['', '90', 'h', '1x', '1m1h', '-1h', '01:30'])('%j is no span', (text) =>
+test.each(['', '90', 'h', '1x', '1m1h', '-1h', '01:30'])('rejects %j as a time span', (text) =>
   expect(parseSpan(text)).toBeUndefined(),
 );
 
-test('a moment is a time, or so long ago', () => {
+test('parses a point in time as a timestamp or as a duration before now', () => {
   const now = Date.UTC(2026, 6, 1, 12);
   const moments = ['now', '-1h', '1h', '2026-07-01 12:00:00.000000', String(now / 1_000), String(now)];
   expect(moments.map((text) => parseMoment(text, now))).toEqual([now, now - 3_600_000, now - 3_600_000, now, now, now]);
@@ -44,4 +44,4 @@ test.each([
   [120_000, '2.0m'],
   [7_200_000, '2.0h'],
   [172_800_000, '2.0d'],
-])('%d ms are %s', (ms, text) => expect(formatDuration(ms)).toBe(text));
+])('formats %d ms as %s', (ms, text) => expect(formatDuration(ms)).toBe(text));

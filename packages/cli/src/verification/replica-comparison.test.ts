@@ -38,29 +38,29 @@ const B = batch({ at: 2, keys: 'cd' });
 const C = batch({ at: 4, keys: 'ef' });
 
 test.each<[string, readonly Buffer[], readonly string[]]>([
-  ['the same', [A, B, C], []],
-  ['other contents', [A, batch({ at: 2, keys: 'cd', value: '!' }), C], ['2-3 their contents differ']],
+  ['the same batches', [A, B, C], []],
+  ['different contents', [A, batch({ at: 2, keys: 'cd', value: '!' }), C], ['2-3 their contents differ']],
   [
-    'other contents twice',
+    'different contents in two batches',
     [A, batch({ at: 2, keys: 'xy' }), batch({ at: 4, keys: 'z!' })],
     ['2-5 their contents differ'],
   ],
-  ['another epoch', [A, batch({ at: 2, keys: 'cd', epoch: 3 }), C], ['2-3 leader epoch 3 instead of 0']],
+  ['a different leader epoch', [A, batch({ at: 2, keys: 'cd', epoch: 3 }), C], ['2-3 leader epoch 3 instead of 0']],
   ['a gap', [A, C], ['2-3 the replica has no such batch']],
-  ['a rotten batch', [A, damaged({ at: 2, keys: 'cd' }), C], ["2-3 the replica's batch fails its checksum"]],
-  ['other boundaries', [A, batch({ at: 2, keys: 'cdef' })], ['2-5 their contents differ']],
-])('%s', (_, replica, differences) => {
+  ['a corrupt batch', [A, damaged({ at: 2, keys: 'cd' }), C], ["2-3 the replica's batch fails its checksum"]],
+  ['different batch boundaries', [A, batch({ at: 2, keys: 'cdef' })], ['2-5 their contents differ']],
+])('compares the leader with a replica that has %s', (_, replica, differences) => {
   expect(compare([A, B, C], replica, 6)).toEqual(differences);
 });
 
-test('what the leader does not have, and what is rotten there', () => {
+test('reports batches that are missing or corrupt on the leader', () => {
   expect(compare([A, C], [A, B, C], 6)).toEqual(['2-3 the leader has no such batch']);
   expect(compare([damaged({ at: 0, keys: 'ab' }), B], [A, B], 4)).toEqual([
     "0-1 the leader's batch fails its checksum",
   ]);
 });
 
-test('nothing is judged before both sides have been read past it, in whatever pieces they come', () => {
+test('reports a difference only after both logs have been read past it', () => {
   const comparison = new ReplicaComparison(0, false);
   comparison.add('leader', Buffer.concat([A, B]), 4);
   comparison.add('replica', A, 2);
@@ -72,7 +72,7 @@ test('nothing is judged before both sides have been read past it, in whatever pi
   expect(comparison.differences).toHaveLength(1);
 });
 
-test('empty batches are not compared, but they do not stand in for records', () => {
+test('ignores empty batches, but reports records that they replace', () => {
   const empty = (baseOffset: number, lastOffset: number) =>
     fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch: 0 });
   expect(compare([empty(0, 3), C], [empty(0, 1), empty(2, 3), C], 6)).toEqual([]);
@@ -104,7 +104,7 @@ describe('replicas of a compacted topic', () => {
     ['values that each has removed at another time', '. a a', 'a . a'],
     ['an expired tombstone', '. . b', 'a a- b'],
     ['an aborted transaction', 'a . abort', 'a a? abort'],
-  ])('may differ in %s', (_, one, other) => {
+  ])('compacted replicas may differ in %s', (_, one, other) => {
     expect([places(one, other), places(other, one)]).toEqual([[], []]);
   });
 
@@ -115,15 +115,15 @@ describe('replicas of a compacted topic', () => {
     ['an older value', 'a a', 'a .', '1-1 only the leader'],
     ['a committed value', 'a? commit b? abort', '. commit . abort', '0-0 only the leader'],
     ['a missing marker', 'a? commit', 'a? .', '1-1 the replica has'],
-  ])('differ in %s', (_, leader, replica, difference) => {
+  ])('compacted replicas are reported if they differ in %s', (_, leader, replica, difference) => {
     expect(places(leader, replica)).toEqual([difference]);
   });
 
-  test('differ in a record that both have', () => {
+  test('reports a record whose contents differ between the replicas', () => {
     expect(compare([A, B], [A, batch({ at: 2, keys: 'cx' })], 4, true)).toEqual(['3-3 their contents differ']);
   });
 
-  test('may differ in a value that is superseded during the comparison', async () => {
+  test('tolerates a value that is superseded during the comparison', async () => {
     const logs = [log('. b a'), log('a b')];
     async function* read(brokerId: number, offset: number) {
       const batches = (logs[brokerId] ?? []).filter((one) => readBatchHeader(one).baseOffset >= offset);

@@ -67,7 +67,7 @@ async function setUp({ serving = true } = {}) {
   return { time, started, brokers, start, last };
 }
 
-test('serves when all brokers do, and shows the metrics of all', async () => {
+test('is ready when all brokers are, and exports the metrics of all', async () => {
   const { brokers, start, last } = await setUp({ serving: false });
   expect(brokers.notReady).toBe('brokers 1, 1001 not ready');
   last(1).serve();
@@ -85,7 +85,7 @@ test('serves when all brokers do, and shows the metrics of all', async () => {
   await brokers.stop(0);
 });
 
-test('a broker that cannot start ends the start with its words', async () => {
+test('startup fails with the error of a broker that cannot start', async () => {
   const { start, last, brokers } = await setUp({ serving: false });
   last(1).serve();
   last(1001).end('the port is taken');
@@ -93,7 +93,7 @@ test('a broker that cannot start ends the start with its words', async () => {
   await brokers.stop(0);
 });
 
-test('a broker that hangs for a minute is ended, and started again', async () => {
+test('kills and restarts a broker that hangs for a minute', async () => {
   const { time, started, brokers, last } = await setUp();
   const pass = async (seconds: number) => {
     for (let second = 0; second < seconds; second++) {
@@ -113,7 +113,7 @@ test('a broker that hangs for a minute is ended, and started again', async () =>
   await brokers.stop(0);
 });
 
-test('a broker that ends is started again, later each time while it fails', async () => {
+test('restarts a broker that exits, with increasing backoff', async () => {
   const { time, started, brokers, last } = await setUp();
   const pauses: number[] = [];
   for (let round = 0; round < 4; round++) {
@@ -133,7 +133,7 @@ test('a broker that ends is started again, later each time while it fails', asyn
   await brokers.stop(0);
 });
 
-test('the node fails when no broker serves and one cannot be started', async () => {
+test('the node fails when no broker is serving and one cannot be started', async () => {
   const { time, brokers, last } = await setUp();
   last(1).end('was ended by SIGKILL');
   last(1001).end('was ended by SIGKILL');
@@ -147,7 +147,7 @@ test('the node fails when no broker serves and one cannot be started', async () 
   await brokers.stop(0);
 });
 
-test('a stop also ends the pause before a broker is started again', async () => {
+test('stopping the node cancels a pending broker restart', async () => {
   const { started, brokers, last, time } = await setUp();
   last(1).end('was ended by SIGKILL');
   await settle();

@@ -8,7 +8,7 @@ const NO_KAFKA = { 'kafka.listener': null, 'kafka.advertised.listener': null };
 const plan = (values: Readonly<Record<string, string>>, count: number) =>
   planBrokers(configOf(values), count, NO_KAFKA);
 
-test('the first broker keeps its id, ports and logs; the others follow', () => {
+test('the first broker keeps its id, ports and logs, and the others get derived ones', () => {
   const values = {
     listeners: 'CLIENT://0.0.0.0:7700,INTERNAL://0.0.0.0:7701,EXTERNAL://0.0.0.0:9092',
     'advertised.listeners': 'CLIENT://b:7700,INTERNAL://b:7701,EXTERNAL://example.com:443',
@@ -38,7 +38,7 @@ test('the first broker keeps its id, ports and logs; the others follow', () => {
   ]);
 });
 
-test('ports for clients of Apache Kafka follow each other too', () => {
+test('brokers get consecutive Kafka protocol ports', () => {
   const kafka = {
     'kafka.listener': { name: 'SSL', host: '0.0.0.0', port: 9092 },
     'kafka.advertised.listener': { host: 'b', port: 19092 },
@@ -50,7 +50,7 @@ test('ports for clients of Apache Kafka follow each other too', () => {
   ]);
 });
 
-test('each disk has a folder for each further broker, and free ports stay free ones', () => {
+test('each additional broker gets a directory on each disk, and port 0 stays ephemeral', () => {
   const brokers = plan({ 'log.dirs': '/disk1,/disk2', listeners: 'CLIENT://127.0.0.1:0' }, 2);
   expect(brokers.map(({ values }) => [values['log.dirs'], values['listeners']])).toEqual([
     ['/disk1,/disk2', 'CLIENT://127.0.0.1:0'],
@@ -58,7 +58,7 @@ test('each disk has a folder for each further broker, and free ports stay free o
   ]);
 });
 
-test('no two brokers share an id or a port, nor those of two machines an id', () => {
+test('broker ids and ports are unique on a machine, and ids are unique across machines', () => {
   const ports = fc.uniqueArray(fc.integer({ min: 1024, max: 1060 }), { minLength: 1, maxLength: 4 });
   fc.assert(
     fc.property(ports, fc.integer({ min: 2, max: 20 }), (all, count) => {
@@ -81,11 +81,11 @@ test.each([
   [{ 'node.id': '1001' }, 2, 'node.id must be below 1000 on a machine with several brokers, not 1001'],
   [{ listeners: 'CLIENT://b:7700,EXTERNAL://b:7702' }, 3, 'leave 3 ports between them'],
   [{ listeners: 'CLIENT://b:65535' }, 2, '2 brokers need ports up to 65536 for listener CLIENT'],
-])('refuses what would collide: %j', (values, count, message) => {
+])('rejects a configuration whose brokers would collide: %j', (values, count, message) => {
   expect(() => plan(values, count)).toThrow(message);
 });
 
-test('logs of brokers that are not started any more are found', () => {
+test('detects the logs of brokers that are no longer started', () => {
   const names = ['checkpoints', 'broker-2', 'broker-4', 'broker-3', 't-0.AAAAAAAAAAAAAAAAAAAAAA', 'broker-4'];
   expect(brokersLeftOut(configOf({}), 2, names)).toEqual([2002, 3002]);
   expect([highestNumber(names), highestNumber([])]).toEqual([4, 1]);

@@ -22,7 +22,7 @@ test('no two nodes share a port, a directory or a log file', () => {
   );
 });
 
-test('the first of each role has the port it has alone', () => {
+test('the first node of each role gets the default port of that role', () => {
   const plan = planCluster({ brokers: 2, controllers: 3, gateways: 1 }, '/data', { basePort: 7600 });
   expect(plan.nodes.map(({ role, id, port }) => `${role}-${id}:${port}`)).toEqual([
     'controller-1:7800',
@@ -37,7 +37,7 @@ test('the first of each role has the port it has alone', () => {
   expect(plan.bootstrap).toEqual(['127.0.0.1:7600']);
 });
 
-test('without gateways clients begin at the brokers', () => {
+test('without gateways, clients bootstrap from the brokers', () => {
   const plan = planCluster({ brokers: 2, controllers: 1, gateways: 0 }, '/data', { basePort: 7600 });
   expect(plan.bootstrap).toEqual(['127.0.0.1:7700', '127.0.0.1:7701']);
 });
@@ -46,6 +46,6 @@ test.each([
   [{ brokers: 1, controllers: 1, gateways: 21 }, 7600, 'More than 20 gateways require --base-port 0'],
   [{ brokers: 101, controllers: 1, gateways: 1 }, 7600, 'More than 100 brokers require --base-port 0'],
   [{ brokers: 1, controllers: 2, gateways: 1 }, 65_400, '--base-port must be at most 65334'],
-])('refuses what has no room: %j', (shape, basePort, message) => {
+])('rejects a cluster layout that does not fit: %j', (shape, basePort, message) => {
   expect(() => planCluster(shape, '/data', { basePort })).toThrow(message);
 });

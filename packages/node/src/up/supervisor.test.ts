@@ -73,7 +73,7 @@ async function running(overrides: Partial<SupervisorOptions> = {}) {
   return { ...cluster, run };
 }
 
-test('each node is reported as it is up, the cluster when it serves', async () => {
+test('reports each node when it is up, and the cluster when it is ready', async () => {
   const { supervisor, lines, find, clusterReady, nodes, stop } = setUp();
   const run = supervisor.run();
   await settle();
@@ -90,7 +90,7 @@ test('each node is reported as it is up, the cluster when it serves', async () =
   await run;
 });
 
-test('stops gateways, then brokers, then controllers, and does not report that', async () => {
+test('stops gateways, then brokers, then controllers, without reporting their exits', async () => {
   const { run, lines, journal, stop } = await running();
   const before = lines.length;
   stop.abort();
@@ -99,7 +99,7 @@ test('stops gateways, then brokers, then controllers, and does not report that',
   expect(lines).toHaveLength(before);
 });
 
-test('a node that dies is reported and not started again', async () => {
+test('reports a node that dies, and does not restart it by default', async () => {
   const { run, lines, nodes, find, stop } = await running();
   find('broker-1').end.resolve({ code: null, signal: 'SIGKILL' });
   await settle();
@@ -109,7 +109,7 @@ test('a node that dies is reported and not started again', async () => {
   await run;
 });
 
-test('with restart a node that dies is started again and reported when it is up', async () => {
+test('with restart enabled, restarts a dead node and reports when it is up', async () => {
   const { run, lines, nodes, find, stop } = await running({ restart: true });
   find('broker-1').end.resolve({ code: 1, signal: null });
   while (nodes.length < 5) await settle();
@@ -123,7 +123,7 @@ test('with restart a node that dies is started again and reported when it is up'
   await run;
 });
 
-test('a node that ends before it is ready ends the cluster, and everything else is stopped', async () => {
+test('stops the whole cluster if a node exits before it is ready', async () => {
   const { supervisor, journal, find } = setUp();
   const run = supervisor.run();
   await settle();
@@ -133,7 +133,7 @@ test('a node that ends before it is ready ends the cluster, and everything else 
   expect(journal).toEqual(['stop gateway-1', 'stop broker-1', 'stop controller-1']);
 });
 
-test('a stop while nodes start stops those that have', async () => {
+test('a stop during startup stops the nodes that have already started', async () => {
   const { supervisor, journal, stop } = setUp();
   const run = supervisor.run();
   await settle();
@@ -142,7 +142,7 @@ test('a stop while nodes start stops those that have', async () => {
   expect(journal).toHaveLength(4);
 });
 
-test('when the last node has died the command fails', async () => {
+test('the command fails when the last node has died', async () => {
   const { run, nodes } = await running();
   for (const node of nodes) node.end.resolve({ code: null, signal: 'SIGKILL' });
   await expect(run).rejects.toThrow('All nodes have exited');

@@ -2,10 +2,10 @@
 import { customResources, isNews, mayTake, nextStatus, oldestOf, seeLease, takenLease } from './index.js';
 import type { Resource } from './index.js';
 
-describe('a lease', () => {
+describe('leader lease', () => {
   const held = { holderIdentity: 'a', leaseDurationSeconds: 15, renewTime: 't1', leaseTransitions: 4 };
 
-  test('is taken when it has not changed for its duration, by this process’s own clock', () => {
+  test('a lease can be acquired after it is unchanged for its duration on the local clock', () => {
     const first = seeLease(undefined, held, 1_000);
     expect(mayTake(first, 'b', 16_000)).toBe(false);
     expect(mayTake(seeLease(first, held, 16_001), 'b', 16_001)).toBe(true);
@@ -13,23 +13,23 @@ describe('a lease', () => {
     expect(mayTake(renewed, 'b', 31_000)).toBe(false);
   });
 
-  test('is taken at once by its holder, and by anybody once it was given back', () => {
+  test('a lease can be acquired immediately by its holder, or by anyone after it is released', () => {
     expect(mayTake(seeLease(undefined, held, 0), 'a', 0)).toBe(true);
     expect(mayTake(seeLease(undefined, { ...held, holderIdentity: '' }, 0), 'b', 0)).toBe(true);
   });
 
-  test('counts its holders', () => {
+  test('a lease counts its transitions between holders', () => {
     const now = { seconds: 15, time: 't3' };
     expect(takenLease(held, { ...now, identity: 'a' })).toMatchObject({ leaseTransitions: 4, renewTime: 't3' });
     expect(takenLease(held, { ...now, identity: 'b' })).toMatchObject({ leaseTransitions: 5, acquireTime: 't3' });
   });
 });
 
-describe('a status', () => {
+describe('resource status', () => {
   const resource: Resource = { metadata: { name: 't', uid: '1', generation: 2 } };
   const good = { isReady: true, reason: 'AsDeclared', message: 'fine' };
 
-  test('is written when it changes, and keeps the time since when it is so', () => {
+  test('a status is written only when it changes, and keeps its last transition time', () => {
     const status = nextStatus(resource, good, 'monday');
     expect(status).toMatchObject({
       observedGeneration: 2,
@@ -45,7 +45,7 @@ describe('a status', () => {
     });
   });
 
-  test('is no news to who wrote it', () => {
+  test('a status update alone does not trigger reconciliation', () => {
     expect(isNews(resource, { ...resource, status: { observedGeneration: 2 } })).toBe(false);
     expect(isNews(resource, { metadata: { ...resource.metadata, generation: 3 } })).toBe(true);
     expect(isNews(resource, { metadata: { ...resource.metadata, deletionTimestamp: 'now' } })).toBe(true);
@@ -53,7 +53,7 @@ describe('a status', () => {
   });
 });
 
-test('of two resources for one thing the older has it', () => {
+test('the older of two resources that declare the same object owns it', () => {
   const [young, old] = ['2026-02', '2026-01'].map((creationTimestamp) => ({
     metadata: { name: 'x', creationTimestamp },
   }));
@@ -61,14 +61,14 @@ test('of two resources for one thing the older has it', () => {
   expect(oldestOf([young, old])).toBe(old);
 });
 
-test('custom resources have no fields that only files can have', () => {
+test('custom resources do not accept file-only fields', () => {
   const text = JSON.stringify(customResources());
   expect(text).toContain('"secretKeyRef"');
   expect(text).not.toContain('"env"');
   expect(text).toContain('[has(self.secretKeyRef), has(self.none)].filter(given, given).size() == 1');
 });
 
-test('a status forgets what is not so any more, and keeps what could not be asked', () => {
+test('a status drops outdated fields, but keeps them while the cluster is unreachable', () => {
   const resource: Resource = { metadata: { name: 'c', generation: 1 }, status: { name: 'c' } };
   const ready = { isReady: true, reason: 'AsDeclared', message: 'fine' };
   const status = nextStatus(resource, { ...ready, shown: { lag: 1, topicId: 't' } }, 'monday');

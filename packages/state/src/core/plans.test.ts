@@ -13,14 +13,14 @@ import { inOrder } from './order.js';
 const changesOf = ({ steps }: { readonly steps: readonly { readonly change: string }[] }) =>
   steps.map(({ change }) => change);
 
-describe('a topic', () => {
+describe('topic plan', () => {
   const state: TopicState = {
     replicas: [[1], [2], [1]],
     isInternal: false,
     config: { 'retention.ms': '1000', 'leader.replication.throttled.replicas': '*' },
   };
 
-  test('is made with what is declared', () => {
+  test('creates a missing topic with the declared settings', () => {
     const planned = planTopic('t', { partitions: 2, config: { 'cleanup.policy': ['compact', 'delete'] } }, undefined);
     expect(planned).toMatchObject({ exists: false, refusals: [] });
     expect(planned.steps).toMatchObject([
@@ -28,22 +28,22 @@ describe('a topic', () => {
     ]);
   });
 
-  test('grows, and has exactly the settings declared, but for those of reassignments', () => {
+  test('adds partitions and sets exactly the declared configs, except reassignment throttles', () => {
     const planned = planTopic('t', { partitions: 4, config: { 'flush.ms': 7 } }, state);
     expect(changesOf(planned)).toEqual(['partitions 3 → 4', 'flush.ms default → 7, retention.ms 1000 → default']);
   });
 
-  test('keeps what is not declared', () => {
+  test('leaves undeclared topic fields unchanged', () => {
     expect(planTopic('t', {}, state).steps).toEqual([]);
     expect(changesOf(planTopic('t', { config: {} }, state))).toEqual(['retention.ms 1000 → default']);
   });
 
-  test('loses no partitions', () => {
+  test('never reduces the partition count', () => {
     const { refusals } = planTopic('t', { partitions: 2 }, state);
     expect(refusals).toEqual([expect.stringContaining('Partitions cannot be removed, so declare 3 or more')]);
   });
 
-  test('gets and gives up replicas, before partitions are added that have as many', () => {
+  test('changes the replication factor before adding partitions', () => {
     const brokers = [1, 2].map((id) => ({ id, rack: '' }));
     const planned = planTopic('t', { partitions: 4, replicationFactor: 2 }, { ...state, brokers });
     expect(changesOf(planned)).toEqual(['replication factor 1 → 2', 'partitions 3 → 4']);
@@ -62,7 +62,7 @@ describe('a topic', () => {
     expect(planTopic('t', { replicationFactor: 1 }, state).steps).toEqual([]);
   });
 
-  test('is deleted with records only by consent, and never where it is internal', () => {
+  test('deletes a non-empty topic only with consent, and never an internal topic', () => {
     const removal = (more: Partial<TopicState>, consent: boolean) =>
       planTopicRemoval('t', { ...state, ...more }, consent).steps.length;
     expect([removal({ hasRecords: true }, false), removal({}, false), removal({ hasRecords: true }, true)]).toEqual([
@@ -73,7 +73,7 @@ describe('a topic', () => {
   });
 });
 
-describe('a user', () => {
+describe('user plan', () => {
   const nothing: UserState = { mechanisms: [], passwordHolds: undefined, quotas: {}, rules: [] };
   const password = { mechanism: 'SCRAM-SHA-512', value: 'secret' } as const;
   const rule = {
@@ -87,13 +87,13 @@ describe('a user', () => {
     ['has it', ['SCRAM-SHA-512'], true, 0, 0],
     ['has one that cannot be compared', ['SCRAM-SHA-512'], undefined, 0, 1],
     ['has one for another mechanism', ['SCRAM-SHA-256'], undefined, 1, 0],
-  ] as const)('gets its password where it %s', (_, mechanisms, passwordHolds, steps, notes) => {
+  ] as const)('plans the password of a user that %s', (_, mechanisms, passwordHolds, steps, notes) => {
     const planned = planUser('ann', { password }, { ...nothing, mechanisms, passwordHolds });
     expect([planned.steps.length, planned.notes.length]).toEqual([steps, notes]);
     expect(JSON.stringify(changesOf(planned))).not.toContain('secret');
   });
 
-  test('has exactly the rules and quotas declared', () => {
+  test('sets exactly the declared ACLs and quotas', () => {
     const state = { ...nothing, quotas: { consumer_byte_rate: '5' }, rules: [rule, { ...rule, resourceName: 'b' }] };
     expect(planUser('ann', {}, state)).toMatchObject({ exists: true, steps: [] });
     const acls = [
@@ -114,7 +114,7 @@ describe('a user', () => {
     expect(denied.steps).toMatchObject([{ ops: [{ value: 'DENY' }] }]);
   });
 
-  test('goes with all that it has', () => {
+  test('deletes a user together with its credentials, ACLs and quotas', () => {
     const state = {
       ...nothing,
       mechanisms: ['SCRAM-SHA-256'],
@@ -137,7 +137,7 @@ test('a schema is registered unless the subject has it in any version', () => {
   expect(planSchema('s', spec, { ...state, version: 1, compatibility: 'NONE' }).steps).toEqual([]);
 });
 
-test('topics first, schemas behind those that they use, users last', () => {
+test('orders topics first, schemas after their references, and users last', () => {
   const uses = (...subjects: readonly string[]) => ({
     references: subjects.map((subject) => ({ name: subject, subject })),
   });
@@ -151,25 +151,25 @@ test('topics first, schemas behind those that they use, users last', () => {
   expect(inOrder(all).map(({ name }) => name)).toEqual(['t', 'a', 'b', 'c', 'u']);
 });
 
-describe('a statement of SQL', () => {
+describe('SQL statement plan', () => {
   const totals = 'CREATE TABLE totals AS\n  SELECT user, count(*) AS n FROM clicks GROUP BY user;\n';
   const state = { kind: 'TABLE', statement: `create or replace table ${totals.slice(13, -2)}` } as const;
   const sqlOf = ({ steps }: ReturnType<typeof planSqlStatement>) =>
     steps.map((step) => step.do === 'runSql' && step.sql);
 
-  test('is run once, however it is written', () => {
+  test('runs a statement once, regardless of its formatting', () => {
     expect(sqlOf(planSqlStatement('totals', { statement: totals }, undefined))).toEqual([totals.slice(0, -2)]);
     expect(planSqlStatement('totals', { statement: totals }, state)).toMatchObject({ exists: true, steps: [] });
   });
 
-  test('says what has changed, and replaces what is there', () => {
+  test('reports a changed statement and replaces the existing definition', () => {
     const planned = planSqlStatement('totals', { statement: totals.replace('count(*)', 'sum(ms)') }, state);
     expect(changesOf(planned)).toEqual(['count(*) → sum(ms)']);
     expect(sqlOf(planned)).toEqual([expect.stringMatching(/^CREATE OR REPLACE TABLE totals AS/)]);
     expect(planned.notes).toEqual([expect.stringContaining('recomputed')]);
   });
 
-  test('may be a query that adds to a stream', () => {
+  test('accepts a query that inserts into a stream', () => {
     const spec = { statement: "INSERT INTO visits (user) WITH (from='latest') SELECT user FROM old" };
     const made = "INSERT INTO visits (user) WITH (query_id='old-visits', from='latest') SELECT user FROM old";
     expect(sqlOf(planSqlStatement('old-visits', spec, undefined))).toEqual([made]);
@@ -185,11 +185,11 @@ describe('a statement of SQL', () => {
     ['CREATE TABLE totals (a BIGINT KEY); DROP STREAM x', 'several statements'],
     ['INSERT INTO totals (a) VALUES (1)', 'INSERT INTO … SELECT'],
     ['DROP TABLE totals', 'must be CREATE STREAM'],
-  ])('is refused: %s', (statement, why) => {
+  ])('rejects the statement %s', (statement, why) => {
     expect(planSqlStatement('totals', { statement }, undefined).refusals).toEqual([expect.stringContaining(why)]);
   });
 
-  test('comes behind those that it reads', () => {
+  test('orders a statement after the statements that it reads from', () => {
     const declared = Object.entries({ b: 'CREATE STREAM b AS SELECT * FROM "A"', a: 'CREATE STREAM a (x BIGINT)' });
     const names = inOrder(declared.map(([name, statement]) => ({ kind: 'SqlStatement', name, spec: { statement } })));
     expect(names.map(({ name }) => name)).toEqual(['a', 'b']);

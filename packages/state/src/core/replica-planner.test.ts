@@ -65,7 +65,7 @@ function fullest(
   return { machine, rack: Math.max(...dealt(sizesOf(taking.map(({ rack }) => rack)), wanted).values()) };
 }
 
-test('RP1: every partition has the replicas wanted, on different brokers that are allowed', () => {
+test('RP1: every partition has the requested number of replicas, on distinct allowed brokers', () => {
   fc.assert(
     fc.property(clusters, ({ partitions, ...options }) => {
       const allowed = new Set(options.brokers.map(({ id }) => id));
@@ -83,7 +83,7 @@ test('RP1: every partition has the replicas wanted, on different brokers that ar
   );
 });
 
-test('RP2: no machine holds more replicas of a partition than it must, and no rack', () => {
+test('RP2: no machine or rack holds more replicas of a partition than necessary', () => {
   fc.assert(
     fc.property(clusters, ({ partitions, ...options }) => {
       const byId = new Map(options.brokers.map((broker) => [broker.id, broker]));
@@ -99,7 +99,7 @@ test('RP2: no machine holds more replicas of a partition than it must, and no ra
   );
 });
 
-test('RP3 and RP4: without racks, brokers differ by one replica at most; no leader could sit better', () => {
+test('RP3 and RP4: without racks, replica counts differ by at most one and leaders are balanced', () => {
   fc.assert(
     fc.property(clusters, ({ partitions, ...options }) => {
       const brokers = options.brokers.map(({ id }) => ({ id, rack: '' }));
@@ -116,7 +116,7 @@ test('RP3 and RP4: without racks, brokers differ by one replica at most; no lead
   );
 });
 
-test('RP5: planning what has been planned changes nothing', () => {
+test('RP5: replanning a planned assignment changes nothing', () => {
   fc.assert(
     fc.property(clusters, ({ partitions, ...options }) => {
       const plan = planReassignment(partitions, options);
@@ -126,7 +126,7 @@ test('RP5: planning what has been planned changes nothing', () => {
   );
 });
 
-test('no more moves than are needed: of what must leave all, of the rest what a broker has above its share', () => {
+test('moves only the replicas of removed brokers and those above a broker’s share', () => {
   fc.assert(
     fc.property(clusters, ({ partitions, brokers }) => {
       const flat = brokers.map(({ id }) => ({ id, rack: '' }));
@@ -144,7 +144,7 @@ test('no more moves than are needed: of what must leave all, of the rest what a 
   );
 });
 
-test('a broker more gets its share, and nothing moves between the others', () => {
+test('an added broker gets its share, and nothing moves between the others', () => {
   const brokers = [1, 2, 3].map((id) => ({ id, rack: '' }));
   const before = toPartitions(Array.from({ length: 12 }, (_, index) => [1 + (index % 2), 2 - (index % 2)]));
   const plan = planReassignment(before, { brokers });
@@ -153,7 +153,7 @@ test('a broker more gets its share, and nothing moves between the others', () =>
   expect(plan.filter(({ replicas }) => replicas[0] === 3)).toHaveLength(4);
 });
 
-test('a higher replication factor adds replicas on the racks that have none, and moves none', () => {
+test('a higher replication factor adds replicas on unused racks and moves none', () => {
   const brokers = [1, 2, 3, 4].map((id) => ({ id, rack: id < 3 ? 'a' : 'b' }));
   const before = toPartitions([[1], [2], [3], [4]]);
   const plan = planReassignment(before, { brokers, replicationFactor: 2 });
@@ -164,7 +164,7 @@ test('a higher replication factor adds replicas on the racks that have none, and
   });
 });
 
-test('replicas that share a machine are parted, though racks are of no help', () => {
+test('separates replicas that share a machine, even when racks do not distinguish them', () => {
   const brokers = [1, 2, 3, 4].map((id) => ({ id, rack: '', machine: id < 3 ? 'a' : 'b' }));
   const plan = planReassignment(toPartitions([[1, 2]]), { brokers });
   expect(plan[0]?.replicas).toHaveLength(2);

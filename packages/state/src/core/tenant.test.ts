@@ -4,7 +4,7 @@ import type { Plan } from './index.js';
 const changesOf = ({ steps }: Plan) => steps.map(({ change }) => change);
 const state = { prefix: 'shop.', users: 'ann;bob', 'max.topics': '5', producer_byte_rate: '1000' };
 
-test('a tenant is made with a prefix, and changed where parts are declared', () => {
+test('creates a tenant with a prefix, and updates only its declared fields', () => {
   expect(planTenant('shop', {}, {})).toMatchObject({
     exists: false,
     steps: [{ resource: { type: 'tenant', name: 'shop' }, ops: [{ key: 'prefix', value: 'shop.' }] }],
@@ -18,7 +18,7 @@ test('a tenant is made with a prefix, and changed where parts are declared', () 
   ]);
 });
 
-test('all that is set goes with a tenant', () => {
+test('deleting a tenant removes all of its settings', () => {
   expect(planTenantRemoval('shop', state).steps).toMatchObject([{ ops: Object.keys(state).map((key) => ({ key })) }]);
   expect(planTenantRemoval('shop', {})).toMatchObject({ exists: false, steps: [] });
 });

@@ -3,7 +3,7 @@ import { connectorWorks, mirrorWorks, planConnector, topicWorks } from './index.
 
 const runs = (...states: readonly string[]) => states.map((state, id) => ({ id, state, worker_id: 'w:1' }));
 
-test('a connector works while all of its tasks run', () => {
+test('a connector is ready while all of its tasks are running', () => {
   const connector = { state: 'RUNNING', worker_id: 'w:1' };
   expect(connectorWorks({ connector, tasks: runs('RUNNING', 'RUNNING') }, 7)).toEqual({
     shown: { connectorStatus: { connector, tasks: runs('RUNNING', 'RUNNING') }, lag: 7 },
@@ -19,7 +19,7 @@ test('a connector works while all of its tasks run', () => {
   expect([paused.problem, paused.note]).toEqual([undefined, 'the connector is paused']);
 });
 
-test('a mirror works once the other cluster answers, a topic while its partitions have leaders', () => {
+test('a mirror is ready once the source responds, and a topic while its partitions have leaders', () => {
   const link = { coordinatorId: 1, sourceClusterId: 'west', problems: [] };
   expect(mirrorWorks(link, 3)).toEqual({ shown: { sourceClusterId: 'west', lag: 3 } });
   expect(mirrorWorks({ ...link, problems: ['it refuses the login'] }, 0).problem?.message).toBe('it refuses the login');
@@ -28,7 +28,7 @@ test('a mirror works once the other cluster answers, a topic while its partition
   expect(topicWorks({ topicId: 'id', partitions }).problem?.message).toBe('1 of 2 partitions have no leader: 1');
 });
 
-test('a connector is kept in the state that is declared, and otherwise in the one that it was told', () => {
+test('a connector is kept in its declared state, or otherwise in its last requested state', () => {
   const config = { 'connector.class': 'C' };
   const actual = { config: { ...config, name: 'c' }, state: 'RUNNING' as const };
   expect(planConnector('c', { config }, { ...actual, state: 'PAUSED' }).steps).toEqual([]);

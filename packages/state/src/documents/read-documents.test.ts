@@ -3,7 +3,7 @@ import { readDocuments } from './read-documents.js';
 const read = (...lines: readonly string[]) => readDocuments([{ file: 'f', text: lines.join('\n') }]);
 const HEAD = 'apiVersion: barnabas.internal/v1';
 
-test('documents, lists, JSON and resources as kubectl prints them', () => {
+test('reads YAML documents, lists, JSON and kubectl output', () => {
   const { declared, problems, others } = read(
     ...[HEAD, 'kind: Topic', 'metadata: { name: a, uid: x }', 'status: { conditions: [] }', '---', ''],
     ...['---', '{"apiVersion":"v1","kind":"List","items":[', `{"apiVersion":"barnabas.internal/v1",`],
@@ -37,20 +37,20 @@ test.each([
     'at least one of topic',
   ],
   [[HEAD, 'kind: [', ''], 'f:3', 'invalid YAML'],
-])('%j is refused with its line', (lines, where, text) => {
+])('rejects %j with its line number', (lines, where, text) => {
   const { declared, problems } = read(...lines);
   expect(declared).toEqual([]);
   expect(problems).toMatchObject([{ where, text: expect.stringContaining(text) as string }]);
 });
 
-test('an object is declared once', () => {
+test('rejects an object that is declared twice', () => {
   const topic = [HEAD, 'kind: Topic', 'metadata: { name: t }'];
   expect(read(...topic, '---', ...topic).problems).toEqual([
     { where: 'f:5', object: 'Topic t', text: 'it is also declared in f:1' },
   ]);
 });
 
-test("a connector's file of Kafka Connect declares it, with its values as they are written", () => {
+test("reads a Kafka Connect connector file as a declaration, with its values unchanged", () => {
   const config = { 'connector.class': 'FileSource', topic: 'a' };
   const request =
     '{"name":"a","initial_state":"stopped","config":{"connector.class":"FileSource","topic":"a","big":1.10}}';
