@@ -48,7 +48,7 @@ test('share consumers resume from written share state, and their progress can be
 
 test.each([
   ['below 0', batch(-1, 3, 2, 1)],
-  ['that goes downwards', batch(3, 2, 2, 1)],
+  ['whose offsets decrease', batch(3, 2, 2, 1)],
   ['of too many offsets', batch(0, 2 ** 40, 2, 1)],
 ])(
   'rejects a share state batch %s',

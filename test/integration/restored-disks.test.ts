@@ -99,7 +99,8 @@ describe('with two replicas and a restored first leader', () => {
     return copyOf('broker-1', path.join('broker', name ?? ''));
   }
 
-  test('loses no record when the leader has a copy of its directory that was taken while it ran', () => check(() => copyOf('broker-1', 'broker')));
+  test('loses no record when the leader has a copy of its directory that was taken while it ran', () =>
+    check(() => copyOf('broker-1', 'broker')));
 
   test('loses no record when the leader has an older copy of the partition', () => check(copyOfPartition));
 

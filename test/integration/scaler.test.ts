@@ -88,7 +88,7 @@ test('the scaler uses the queue depth of a share group, before and after its fir
   await until(async () => (await ask({ shareGroup: 'jobs' }))[1] === 3);
 }, 60_000);
 
-test('the scaler names a missing group or topic in its error', async () => {
+test('the scaler rejects an unknown topic, a missing topic and an unknown key', async () => {
   const refused = (metadata: Record<string, string>) => expect(scaler().isActive(scaled(metadata))).rejects;
   await refused({ consumerGroup: 'g', topic: 'nowhere' }).toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
   await refused({ shareGroup: 'nobody' }).toThrow('Set topic');

@@ -29,7 +29,7 @@ test('a new directory has no identity, and keeps the one that it is first given'
   );
 });
 
-test("rejects the data of another cluster or node, with a remedy", () => {
+test('rejects the data of another cluster or node, with a remedy', () => {
   const directory = openDataDirectory(root);
   directory.claim(identity);
   expect(() => directory.claim({ ...identity, clusterId: 'c2' })).toThrow(/belongs to cluster c1, not c2\. Choose/);

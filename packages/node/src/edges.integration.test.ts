@@ -26,20 +26,23 @@ async function statusesOf(node: RunningNode): Promise<Readonly<Record<string, nu
   return Object.fromEntries(await Promise.all(entries));
 }
 
-test.each([undefined, ...EDGES.map(({ name }) => name)])('a node serves requests with the front end %s disabled', async (left) => {
-  const node = await startTestNode({
-    dataDir: path.join(directory, left ?? 'all'),
-    edges: EDGES.filter(({ name }) => name !== left),
-  });
-  const client = new BarnabasClient({ bootstrap: node.bootstrap ?? '', route: 'bootstrap' });
-  try {
-    await client.admin().createTopics([{ name: 'hooks' }]);
-    expect(await client.producer().send({ topic: 'hooks', value: 'a' })).toMatchObject({ offset: 0 });
-    const expected = Object.keys(SITES).map((name) => [name, name === left ? 404 : 200]);
-    expect(await statusesOf(node)).toEqual(Object.fromEntries(expected));
-    expect(node.hasConsole).toBe(left !== 'console');
-  } finally {
-    await client.close(1_000);
-    await node.stop(1_000);
-  }
-});
+test.each([undefined, ...EDGES.map(({ name }) => name)])(
+  'a node serves requests with the front end %s disabled',
+  async (left) => {
+    const node = await startTestNode({
+      dataDir: path.join(directory, left ?? 'all'),
+      edges: EDGES.filter(({ name }) => name !== left),
+    });
+    const client = new BarnabasClient({ bootstrap: node.bootstrap ?? '', route: 'bootstrap' });
+    try {
+      await client.admin().createTopics([{ name: 'hooks' }]);
+      expect(await client.producer().send({ topic: 'hooks', value: 'a' })).toMatchObject({ offset: 0 });
+      const expected = Object.keys(SITES).map((name) => [name, name === left ? 404 : 200]);
+      expect(await statusesOf(node)).toEqual(Object.fromEntries(expected));
+      expect(node.hasConsole).toBe(left !== 'console');
+    } finally {
+      await client.close(1_000);
+      await node.stop(1_000);
+    }
+  },
+);

@@ -73,7 +73,7 @@ test('renews the CA before it expires, and issued certificates stay valid', asyn
   expect(valueOf('clients', 'tls.key')).not.toBe('');
 });
 
-test("includes intermediate CAs in the chain, and does not renew an externally managed CA", async () => {
+test('includes intermediate CAs in the chain, and does not renew an externally managed CA', async () => {
   const trusted = makeAuthority({ commonName: 'Root', days: 1 });
   const { certificate, key } = makeAuthority({ commonName: 'Teams', days: 1 });
   const texts = { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': trusted.certificate };

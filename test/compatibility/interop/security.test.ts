@@ -149,7 +149,11 @@ describe.each(present)('%s', (language) => {
     group = await example(language, 'group');
   }, FIRST_BUILD_MS);
 
-  it('consumes with password authentication', () => readsAs(`${language}-plain`, secured(group, BY_PASSWORD), address), 60_000);
+  it(
+    'consumes with password authentication',
+    () => readsAs(`${language}-plain`, secured(group, BY_PASSWORD), address),
+    60_000,
+  );
 
   (withScram.length > 0 ? it : it.skip)(
     'consumes with SCRAM authentication',

@@ -56,7 +56,8 @@ describe('chaos history checker', () => {
   it('reports lost-write for a consumed record that is missing', () =>
     expect(kinds(...sends, send([13]), ...reads, poll('r', [3, 13]), final)).toEqual(['lost-write']));
 
-  it('reports unseen for a record that no consumer received', () => expect(kinds(...sends, poll('r', [0, 10], [1, 11]), final)).toEqual(['unseen']));
+  it('reports unseen for a record that no consumer received', () =>
+    expect(kinds(...sends, poll('r', [0, 10], [1, 11]), final)).toEqual(['unseen']));
 
   it('reports a duplicate record', () =>
     expect(kinds(...sends, ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 12]))).toEqual(['duplicate']));

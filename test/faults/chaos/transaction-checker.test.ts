@@ -41,7 +41,8 @@ test('reports precommitted-read for a record that was consumed before its commit
     'precommitted-read',
   ]));
 
-test('reports a torn (partially visible) transaction', () => expect(kinds(...first, poll(FINAL, 0, [0, 10]))).toEqual(['torn']));
+test('reports a torn (partially visible) transaction', () =>
+  expect(kinds(...first, poll(FINAL, 0, [0, 10]))).toEqual(['torn']));
 
 test('reports G0 when the transactions of one transactional id are reordered', () =>
   expect(kinds(...first, ...second, poll(FINAL, 0, [0, 12], [2, 10]), poll(FINAL, 1, [0, 11]))).toEqual(['G0']));
@@ -60,7 +61,8 @@ describe('the history checker also covers transactional records', () => {
     poll(FINAL, 0, ...records),
   ];
 
-  test('reports G1a for a visible record of an aborted transaction', () => expect(found(begin(1), send(1, 10, 0, 'fail'), ...reads([0, 10]))).toEqual(['G1a', 'G1a']));
+  test('reports G1a for a visible record of an aborted transaction', () =>
+    expect(found(begin(1), send(1, 10, 0, 'fail'), ...reads([0, 10]))).toEqual(['G1a', 'G1a']));
   test('reports lost-write for a missing record of a committed transaction', () =>
     expect(found(begin(1), send(1, 10, 0), ask(1), ...second, ...reads([2, 12]))).toEqual(['lost-write']));
   test('reports a duplicate transactional record', () =>

@@ -286,10 +286,13 @@ describe('--group', () => {
     expect((await first).code).toBe(130);
   });
 
-  test.each([['--partition', '0'], ['--offset', '0'], ['--exit-at-end']])('--group cannot be combined with %s', async (...flags) => {
-    const { code, err } = await consume(['t', '--group', 'g', ...flags]);
-    expect([code, err]).toEqual([2, expect.stringContaining('cannot be used with')]);
-  });
+  test.each([['--partition', '0'], ['--offset', '0'], ['--exit-at-end']])(
+    '--group cannot be combined with %s',
+    async (...flags) => {
+      const { code, err } = await consume(['t', '--group', 'g', ...flags]);
+      expect([code, err]).toEqual([2, expect.stringContaining('cannot be used with')]);
+    },
+  );
 
   test('rejects --group-instance-id without a group, and an unknown topic', async () => {
     expect((await consume(['t', '--group-instance-id', 'i'])).code).toBe(2);

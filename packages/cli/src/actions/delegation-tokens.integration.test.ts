@@ -44,20 +44,23 @@ function as(username: string, password: string, mechanism = 'PLAIN'): BarnabasCl
 const tokens = (client: BarnabasClient) => client.admin().delegationTokens();
 const refused = (errorName: string) => expect.objectContaining({ errorName });
 
-test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])('a delegation token authenticates as its owner with %s', async (mechanism) => {
-  const { tokenId, hmac } = await tokens(as('ann', 'a')).create();
-  const process = as(tokenId, hmac, mechanism);
-  // Only a super user may.
-  await process.admin().createTopics([{ name: `made-by-${mechanism}` }]);
-  await expect(tokens(process).create()).rejects.toEqual(refused('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED'));
-  await expect(as(tokenId, 'wrong', mechanism).admin().listTopics()).rejects.toEqual(
-    refused('SASL_AUTHENTICATION_FAILED'),
-  );
-  await tokens(as('ann', 'a')).expire(tokenId);
-  await expect(as(tokenId, hmac, mechanism).admin().listTopics()).rejects.toEqual(
-    refused('SASL_AUTHENTICATION_FAILED'),
-  );
-});
+test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])(
+  'a delegation token authenticates as its owner with %s',
+  async (mechanism) => {
+    const { tokenId, hmac } = await tokens(as('ann', 'a')).create();
+    const process = as(tokenId, hmac, mechanism);
+    // Only a super user may.
+    await process.admin().createTopics([{ name: `made-by-${mechanism}` }]);
+    await expect(tokens(process).create()).rejects.toEqual(refused('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED'));
+    await expect(as(tokenId, 'wrong', mechanism).admin().listTopics()).rejects.toEqual(
+      refused('SASL_AUTHENTICATION_FAILED'),
+    );
+    await tokens(as('ann', 'a')).expire(tokenId);
+    await expect(as(tokenId, hmac, mechanism).admin().listTopics()).rejects.toEqual(
+      refused('SASL_AUTHENTICATION_FAILED'),
+    );
+  },
+);
 
 test('only the owner and the renewers of a token can see, renew and expire it', async () => {
   const [ann, bob, eve] = [tokens(as('ann', 'a')), tokens(as('bob', 'b')), tokens(as('eve', 'e'))];
@@ -77,7 +80,7 @@ test('only the owner and the renewers of a token can see, renew and expire it', 
   await expect(eve.renew(tokenId)).rejects.toEqual(refused('DELEGATION_TOKEN_NOT_FOUND'));
 });
 
-test('delegation-tokens prints a working client profile, and reports unsupported requests', async () => {
+test('delegation-tokens prints credentials that work in a client profile, and lists the token', async () => {
   const environment = { BARNABAS_PROFILE: path.join(directory, 'ann.properties') };
   const { writeFileSync } = await import('node:fs');
   const head = `bootstrap.servers=${node.bootstrap}\nsecurity.protocol=SASL_PLAINTEXT\n`;

@@ -109,7 +109,7 @@ test('a user authenticates with its certificate and is authorized by its ACLs', 
   );
 });
 
-test("Kafka clients accept the generated keystore", async () => {
+test('Kafka clients accept the generated keystore', async () => {
   const secret = (key: string) => valueOf('shop-barnabas', key);
   const ssl = { pfx: secret('user.p12'), passphrase: secret('user.password').toString(), ca: secret('cluster-ca.crt') };
   const admin = new Kafka({ brokers: [`127.0.0.1:${kafkaPort}`], ssl, logLevel: logLevel.NOTHING }).admin();

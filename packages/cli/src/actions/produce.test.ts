@@ -132,8 +132,8 @@ describe('input formats', () => {
 
   test.each([
     ['a byte order mark', Buffer.from(`\uFEFF${clean}`)],
-    ['UTF-16, little end first', Buffer.from(`\uFEFF${clean}`, 'utf16le')],
-    ['UTF-16, big end first', Buffer.from(`\uFEFF${clean}`, 'utf16le').swap16()],
+    ['UTF-16LE', Buffer.from(`\uFEFF${clean}`, 'utf16le')],
+    ['UTF-16BE', Buffer.from(`\uFEFF${clean}`, 'utf16le').swap16()],
     ['CRLF', Buffer.from(clean.replaceAll('\n', '\r\n'))],
     ['an empty line', Buffer.from(clean.replace('\n', '\n\n'))],
   ])('keyed lines with %s give the same records as a clean file', async (_, input) => {

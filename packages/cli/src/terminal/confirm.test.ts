@@ -27,11 +27,11 @@ test.each(['n\n', '\n', '', 'yesterday\n'])('the reply %j does not confirm a del
 });
 
 test.each([
-  ['a yes', ['topics', 'delete', 't'], typed('y\n')],
+  ['the reply y', ['topics', 'delete', 't'], typed('y\n')],
   ['--yes', ['topics', 'delete', 't', '--yes'], typed('')],
   ['a CI job', ['topics', 'delete', 't'], { ...typed(''), environment: { CI: 'true' } }],
   ['a script', ['topics', 'delete', 't'], {}],
-])('deletes the topic with %s', async (_, argv, options) => {
+])('deletes the topic when confirmed by %s', async (_, argv, options) => {
   expect(await cli.run(argv, options)).toMatchObject({ code: 0, out: 'deleted t\n' });
   expect(await topics()).toEqual([]);
 });

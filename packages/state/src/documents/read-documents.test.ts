@@ -50,7 +50,7 @@ test('rejects an object that is declared twice', () => {
   ]);
 });
 
-test("reads a Kafka Connect connector file as a declaration, with its values unchanged", () => {
+test('reads a Kafka Connect connector file as a declaration, with its values unchanged', () => {
   const config = { 'connector.class': 'FileSource', topic: 'a' };
   const request =
     '{"name":"a","initial_state":"stopped","config":{"connector.class":"FileSource","topic":"a","big":1.10}}';
