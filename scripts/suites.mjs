@@ -22,7 +22,7 @@ export const suites = {
   },
   Faults: {
     sim: ['whole clusters in virtual time', [...YOUNG_HEAP, 'packages/sim/dist/main.js']],
-    'injected-bugs': ['the simulator detects each injected bug', jest('scenario.test')],
+    'injected-bugs': ['the simulator detects each injected bug', [...YOUNG_HEAP, 'scripts/injected-bugs.mjs']],
     crash: ['acknowledged records survive SIGKILL', program('faults/crash/main')],
     recovery: ['the runbooks for lost controllers', program('faults/recovery/disasters')],
     power: ['power cuts on real ext4 and XFS, as root', program('faults/power/main')],

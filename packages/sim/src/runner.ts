@@ -1,12 +1,9 @@
-/**
- * Runs the seeds of one scenario for the test suite, which passes the scenario as an argument and sends the options.
- */
-import type { RunOptions } from './kernel/report.js';
+/** The program behind RunnerProcess: runs each seed that its parent requests, and sends back the report. */
+import type { RunRequest } from './runner-process.js';
 import { SCENARIOS } from './scenarios.js';
 
-const scenario = SCENARIOS.find(({ name }) => name === process.argv[2]);
-if (scenario === undefined) throw new Error(`there is no scenario ${process.argv[2] ?? ''}`);
-
-process.on('message', (options: RunOptions) => {
-  void scenario.run(options).then((report) => process.send?.(report));
+process.on('message', (request: RunRequest) => {
+  const scenario = SCENARIOS.find(({ name }) => name === request.scenario);
+  if (scenario === undefined) throw new Error(`Unknown scenario "${request.scenario}"`);
+  void scenario.run(request.options).then((report) => process.send?.(report));
 });

@@ -3,9 +3,4 @@ import { cleanupScenario } from './scenario.js';
 
 jest.setTimeout(300_000);
 
-testScenario(cleanupScenario, {
-  caughtAt: {
-    'missed-tombstone': 3,
-  },
-  seeds: 1,
-});
+testScenario(cleanupScenario, { seeds: 1 });

@@ -4,7 +4,4 @@ import { queuesScenario } from './scenario.js';
 // Generous: what else runs on the machine must not fail a simulation.
 jest.setTimeout(300_000);
 
-testScenario(queuesScenario, {
-  caughtAt: {},
-  seeds: 3,
-});
+testScenario(queuesScenario, { seeds: 3 });

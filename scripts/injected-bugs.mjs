@@ -1,0 +1,17 @@
+// `npm run suite -- injected-bugs`: checks that the simulator catches each injected bug (docs/simulation.md).
+//
+//   [JEST OPTIONS]                            run each bug with its recorded seed
+//   --update-seeds [NAME...] [--max-seeds N]  replace the stale seeds, of all bugs or of these scenarios and bugs
+import { createRequire } from 'node:module';
+import path from 'node:path';
+
+const require = createRequire(import.meta.url);
+const at = process.argv.indexOf('--update-seeds');
+
+if (at === -1) {
+  process.argv.splice(2, 0, 'scenario.test');
+  require('jest/bin/jest');
+} else {
+  process.argv.splice(at, 1);
+  require(path.join(path.dirname(require.resolve('@barnabas/sim')), 'seeds/update-seeds.js'));
+}
