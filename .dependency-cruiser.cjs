@@ -1,195 +1,278 @@
-// What each folder may import, enforced. Anything absent from the table is an error.
-/** What every edge may import: the way into a node, as its clients have it. */
-const edgeBase = ['packages/edge', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/client'];
+// The imports that each folder may use. Any other import is an error.
 
-/** The edges that a node runs, each with what it is about. Nothing but their list imports one. */
-const nodeEdges = {
-  'packages/edge-console': [...edgeBase, 'packages/metadata', 'packages/schemas', 'packages/sql'],
-  'packages/edge-http': edgeBase,
-  'packages/edge-otlp': [...edgeBase, 'packages/log-service'],
-  'packages/edge-scaler': edgeBase,
-  'packages/edge-schemas': [...edgeBase, 'packages/schemas'],
-  'packages/edge-sql': [...edgeBase, 'packages/sql'],
+/** The folders that each role may import, besides its own. The table below narrows this for each package. */
+const roles = {
+  'packages/core': [],
+  'packages/libraries': ['packages/core'],
+  'packages/server': ['packages/core', 'packages/libraries/client'],
+  services: ['packages/core', 'packages/libraries', 'packages/server', 'packages/front-ends/edge'],
+  'packages/front-ends': ['packages/core', 'packages/libraries', 'packages/server'],
+  'packages/tools': ['packages/core', 'packages/libraries', 'packages/server', 'services'],
 };
-const EDGE_LIST = '^packages\\/node\\/src\\/edges\\.ts$';
+/** Only the table applies to these: the node assembles a server from all parts, and the registry runs inside nodes. */
+const crossRole = ['packages/server/node', 'packages/libraries/schemas/src/registry'];
+
+/** The imports of ACL and quota enforcement. */
+const guardBase = ['packages/core/common', 'packages/core/protocol', 'packages/core/rpc', 'packages/server/metadata'];
+
+/** The imports that every edge may use: the same access to a node that clients have. */
+const edgeBase = [
+  'packages/front-ends/edge',
+  'packages/core/common',
+  'packages/core/protocol',
+  'packages/core/rpc',
+  'packages/libraries/client',
+];
+
+/** The edges that a node runs. Only the node's list of edges imports them. */
+const nodeEdges = {
+  'packages/front-ends/edge-console': [
+    ...edgeBase,
+    'packages/server/metadata',
+    'packages/libraries/schemas',
+    'packages/front-ends/sql',
+  ],
+  'packages/front-ends/edge-http': edgeBase,
+  'packages/front-ends/edge-otlp': [...edgeBase, 'packages/server/api/src/log'],
+  'packages/front-ends/edge-scaler': edgeBase,
+  'packages/front-ends/edge-schemas': [...edgeBase, 'packages/libraries/schemas'],
+  'packages/front-ends/edge-sql': [...edgeBase, 'packages/front-ends/sql'],
+};
+const EDGE_LIST = '^packages\\/server\\/node\\/src\\/edges\\.ts$';
 
 /**
- * The core: what a log cannot do without, and what each part of it may import. A name without a slash is a package or service by its folder name, and
- * `src/core` stands for every pure core of a package: those of its features, `src/FEATURE/core`, too.
+ * The parts that the log needs, each with the folders that it may import. A path that ends in `src/core` stands for all
+ * pure cores of a package, including those in `src/FEATURE/core`.
  */
-const core = {
-  'packages/common': [],
-  'packages/s3': ['packages/common'],
+const logParts = {
+  'packages/core/common': [],
+  'packages/core/file-formats': ['packages/core/common'],
+  'packages/core/s3': ['packages/core/common'],
   // s3 only for the earlier import path @barnabas/protocol/s3.
-  'packages/protocol': ['packages/common', 'packages/s3'],
-  'packages/store': ['packages/common', 'packages/protocol', 'packages/s3'],
-  'packages/rpc': ['packages/common', 'packages/protocol'],
-  'packages/raft/src/core': ['packages/common'],
-  'packages/raft': ['packages/raft/src/core', 'packages/common', 'packages/protocol', 'packages/store', 'packages/rpc'],
-  'packages/log': ['packages/common', 'packages/protocol', 'packages/store'],
+  'packages/core/protocol': ['packages/core/common', 'packages/core/s3'],
+  'packages/core/store': ['packages/core/common', 'packages/core/protocol', 'packages/core/s3'],
+  'packages/core/rpc': ['packages/core/common', 'packages/core/protocol'],
+  'packages/server/raft/src/core': ['packages/core/common'],
+  'packages/server/raft': [
+    'packages/server/raft/src/core',
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/store',
+    'packages/core/rpc',
+  ],
+  'packages/server/log': ['packages/core/common', 'packages/core/protocol', 'packages/core/store'],
   // rpc only in the entry point `follower`, which brokers and gateways share; cores import the main one.
-  'packages/metadata': ['packages/common', 'packages/protocol', 'packages/rpc'],
-  'packages/auth': ['packages/common', 'packages/protocol', 'packages/rpc'],
-  'packages/access': ['packages/common', 'packages/metadata', 'packages/protocol', 'packages/rpc'],
-  'packages/quotas': ['packages/common', 'packages/metadata', 'packages/protocol', 'packages/rpc'],
-  'packages/handlers': ['packages/common', 'packages/metadata', 'packages/protocol', 'packages/rpc'],
-  'packages/client': ['packages/common', 'packages/protocol', 'packages/rpc'],
-  'packages/subscribe/src/core': ['packages/common', 'packages/protocol', 'packages/client/src/group'],
-  'packages/subscribe': [
-    'packages/subscribe/src/core',
-    'packages/common',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/client',
-    'packages/metadata',
-    'packages/handlers',
+  'packages/server/metadata': ['packages/core/common', 'packages/core/protocol', 'packages/core/rpc'],
+  'packages/server/auth': ['packages/core/common', 'packages/core/protocol', 'packages/core/rpc'],
+  'packages/server/api': [
+    'packages/core/common',
+    'packages/server/metadata',
+    'packages/core/protocol',
+    'packages/core/rpc',
   ],
-  'packages/log-service': [
-    'packages/common',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/client',
-    'packages/metadata',
+  'packages/server/node/src/access': guardBase,
+  'packages/server/node/src/quotas': guardBase,
+  'packages/libraries/client': ['packages/core/common', 'packages/core/protocol', 'packages/core/rpc'],
+  'packages/server/api/src/subscribe/core': [
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/libraries/client/src/group',
   ],
-  'packages/schemas': [
-    'packages/common',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/client',
-    'packages/metadata',
-    'packages/handlers',
+  'packages/server/api/src/subscribe': [
+    'packages/server/api/src/subscribe/core',
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/libraries/client',
+    'packages/server/metadata',
+    'packages/server/api',
   ],
-  'services/controller/src/core': ['packages/common', 'packages/metadata', 'packages/protocol'],
-  'services/broker/src/core': ['packages/common', 'packages/metadata', 'packages/protocol', 'packages/log'],
+  'packages/server/api/src/log': [
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/libraries/client',
+    'packages/server/metadata',
+  ],
+  'packages/libraries/schemas': [
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/libraries/client',
+    'packages/server/metadata',
+    'packages/server/api',
+  ],
+  'services/controller/src/core': ['packages/core/common', 'packages/server/metadata', 'packages/core/protocol'],
+  'services/broker/src/core': [
+    'packages/core/common',
+    'packages/server/metadata',
+    'packages/core/protocol',
+    'packages/server/log',
+  ],
   'services/controller': [
     'services/controller/src/core',
-    'packages/raft',
-    'packages/metadata',
-    'packages/rpc',
-    'packages/protocol',
-    'packages/common',
-    'packages/store',
+    'packages/server/raft',
+    'packages/server/metadata',
+    'packages/core/rpc',
+    'packages/core/protocol',
+    'packages/core/common',
+    'packages/core/store',
   ],
   'services/broker': [
-    'packages/log-service',
-    'packages/schemas',
+    'packages/server/api/src/log',
+    'packages/libraries/schemas',
     'services/broker/src/core',
-    'packages/log',
-    'packages/metadata',
-    'packages/client',
-    'packages/subscribe',
-    'packages/rpc',
-    'packages/protocol',
-    'packages/common',
-    'packages/store',
-    'packages/handlers',
-    'packages/access',
-    'packages/quotas',
+    'packages/server/log',
+    'packages/server/metadata',
+    'packages/libraries/client',
+    'packages/server/api/src/subscribe',
+    'packages/core/rpc',
+    'packages/core/protocol',
+    'packages/core/common',
+    'packages/core/store',
+    'packages/server/api',
   ],
-  'packages/edge': [
-    'packages/common',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/client',
-    'packages/metadata',
-    'packages/handlers',
+  'packages/front-ends/edge': [
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/libraries/client',
+    'packages/server/metadata',
+    'packages/server/api',
   ],
   'services/gateway': [
-    'packages/edge',
-    'packages/log-service',
-    'packages/metadata',
-    'packages/client',
-    'packages/subscribe',
-    'packages/rpc',
-    'packages/protocol',
-    'packages/common',
-    'packages/handlers',
+    'packages/front-ends/edge',
+    'packages/server/api/src/log',
+    'packages/server/metadata',
+    'packages/libraries/client',
+    'packages/server/api/src/subscribe',
+    'packages/core/rpc',
+    'packages/core/protocol',
+    'packages/core/common',
+    'packages/server/api',
   ],
 };
 
-/** Edges: what hangs on the log and reaches it as its clients do. Nothing of the core may import one. */
+/** Edges use the log as its clients do. No part of the log may import one. */
 const edges = {
   ...nodeEdges,
-  'packages/kafka': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/metadata', 'packages/handlers'],
-  'packages/kafka-source': [
-    'packages/kafka/src/messages',
-    'packages/common',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/metadata',
+  'packages/front-ends/kafka': [
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/server/metadata',
+    'packages/server/api',
   ],
-  'packages/state/src/core': ['packages/common', 'packages/protocol', 'packages/metadata', 'packages/client'],
-  'packages/state': [
-    'packages/state/src/core',
-    'packages/common',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/client',
-    'packages/metadata',
+  'packages/front-ends/kafka-source': [
+    'packages/front-ends/kafka/src/messages',
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/server/metadata',
   ],
-  'packages/streams': ['packages/common', 'packages/protocol', 'packages/client', 'packages/store'],
-  'packages/sql': [
-    'packages/client',
-    'packages/common',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/schemas',
-    'packages/streams',
+  'packages/tools/declarative-config/src/core': [
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/server/metadata',
+    'packages/libraries/client',
   ],
-  'packages/connect': ['packages/client', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/schemas'],
-  'packages/connectors': ['packages/connect', 'packages/common', 'packages/protocol', 'packages/s3'],
-  'packages/operator/src/core': ['packages/state/src/core'],
-  'packages/operator': ['packages/state', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/auth'],
+  'packages/tools/declarative-config': [
+    'packages/tools/declarative-config/src/core',
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/libraries/client',
+    'packages/server/metadata',
+  ],
+  'packages/libraries/streams': [
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/libraries/client',
+    'packages/core/store',
+  ],
+  'packages/front-ends/sql': [
+    'packages/libraries/client',
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/libraries/schemas',
+    'packages/libraries/streams',
+  ],
+  'packages/libraries/connect': [
+    'packages/core/file-formats',
+    'packages/libraries/client',
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/libraries/schemas',
+  ],
+  'packages/libraries/connectors': [
+    'packages/libraries/connect',
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/s3',
+  ],
+  'packages/tools/operator/src/core': ['packages/tools/declarative-config/src/core'],
+  'packages/tools/operator': [
+    'packages/tools/declarative-config',
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/server/auth',
+  ],
 };
 
 const table = {
-  ...core,
+  ...logParts,
   ...edges,
   // These three put the others together.
-  'packages/node': [
+  'packages/server/node': [
     ...Object.keys(nodeEdges),
-    'packages/auth',
-    'packages/common',
-    'packages/edge',
-    'packages/handlers',
-    'packages/kafka',
-    'packages/kafka-source',
-    'packages/log',
-    'packages/metadata',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/store',
+    'packages/server/node/src/access',
+    'packages/server/node/src/quotas',
+    'packages/server/auth',
+    'packages/core/common',
+    'packages/front-ends/edge',
+    'packages/server/api',
+    'packages/front-ends/kafka',
+    'packages/front-ends/kafka-source',
+    'packages/server/log',
+    'packages/server/metadata',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/core/store',
     'services/broker',
     'services/controller',
     'services/gateway',
   ],
-  'packages/cli': [
-    'packages/auth',
-    'packages/client',
-    'packages/common',
-    'packages/connect',
-    'packages/log',
-    'packages/metadata',
-    'packages/node',
-    'packages/operator',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/schemas',
-    'packages/state',
-    'packages/store',
+  'packages/tools/cli': [
+    'packages/core/file-formats',
+    'packages/server/auth',
+    'packages/libraries/client',
+    'packages/core/common',
+    'packages/libraries/connect',
+    'packages/server/log',
+    'packages/server/metadata',
+    'packages/server/node',
+    'packages/tools/operator',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/libraries/schemas',
+    'packages/tools/declarative-config',
+    'packages/core/store',
     'services/broker',
     'services/controller',
   ],
-  'packages/sim': [
-    'packages/raft',
-    'packages/log',
-    'packages/metadata',
-    'packages/common',
-    'packages/protocol',
-    'packages/store',
-    'packages/rpc',
-    'packages/client',
-    'packages/subscribe',
+  'packages/tools/sim': [
+    'packages/server/raft',
+    'packages/server/log',
+    'packages/server/metadata',
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/store',
+    'packages/core/rpc',
+    'packages/libraries/client',
+    'packages/server/api/src/subscribe',
     'services/controller',
     'services/broker',
   ],
@@ -197,52 +280,69 @@ const table = {
 
 const escape = (path) => path.replaceAll('/', '\\/');
 const CORE = '(?:core|[^\\/]+\\/core)';
-/** The files of a room. */
-const filesOf = (room) => `^${escape(room).replace(/core$/, CORE)}\\/`;
-/** A room's own files, without the cores nested inside it when they are a room of their own. */
-const own = (room) => (table[`${room}/src/core`] ? `^${escape(room)}\\/src\\/(?!${CORE}\\/)` : filesOf(room));
+const WORKSPACE = '^((?:packages\\/[^/]+|services)\\/[^/]+\\/)';
+const NOT_CHECKED = ['\\.test\\.ts$', '\\/dist\\/'];
 
-const tableRules = Object.entries(table).map(([room, allowed]) => ({
-  name: `import-table:${room}`,
+const isCore = (folder) => folder.endsWith('/core');
+const prefixOf = (folder) => `${escape(folder).replace(/(?<=src\\\/)core$/, CORE)}\\/`;
+const rowsInside = (folder) => Object.keys(table).filter((row) => row.startsWith(`${folder}/`));
+const filesExcept = (folder, rows) => `^${rows.map((row) => `(?!${prefixOf(row)})`).join('')}${prefixOf(folder)}`;
+/** The files that permission for a folder covers: its pure cores, but no other subfolder with a row of its own. */
+const filesOf = (folder) =>
+  filesExcept(
+    folder,
+    rowsInside(folder).filter((row) => !isCore(row)),
+  );
+/** The files to which a folder's row applies. */
+const ownFilesOf = (folder) => filesExcept(folder, rowsInside(folder));
+const allFilesOf = (folder) => filesExcept(folder, []);
+
+const roleRules = Object.entries(roles).map(([role, allowed]) => ({
+  name: `role:${role}`,
   severity: 'error',
-  from: { path: own(room), pathNot: ['\\.test\\.ts$', '\\/dist\\/'] },
-  to: {
-    path: '^(packages|services)\\/',
-    pathNot: [room, ...allowed].map(filesOf),
-  },
+  from: { path: allFilesOf(role), pathNot: [...NOT_CHECKED, ...crossRole.map(allFilesOf)] },
+  to: { path: '^(packages|services)\\/', pathNot: [role, ...allowed].map(allFilesOf) },
+}));
+
+const tableRules = Object.entries(table).map(([folder, allowed]) => ({
+  name: `import-table:${folder}`,
+  severity: 'error',
+  from: { path: ownFilesOf(folder), pathNot: NOT_CHECKED },
+  to: { path: '^(packages|services)\\/', pathNot: [folder, ...allowed].map(filesOf) },
 }));
 
 module.exports = {
   forbidden: [
+    ...roleRules,
     ...tableRules,
     {
-      name: 'the-core-imports-no-edge',
-      comment: 'holds whatever a row of the table allows',
+      name: 'the-log-imports-no-edge',
+      comment: 'applies even if a row of the table allows the import',
       severity: 'error',
-      from: { path: Object.keys(core).map(filesOf), pathNot: ['\\.test\\.ts$', '\\/dist\\/'] },
+      from: { path: Object.keys(logParts).map(filesOf), pathNot: NOT_CHECKED },
       to: { path: Object.keys(edges).map(filesOf) },
     },
     {
       name: 'only-the-list-imports-edges',
       severity: 'error',
-      from: { path: '^(packages|services)\\/([^/]+)\\/', pathNot: [EDGE_LIST, '\\.test\\.ts$', '\\/dist\\/'] },
-      to: { path: Object.keys(nodeEdges).map((edge) => `^${escape(edge)}\\/`), pathNot: '^$1\\/$2\\/' },
+      from: { path: WORKSPACE, pathNot: [EDGE_LIST, ...NOT_CHECKED] },
+      to: { path: Object.keys(nodeEdges).map((edge) => `^${escape(edge)}\\/`), pathNot: '^$1' },
     },
     {
       name: 'no-cycles',
       severity: 'error',
       // The streams and tables of a fluent interface make each other.
-      from: { pathNot: ['\\/gen\\/', '^packages\\/streams\\/src\\/dsl\\/'] },
+      from: { pathNot: ['\\/gen\\/', '^packages\\/libraries\\/streams\\/src\\/dsl\\/'] },
       to: { circular: true, viaOnly: { pathNot: '\\/gen\\/' } },
     },
     {
       name: 'only-through-exports',
       comment: 'a package is imported by its name, never by a path into it',
       severity: 'error',
-      from: { path: '^(packages|services)\\/([^/]+)\\/' },
+      from: { path: WORKSPACE },
       to: {
         path: '^(packages|services)\\/',
-        pathNot: '^$1\\/$2\\/',
+        pathNot: '^$1',
         dependencyTypes: ['local'],
         dependencyTypesNot: ['aliased'],
       },
@@ -250,19 +350,19 @@ module.exports = {
     {
       name: 'only-store-imports-level',
       severity: 'error',
-      from: { pathNot: '^packages\\/store\\/' },
+      from: { pathNot: '^packages\\/core\\/store\\/' },
       to: { path: 'node_modules\\/(level|classic-level|memory-level|abstract-level)\\/' },
     },
     {
       name: 'only-s3-imports-the-aws-sdk',
       severity: 'error',
-      from: { pathNot: '^packages\\/s3\\/' },
+      from: { pathNot: '^packages\\/core\\/s3\\/' },
       to: { path: 'node_modules\\/@(aws-sdk|smithy)\\/' },
     },
     {
       name: 'only-rpc-imports-grpc',
       severity: 'error',
-      from: { pathNot: ['^packages\\/rpc\\/', '^test\\/bench\\/'] },
+      from: { pathNot: ['^packages\\/core\\/rpc\\/', '^test\\/bench\\/'] },
       to: { path: 'node_modules\\/@grpc\\/' },
     },
     {
@@ -270,7 +370,7 @@ module.exports = {
       comment: 'a coordinator decides on records; that a log is under them is the runtime’s business',
       severity: 'error',
       from: { path: '^services\\/broker\\/src\\/[^\\/]+\\/core\\/' },
-      to: { path: ['^packages\\/log\\/', '^services\\/broker\\/src\\/core\\/'] },
+      to: { path: ['^packages\\/server\\/log\\/', '^services\\/broker\\/src\\/core\\/'] },
     },
     {
       name: 'cores-are-pure',

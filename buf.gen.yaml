@@ -1,10 +1,10 @@
 version: v2
-# TypeScript for packages/protocol; other languages generate from proto/ with their own tools.
+# TypeScript for packages/core/protocol; other languages generate from proto/ with their own tools.
 # ts-proto over protobufjs' own generator: required fields, discriminated unions, checked 64-bit numbers.
 # ts-proto 1.x, because the runtime of 2.x is slower with `bytes`.
 plugins:
   - local: node_modules/.bin/protoc-gen-ts_proto
-    out: packages/protocol/src/gen
+    out: packages/core/protocol/src/gen
     opt:
       - env=node
       - esModuleInterop=true

@@ -12,7 +12,7 @@ lint:
     # Error number 0 is Kafka's NONE, and the numbers are Kafka's.
     ENUM_ZERO_VALUE_SUFFIX:
       - proto/barnabas/v1/error.proto
-    # The meaning of each error stands in one place, packages/protocol/src/error-table.ts.
+    # The meaning of each error stands in one place, packages/core/protocol/src/error-table.ts.
     COMMENT_ENUM_VALUE:
       - proto/barnabas/v1/error.proto
     # KEDA's names.

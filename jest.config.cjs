@@ -11,7 +11,7 @@ const compile = (syntax) => [`${SUPPORT}/transform.cjs`, { syntax }];
 const MODULES = 'node_modules/(?:hyparquet|jose/)';
 
 module.exports = {
-  testMatch: ['<rootDir>/{packages,services}/*/src/**/*.test.ts', '<rootDir>/test/**/*.test.ts'],
+  testMatch: ['<rootDir>/{packages/*,services}/*/src/**/*.test.ts', '<rootDir>/test/**/*.test.ts'],
   transform: { '^.+\\.ts$': compile('typescript'), [`${MODULES}.+\\.js$`]: compile('ecmascript') },
   transformIgnorePatterns: [`/(?!${MODULES})node_modules/`],
   resolver: `${SUPPORT}/resolver.cjs`,

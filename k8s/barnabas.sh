@@ -4,7 +4,7 @@
 name=${0##*/}
 case "$name" in
   barnabas-*) program=/app/services/${name#barnabas-}/bin/$name command=start ;;
-  *) program=/app/packages/cli/dist/bin.js command=${1:-start} ;;
+  *) program=/app/packages/tools/cli/dist/bin.js command=${1:-start} ;;
 esac
 
 # Commands in a pod of the chart reach its cluster by themselves, as in `kubectl exec … -- barnabas topics list`.

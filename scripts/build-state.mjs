@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 
 /** Beside the outputs, so that it survives a reinstallation of node_modules and is deleted with them. */
-const RECORD = 'packages/cli/dist/build-state.json';
+const RECORD = 'packages/tools/cli/dist/build-state.json';
 const FOLDERS = ['packages', 'services', 'proto', 'test'];
 /** A change to one of these files outdates every output. */
 const COMPILER_INPUTS = ['scripts/transpile.mjs', 'tsconfig.base.json'];
@@ -16,7 +16,7 @@ const hashOf = (content) => createHash('sha256').update(content).digest('base64u
 export function outputOf(file) {
   if (!/(?<!\.test|\.d|\/test-support)\.ts$/.test(file) || file.includes('/test-kit/')) return undefined;
   const [, project, rest] =
-    /^((?:packages|services)\/[^/]+(?=\/src\/)|test)(?:(?<!^test)\/src)?\/(.+)\.ts$/.exec(file) ?? [];
+    /^((?:packages\/[^/]+|services)\/[^/]+(?=\/src\/)|test)(?:(?<!^test)\/src)?\/(.+)\.ts$/.exec(file) ?? [];
   return project === undefined ? undefined : `${project}/dist/${rest}.js`;
 }
 

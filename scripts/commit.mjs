@@ -17,7 +17,7 @@ function commitOf(root) {
 
 /** Keeps the recorded commit if the current one is unknown, as in a copy without the repository. */
 export function recordCommit(root) {
-  const file = path.join(root, 'packages', 'common', 'dist', 'commit.txt');
+  const file = path.join(root, 'packages', 'core', 'common', 'dist', 'commit.txt');
   const commit = commitOf(root);
   if (commit === undefined || (fs.existsSync(file) && fs.readFileSync(file, 'utf8') === commit)) return;
   writeAtomically(file, commit);

@@ -26,18 +26,18 @@ async function metricList() {
 
 /** All roles in one process, with TLS, so that every metric is there. */
 async function metricsOfNode() {
-  const { startNode } = load('packages/node');
-  const { PrometheusMetrics } = load('packages/common', 'node/index');
-  const { silentLogger } = load('packages/common');
-  const { makeAuthority, makeCertificate } = load('packages/auth');
+  const { startNode } = load('packages/server/node');
+  const { PrometheusMetrics } = load('packages/core/common', 'node/index');
+  const { silentLogger } = load('packages/core/common');
+  const { makeAuthority, makeCertificate } = load('packages/server/auth');
   const dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-docs-'));
   const authority = makeAuthority({ commonName: 'docs', days: 1 });
   const { key, certificate } = makeCertificate({ commonName: 'node', hosts: ['127.0.0.1'], days: 1 }, authority);
   const metrics = new PrometheusMetrics({ processMetrics: true });
-  new (load('packages/connect', 'metrics').ConnectMetrics)(metrics).sample({
+  new (load('packages/libraries/connect', 'metrics').ConnectMetrics)(metrics).sample({
     ...{ connectors: () => [], tasks: () => [], retrying: () => [] },
   });
-  load('packages/operator', 'metrics').sampleResources(metrics, () => []);
+  load('packages/tools/operator', 'metrics').sampleResources(metrics, () => []);
   const node = await startNode({
     dataDir: path.join(dataDir, 'data'),
     logger: silentLogger,
@@ -83,7 +83,7 @@ const OF_THE_CHART = new Set([
 /** The schema of the chart's values, with the configuration keys of today. */
 function chartSchema() {
   const schema = JSON.parse(fs.readFileSync(path.join(root, 'k8s/chart/values.schema.json'), 'utf8'));
-  const node = load('packages/node');
+  const node = load('packages/server/node');
   const keys = (...definitions) => ({
     enum: [...new Set(definitions.flatMap(({ names }) => [...names]))].filter((key) => !OF_THE_CHART.has(key)).sort(),
   });
@@ -97,8 +97,8 @@ function chartSchema() {
 /** What the operator looks after, as `kubectl apply` takes it. */
 function customResources() {
   const { stringify } = require('yaml');
-  const about = '# Made by npm run gen from packages/state/src/core/kinds.ts.\n';
-  const definitions = load('packages/operator').customResources();
+  const about = '# Made by npm run gen from packages/tools/declarative-config/src/core/kinds.ts.\n';
+  const definitions = load('packages/tools/operator').customResources();
   return (
     about +
     definitions.map((one) => `---\n${stringify(one, { lineWidth: 120, aliasDuplicateObjects: false })}`).join('')
@@ -108,8 +108,8 @@ function customResources() {
 const files = {
   'k8s/chart/values.schema.json': chartSchema,
   'k8s/chart/operator/resources.yaml': customResources,
-  'packages/cli/src/explain/metric-list.ts': metricList,
-  'packages/cli/src/explain/option-list.ts': () => optionList(root),
+  'packages/tools/cli/src/explain/metric-list.ts': metricList,
+  'packages/tools/cli/src/explain/option-list.ts': () => optionList(root),
 };
 
 const check = process.argv.includes('--check');

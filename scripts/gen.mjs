@@ -1,4 +1,4 @@
-// Generates packages/protocol/src/gen from proto/, packages/rpc/src/gen: descriptors of the same
+// Generates packages/core/protocol/src/gen from proto/, packages/core/rpc/src/gen: descriptors of the same
 // files, for reflection, and the Go module of clients/go where Go is installed. `--check` compares instead and fails where the committed code is not what
 // proto/ gives. `--release` moves proto/baseline.binpb, against
 // which `npm run check -- breaking` compares: part of a release, never of a feature (docs/adr/0004).
@@ -10,8 +10,8 @@ import { fileURLToPath } from 'node:url';
 import { writeOtlpProtos } from './otlp-protos.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
-const target = path.join(root, 'packages/protocol/src/gen');
-const descriptorTarget = path.join(root, 'packages/rpc/src/gen');
+const target = path.join(root, 'packages/core/protocol/src/gen');
+const descriptorTarget = path.join(root, 'packages/core/rpc/src/gen');
 const goTarget = path.join(root, 'clients/go/barnabas/v1');
 const check = process.argv.includes('--check');
 

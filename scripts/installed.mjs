@@ -2,6 +2,7 @@
 // npm writes as the last step of an installation, so a failed or interrupted installation never counts.
 import fs from 'node:fs';
 import path from 'node:path';
+import { abandonedFolders, workspaces } from './workspaces.cjs';
 
 export const installRecord = (root) => path.join(root, 'node_modules', '.package-lock.json');
 
@@ -49,10 +50,11 @@ export function missingPackage(root, { withTools }) {
 
 /** Workspaces that node_modules does not link to: new ones, and those of a copy that did not preserve symbolic links. */
 export function unlinkedWorkspaces(root) {
-  return ['packages', 'services']
-    .flatMap((parent) => fs.readdirSync(path.join(root, parent)).map((name) => path.join(root, parent, name)))
-    .filter((folder) => fs.existsSync(path.join(folder, 'package.json')))
-    .map((folder) => ({ folder, link: path.join(root, 'node_modules', '@barnabas', path.basename(folder)) }))
+  return workspaces(root)
+    .map(({ folder, manifest }) => ({
+      folder: path.join(root, folder),
+      link: path.join(root, 'node_modules', manifest.name),
+    }))
     .filter(
       ({ folder, link }) => !fs.existsSync(link) || fs.realpathSync.native(link) !== fs.realpathSync.native(folder),
     );
@@ -62,4 +64,13 @@ export function linkWorkspace({ folder, link }) {
   fs.rmSync(link, { recursive: true, force: true });
   fs.mkdirSync(path.dirname(link), { recursive: true });
   fs.symlinkSync(path.relative(path.dirname(link), folder), link, 'junction');
+}
+
+/** Removes the build output of packages that were moved or deleted, and the links that led to them. */
+export function removeAbandonedWorkspaces(root) {
+  for (const folder of abandonedFolders(root)) fs.rmSync(path.join(root, folder), { recursive: true, force: true });
+  const scope = path.join(root, 'node_modules', '@barnabas');
+  for (const name of fs.existsSync(scope) ? fs.readdirSync(scope) : []) {
+    if (!fs.existsSync(path.join(scope, name))) fs.unlinkSync(path.join(scope, name));
+  }
 }

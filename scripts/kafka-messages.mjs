@@ -1,5 +1,5 @@
 // Reads the definitions of Kafka's messages out of Apache's kafka-clients jar, and writes the facts of those that brokers
-// serve into packages/kafka/src/messages: table.ts for the codecs, types.ts for the compiler. Nothing is written of what the
+// serve into packages/front-ends/kafka/src/messages: table.ts for the codecs, types.ts for the compiler. Nothing is written of what the
 // definitions say in words. Without the jar the committed files stay.
 //
 //   node scripts/kafka-messages.mjs [JAR]
@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { inflateRawSync } from 'node:zlib';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
-const target = path.join(root, 'packages/kafka/src/messages');
+const target = path.join(root, 'packages/front-ends/kafka/src/messages');
 const VERSION = '4.4.0';
 const MAVEN = path.join(os.homedir(), '.m2/repository/org/apache/kafka/kafka-clients');
 const HEADER =
@@ -189,4 +189,4 @@ function save(name, lines) {
 
 const jar = process.argv[2] ?? path.join(MAVEN, VERSION, `kafka-clients-${VERSION}.jar`);
 if (fs.existsSync(jar)) write(jar);
-else console.log(`Left packages/kafka/src/messages unchanged: ${path.basename(jar)} was not found`);
+else console.log(`Left packages/front-ends/kafka/src/messages unchanged: ${path.basename(jar)} was not found`);

@@ -7,6 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { npmCommand } from './npm.mjs';
+import { folderOf } from './workspaces.cjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 /** Loaded with the first batch that takes them: a platform without one of these has the rest. */
@@ -22,9 +23,9 @@ const readJson = (...parts) => JSON.parse(fs.readFileSync(path.join(root, ...par
 /** `@barnabas/client/testing` and the like: the package's folder and its file. */
 function ownFile(specifier) {
   const [, name, ...rest] = specifier.split('/');
-  const target = readJson('packages', name, 'package.json').exports[['.', ...rest].join('/')];
+  const target = readJson(folderOf(root, name), 'package.json').exports[['.', ...rest].join('/')];
   if (target === undefined) throw new Error(`${specifier} is not exported`);
-  return path.join('packages', name, target);
+  return path.join(folderOf(root, name), target);
 }
 
 /** All files that these lead to, and the packages of npm that they need. */
@@ -54,16 +55,17 @@ export function reachable(entries) {
 
 export function pack(name, out) {
   const { version } = readJson('package.json');
-  const manifest = readJson('packages', name, 'package.json');
+  const manifest = readJson(folderOf(root, name), 'package.json');
   // The registry is the server's part of the schemas package.
   const { './registry': _, ...exports } = manifest.exports;
-  const entries = Object.values(exports).map((target) => path.join('packages', name, target));
+  const entries = Object.values(exports).map((target) => path.join(folderOf(root, name), target));
   const { files, external } = reachable(entries.flatMap((file) => [file, file.replace(/\.js$/, '.d.ts')]));
   const stage = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-library-'));
   try {
     const inside = new Set();
     for (const file of files) {
-      const [, owner = '', ...rest] = file.split(path.sep);
+      // packages/ROLE/NAME/…
+      const [, , owner = '', ...rest] = file.split(path.sep);
       const folder = owner === name ? '.' : path.join('node_modules', '@barnabas', owner);
       if (owner !== name) inside.add(owner);
       const target = path.join(stage, folder, ...rest);
@@ -74,12 +76,12 @@ export function pack(name, out) {
       fs.writeFileSync(path.join(stage, folder, 'package.json'), `${JSON.stringify(content, undefined, 2)}\n`);
     const own = [...inside].map((owner) => `@barnabas/${owner}`);
     for (const owner of inside) {
-      const { exports } = readJson('packages', owner, 'package.json');
+      const { exports } = readJson(folderOf(root, owner), 'package.json');
       write(path.join('node_modules', '@barnabas', owner), { name: `@barnabas/${owner}`, version, exports });
     }
     const versions = Object.assign(
       {},
-      ...[name, ...inside].map((owner) => readJson('packages', owner, 'package.json').dependencies),
+      ...[name, ...inside].map((owner) => readJson(folderOf(root, owner), 'package.json').dependencies),
     );
     const needed = (isOptional) =>
       Object.fromEntries(

@@ -4,30 +4,27 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { workspaces } from './workspaces.cjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
-const NOT_SHIPPED = ['packages/sim'];
+const NOT_SHIPPED = ['packages/tools/sim'];
 const read = (file) => JSON.parse(fs.readFileSync(path.join(root, file), 'utf8'));
 
 /** Folders are named one by one: npm 11 does not expand a pattern for folders, and npm 12 is slow with one for files. */
 const files = [
-  ...['bin', 'services/*/bin', 'proto/barnabas/v1', 'packages/edge-console/console'],
-  ...['packages/*/package.json', 'services/*/package.json'],
+  ...['bin', 'services/*/bin', 'proto/barnabas/v1', 'packages/front-ends/edge-console/console'],
+  ...['packages/*/*/package.json', 'services/*/package.json'],
 ];
 const dependencies = new Map();
-for (const parent of ['packages', 'services']) {
-  for (const name of fs.readdirSync(path.join(root, parent))) {
-    const folder = `${parent}/${name}`;
-    if (NOT_SHIPPED.includes(folder) || !fs.existsSync(path.join(root, folder, 'package.json'))) continue;
-    const workspace = read(`${folder}/package.json`);
-    files.push(`${folder}/dist`);
-    dependencies.set(workspace.name, `file:${folder}`);
-    for (const [dependency, range] of Object.entries(workspace.dependencies ?? {})) {
-      if (!dependency.startsWith('@barnabas/')) dependencies.set(dependency, range);
-    }
+for (const { folder, manifest: workspace } of workspaces(root)) {
+  if (NOT_SHIPPED.includes(folder)) continue;
+  files.push(`${folder}/dist`);
+  dependencies.set(workspace.name, `file:${folder}`);
+  for (const [dependency, range] of Object.entries(workspace.dependencies ?? {})) {
+    if (!dependency.startsWith('@barnabas/')) dependencies.set(dependency, range);
   }
 }
-files.push(...NOT_SHIPPED.map((folder) => `!${folder}/package.json`), '!packages/metadata/dist/testing');
+files.push(...NOT_SHIPPED.map((folder) => `!${folder}/package.json`), '!packages/server/metadata/dist/testing');
 const wanted = Object.fromEntries([...dependencies].sort(([a], [b]) => (a < b ? -1 : 1)));
 
 const check = process.argv.includes('--check');

@@ -5,13 +5,13 @@ import ts from 'typescript';
 
 /** What each list is called, its file, and the interfaces in it. */
 const LISTS = [
-  ['client-options', 'packages/client/src/options/connection-options.ts', ['ConnectionOptions']],
-  ['client-options', 'packages/client/src/options/client-options.ts', ['ClientOptions']],
-  ['producer-options', 'packages/client/src/options/producer-options.ts', ['ProducerOptions']],
-  ['consumer-options', 'packages/client/src/options/consumer-options.ts', ['ConsumerOptions']],
-  ['run-options', 'packages/client/src/consumer/run-options.ts', ['RunOptions']],
-  ['queue-options', 'packages/client/src/options/queue-options.ts', ['QueueOptions']],
-  ['streams-options', 'packages/streams/src/runtime/options.ts', ['StreamsOptions']],
+  ['client-options', 'packages/libraries/client/src/options/connection-options.ts', ['ConnectionOptions']],
+  ['client-options', 'packages/libraries/client/src/options/client-options.ts', ['ClientOptions']],
+  ['producer-options', 'packages/libraries/client/src/options/producer-options.ts', ['ProducerOptions']],
+  ['consumer-options', 'packages/libraries/client/src/options/consumer-options.ts', ['ConsumerOptions']],
+  ['run-options', 'packages/libraries/client/src/consumer/run-options.ts', ['RunOptions']],
+  ['queue-options', 'packages/libraries/client/src/options/queue-options.ts', ['QueueOptions']],
+  ['streams-options', 'packages/libraries/streams/src/runtime/options.ts', ['StreamsOptions']],
 ];
 
 /** The end of a comment: "ms, default 5 (linger.ms)." */

@@ -145,8 +145,8 @@ async function fromFile() {
     .map((one) => path.relative(installed, path.join(one.parentPath ?? one.path, one.name)))
     .filter(
       (name) =>
-        /test-kit|test-support|testing|\.test\.|packages.sim/.test(name) &&
-        !name.startsWith(path.join('packages', 'client', 'dist', 'testing')),
+        /test-kit|test-support|testing|\.test\.|packages.tools.sim/.test(name) &&
+        !name.startsWith(path.join('packages', 'libraries', 'client', 'dist', 'testing')),
     );
   expect(tests.length === 0, `test-only files were shipped: ${tests.join(', ')}`);
   expect(fs.existsSync(path.join(installed, 'proto/barnabas/v1/log_service.proto')), 'proto/ is not shipped');

@@ -11,7 +11,7 @@ import { setUp } from './setup.mjs';
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 
 /** With their references, these are all shipped packages. The command loads the connectors by name, without a reference. */
-const SHIPPED = ['packages/cli', 'packages/streams', 'packages/connectors'];
+const SHIPPED = ['packages/tools/cli', 'packages/libraries/streams', 'packages/libraries/connectors'];
 
 if (process.env.BARNABAS_SETUP === undefined) {
   // The image is built from the shipped sources only.
@@ -27,7 +27,7 @@ if (process.env.BARNABAS_SETUP === undefined) {
     process.exit(status ?? 1);
   }
   // `npm install --omit=dev` in a clone that is compiled needs no compiler.
-  if (!fs.existsSync(path.join(root, 'packages', 'cli', 'dist', 'bin.js'))) {
+  if (!fs.existsSync(path.join(root, 'packages', 'tools', 'cli', 'dist', 'bin.js'))) {
     console.error(
       'Cannot build Barnabas: the compiler is a development dependency, which --omit=dev and NODE_ENV=production ' +
         'leave out. Run "npm run build", which installs it.',

@@ -11,7 +11,13 @@ import requireSupportedNode from '../bin/supported-node.cjs';
 import { buildState } from './build-state.mjs';
 import { recordCommit } from './commit.mjs';
 import { compiler } from './compiler.mjs';
-import { installRecord, linkWorkspace, missingPackage, unlinkedWorkspaces } from './installed.mjs';
+import {
+  installRecord,
+  linkWorkspace,
+  missingPackage,
+  removeAbandonedWorkspaces,
+  unlinkedWorkspaces,
+} from './installed.mjs';
 import { npmCommand } from './npm.mjs';
 import { withLock } from './setup-lock.mjs';
 import { transpile } from './transpile.mjs';
@@ -97,6 +103,7 @@ async function makeReady({ withTools = false, types = 'skip' }) {
   const onWait = (pids) => say(`waiting for another set-up (pid ${pids[0] ?? 'unknown'}) to finish`);
   await withLock(root, onWait, async (registerChild) => {
     const state = buildState(root);
+    removeAbandonedWorkspaces(root);
     if (needsInstall(state)) await install(registerChild);
     unlinkedWorkspaces(root).forEach(linkWorkspace);
     if (!state.isBuilt) {

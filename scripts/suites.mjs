@@ -21,7 +21,7 @@ export const suites = {
     pods: ["the chart's pods as local processes", program('integration/pods/main')],
   },
   Faults: {
-    sim: ['whole clusters in virtual time', [...YOUNG_HEAP, 'packages/sim/dist/main.js']],
+    sim: ['whole clusters in virtual time', [...YOUNG_HEAP, 'packages/tools/sim/dist/main.js']],
     'injected-bugs': ['the simulator detects each injected bug', [...YOUNG_HEAP, 'scripts/injected-bugs.mjs']],
     crash: ['acknowledged records survive SIGKILL', program('faults/crash/main')],
     recovery: ['the runbooks for lost controllers', program('faults/recovery/disasters')],

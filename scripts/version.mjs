@@ -5,6 +5,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { workspaces } from './workspaces.cjs';
 
 const NUMBER = String.raw`\d+\.\d+\.\d+`;
 /** Matches a version that follows `prefix`, which is a regular expression. */
@@ -18,17 +19,15 @@ const TARBALL = after(String.raw`\bbarnabas-(?:barnabas|client|streams|schemas)-
 /** Each file with its patterns. A `required` pattern must match, so that a reformatted file cannot escape the check. */
 function places(root) {
   const list = (folder, options) => fs.readdirSync(path.join(root, folder), options).map((name) => `${folder}/${name}`);
-  const manifests = ['packages', 'services'].flatMap((parent) => list(parent)).map((one) => `${one}/package.json`);
+  const manifests = workspaces(root).map(({ folder }) => `${folder}/package.json`);
   const pages = ['docs', 'k8s'].flatMap((folder) => list(folder, { recursive: true }));
   return [
-    ...['package.json', ...manifests]
-      .filter((file) => fs.existsSync(path.join(root, file)))
-      .map((file) => ({ file, required: [MANIFEST], optional: [DEPENDENCY] })),
+    ...['package.json', ...manifests].map((file) => ({ file, required: [MANIFEST], optional: [DEPENDENCY] })),
     {
       file: 'package-lock.json',
       required: [after(String.raw`"name": "@barnabas/[a-z0-9-]+",\s+"version": "`), DEPENDENCY],
     },
-    { file: 'packages/common/src/version.ts', required: [after("VERSION: string = '")] },
+    { file: 'packages/core/common/src/version.ts', required: [after("VERSION: string = '")] },
     { file: 'clients/python/pyproject.toml', required: [after('^version = "')] },
     { file: 'k8s/chart/Chart.yaml', required: [after('^version: '), after('^appVersion: ')] },
     { file: 'k8s/Dockerfile', required: [IMAGE] },

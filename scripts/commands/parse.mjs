@@ -3,8 +3,8 @@ import { createRequire } from 'node:module';
 import { FILLED_IN } from './find.mjs';
 
 const require = createRequire(import.meta.url);
-const { createProgram } = require('../../packages/cli/dist/program.js');
-const { parseServiceArguments } = require('../../packages/node/dist/service/arguments.js');
+const { createProgram } = require('../../packages/tools/cli/dist/program.js');
+const { parseServiceArguments } = require('../../packages/server/node/dist/service/arguments.js');
 
 /** NAME, <name>, $NAME and an ellipsis stand for a value that the reader supplies. */
 const isPlaceholder = (word) => new RegExp(`[$<…${FILLED_IN}]|(^|[=:,])[A-Z][A-Z_]*\\d?($|[=:,])`).test(word);

@@ -25,7 +25,7 @@ function sectionsOf(command, name, depth) {
 
 export function commandsPage(load) {
   const ignore = () => {};
-  const program = load('packages/cli', 'program').createProgram({
+  const program = load('packages/tools/cli', 'program').createProgram({
     version: '',
     run: () => ignore,
     writeOut: ignore,

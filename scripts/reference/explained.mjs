@@ -54,14 +54,14 @@ function differencesPage(sections, release) {
 }
 
 export function explainedPages(load) {
-  const sections = load('packages/cli', 'explain/reference').loadReference();
-  const { CHAPTERS } = load('packages/cli', 'explain/entries');
+  const sections = load('packages/tools/cli', 'explain/reference').loadReference();
+  const { CHAPTERS } = load('packages/tools/cli', 'explain/entries');
   const [keys, connect, options, errors, metrics, tools] = CHAPTERS.map((chapter) =>
     sections.filter((section) => section.chapter === chapter).map(sectionOf),
   );
-  const { FUNCTIONS } = load('packages/sql', 'expressions/functions');
-  const { AGGREGATES } = load('packages/sql', 'expressions/aggregates');
-  const { COLLECTED } = load('packages/sql', 'expressions/collected-aggregates');
+  const { FUNCTIONS } = load('packages/front-ends/sql', 'expressions/functions');
+  const { AGGREGATES } = load('packages/front-ends/sql', 'expressions/aggregates');
+  const { COLLECTED } = load('packages/front-ends/sql', 'expressions/collected-aggregates');
   const functions = (list) =>
     table(
       ['Function', 'Result'],
@@ -73,7 +73,10 @@ export function explainedPages(load) {
       'See [Configuration](../configuration.md) for how to set them. A dynamic key can be changed while the node runs.',
       keys,
     ),
-    'kafka-defaults.md': differencesPage(sections, load('packages/cli', 'explain/kafka-default-list').KAFKA_RELEASE),
+    'kafka-defaults.md': differencesPage(
+      sections,
+      load('packages/tools/cli', 'explain/kafka-default-list').KAFKA_RELEASE,
+    ),
     'connectors.md': page(
       'Connect and connector keys',
       'See [Connect](../connect.md) and [Connectors](../connectors.md) for how to use them.',

@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import ts from 'typescript';
+import { folderOf } from '../workspaces.cjs';
 import { code, page, prose, table } from './markdown.mjs';
 
 /** The source file behind a relative or `@barnabas/` import; undefined for other packages. */
@@ -10,7 +11,7 @@ function resolve(root, from, specifier) {
   if (specifier.startsWith('.')) return path.resolve(path.dirname(from), specifier).replace(/\.js$/, '.ts');
   const [, name, subpath = ''] = /^@barnabas\/([^/]+)(\/.*)?$/.exec(specifier) ?? [];
   if (name === undefined) return undefined;
-  const directory = path.join(root, 'packages', name);
+  const directory = path.join(root, folderOf(root, name));
   const { exports } = JSON.parse(fs.readFileSync(path.join(directory, 'package.json'), 'utf8'));
   return path.join(directory, asSource(exports[`.${subpath}`]));
 }
@@ -94,7 +95,7 @@ function sectionOf(name, node) {
 }
 
 export function libraryPage(root, name) {
-  const exported = [...exportsOf(root, path.join(root, 'packages', name, 'src/index.ts'))];
+  const exported = [...exportsOf(root, path.join(root, folderOf(root, name), 'src/index.ts'))];
   exported.sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1));
   return page(
     `@barnabas/${name}`,

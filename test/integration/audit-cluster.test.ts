@@ -1,5 +1,5 @@
 /** The audit log and group rights on separate nodes, whose brokers have one listener for clients and nodes alike. */
-import type { AuditRecord } from '@barnabas/access';
+import type { AuditRecord } from '@barnabas/node';
 import { AUDIT_TOPIC } from '@barnabas/metadata';
 import type { RunningNode } from '@barnabas/node';
 import { addressOf, Nodes, readAll, until } from '../support/nodes.js';

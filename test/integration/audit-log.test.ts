@@ -6,20 +6,20 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import path from 'node:path';
-import type { AuditRecord } from '@barnabas/access';
+import type { AuditRecord } from '@barnabas/node';
 import { ConnectWorker } from '@barnabas/connect';
 import { AUDIT_TOPIC } from '@barnabas/metadata';
 import { KafkaWriter, v1 } from '@barnabas/protocol';
 import type { ServiceDefinition } from '@barnabas/rpc';
 import { Kafka, logLevel } from 'kafkajs';
 import { Client } from 'pg';
-import { ACTIONS } from '../../packages/connect/src/rest/audit.js';
-import { routesOf } from '../../packages/connect/src/rest/routes.js';
-import { CHANGES as CONSOLE_CHANGES } from '../../packages/edge-console/src/api.js';
-import { ROUTES as REGISTRY_ROUTES } from '../../packages/edge-schemas/src/routes.js';
-import { ADMINISTRATION } from '../../packages/kafka/src/administration.js';
-import { factsOf, isFlexible, writeRequest } from '../../packages/kafka/src/messages/codec.js';
-import { KEYS } from '../../packages/kafka/src/messages/table.js';
+import { ACTIONS } from '../../packages/libraries/connect/src/rest/audit.js';
+import { routesOf } from '../../packages/libraries/connect/src/rest/routes.js';
+import { CHANGES as CONSOLE_CHANGES } from '../../packages/front-ends/edge-console/src/api.js';
+import { ROUTES as REGISTRY_ROUTES } from '../../packages/front-ends/edge-schemas/src/routes.js';
+import { ADMINISTRATION } from '../../packages/front-ends/kafka/src/admin/administration.js';
+import { factsOf, isFlexible, writeRequest } from '../../packages/front-ends/kafka/src/messages/codec.js';
+import { KEYS } from '../../packages/front-ends/kafka/src/messages/table.js';
 import { reservePorts } from '../support/ports.js';
 import { basic, passwordOf, SecuredNode } from '../support/secured-node.js';
 import { until } from '../support/until.js';
@@ -297,7 +297,7 @@ test('each change through the Connect REST API writes one audit record', async (
 
 /** Authenticates and sends a request in its newest version. Default: one that Kafka's Java client has made. */
 async function askKafka(key: number, request?: object): Promise<void> {
-  const vectors = readFileSync(path.join(__dirname, '../../packages/node/src/kafka-requests.vec'), 'utf8');
+  const vectors = readFileSync(path.join(__dirname, '../../packages/server/node/src/kafka-requests.vec'), 'utf8');
   const [, , hex = ''] =
     vectors
       .split('\n')

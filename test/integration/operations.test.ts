@@ -35,7 +35,7 @@ beforeEach(() => {
   running = new Map();
   mkdirSync(path.join(root, 'bin'));
   const program = path.join(root, 'bin', 'barnabas');
-  writeFileSync(program, `#!/bin/sh\nexec '${process.execPath}' '${repository}/packages/cli/dist/bin.js' "$@"\n`);
+  writeFileSync(program, `#!/bin/sh\nexec '${process.execPath}' '${repository}/packages/tools/cli/dist/bin.js' "$@"\n`);
   chmodSync(program, 0o755);
   environment = { PATH: `${path.dirname(program)}:${process.env['PATH'] ?? ''}`, HOME: root };
 });

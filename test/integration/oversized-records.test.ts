@@ -7,7 +7,7 @@ import type { RunningNode } from '../support/test-node.js';
 import { until } from '../support/until.js';
 
 // A leader rejects a batch that is too large to decompress, but earlier releases stored it without reading its records.
-jest.mock('../../packages/protocol/src/record-batch/check-records.js', () => ({
+jest.mock('../../packages/core/protocol/src/record-batch/check-records.js', () => ({
   checkRecords: () => ({ earliestMs: -1, latestMs: -1, maxTimestamp: Date.now(), hasNullKey: false }),
 }));
 

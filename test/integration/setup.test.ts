@@ -15,7 +15,7 @@ ln -s "$SWC" node_modules/@swc/core
 case "$FAULT" in fail) exit 1 ;; hang) echo hanging && exec sleep 600 ;; esac
 cp package-lock.json node_modules/.package-lock.json
 `;
-const SOURCE = 'packages/cli/src/bin.ts';
+const SOURCE = 'packages/tools/cli/src/bin.ts';
 
 let work: string;
 let clone: string;
@@ -99,9 +99,9 @@ test('a changed source with an old time, an empty output and a deleted output ar
   write(SOURCE, "console.log('two');");
   fs.utimesSync(path.join(clone, SOURCE), 0, 0);
   expect(barnabas().out).toBe('two');
-  write('packages/cli/dist/bin.js', '');
+  write('packages/tools/cli/dist/bin.js', '');
   expect(barnabas().out).toBe('two');
-  fs.rmSync(path.join(clone, 'packages/cli/dist'), { recursive: true });
+  fs.rmSync(path.join(clone, 'packages/tools/cli/dist'), { recursive: true });
   expect(barnabas().out).toBe('two');
   expect(installations()).toBe(1);
 });
@@ -134,7 +134,7 @@ test('the version script updates every file, and its check names a file that dis
   const version = (argument: string) =>
     spawnSync(process.execPath, ['scripts/version.mjs', argument], { cwd: clone, encoding: 'utf8' });
   expect(version('97.1.2').status).toBe(0);
-  for (const file of ['k8s/chart/Chart.yaml', 'clients/python/pyproject.toml', 'packages/log/package.json']) {
+  for (const file of ['k8s/chart/Chart.yaml', 'clients/python/pyproject.toml', 'packages/server/log/package.json']) {
     const text = fs.readFileSync(path.join(clone, file), 'utf8');
     write(file, text.replace('97.1.2', '97.1.3'));
     expect(version('--check')).toMatchObject({ status: 1, stderr: expect.stringContaining(`${file}: 97.1.3`) });

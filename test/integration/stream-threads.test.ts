@@ -5,7 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 
-const STREAMS = path.join(__dirname, '../../packages/streams/dist/index.js');
+const STREAMS = path.join(__dirname, '../../packages/libraries/streams/dist/index.js');
 const PROGRAM = `
   const { StreamThreads } = require(process.argv[1]);
   const threads = new StreamThreads(process.argv[2], { numStreamThreads: 1 });

@@ -10,7 +10,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { signalAll } from '../support/process-tree';
 import { until } from '../support/until';
 
-const PROGRAM = path.join(__dirname, '..', '..', 'packages', 'cli', 'dist', 'bin.js');
+const PROGRAM = path.join(__dirname, '..', '..', 'packages', 'tools', 'cli', 'dist', 'bin.js');
 
 interface Line {
   readonly role?: string;

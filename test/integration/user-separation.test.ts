@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { v1 } from '@barnabas/protocol';
 import { Kafka, logLevel } from 'kafkajs';
-import { ScramClient } from '../../packages/rpc/src/sasl/scram-exchange.js';
+import { ScramClient } from '../../packages/core/rpc/src/sasl/scram-exchange.js';
 import { reservePort } from '../support/ports.js';
 import { basic, SecuredNode } from '../support/secured-node.js';
 import { until } from '../support/until.js';

@@ -27,7 +27,8 @@ promises.open = async (...args) => {
 
 // Node.js and native modules need the real platform.
 const { platform } = process;
-const isOwnCode = (frame) => /\/(packages|services)\/[\w-]+\/dist\//.test(frame) && !frame.includes('node_modules');
+const isOwnCode = (frame) =>
+  /\/(packages\/[\w-]+|services)\/[\w-]+\/dist\//.test(frame) && !frame.includes('node_modules');
 Object.defineProperty(process, 'platform', {
   get: () => (isOwnCode(new Error().stack.split('\n')[2] ?? '') ? 'win32' : platform),
 });

@@ -14,7 +14,7 @@ import { createInterface } from 'node:readline';
 const root = path.resolve(__dirname, __dirname.includes(`${path.sep}dist${path.sep}`) ? '../../..' : '../..');
 export const repository = root;
 /** The compiled program; `npm test` and `npm run …` compile before they get here. */
-export const program = path.join(root, 'packages', 'cli', 'dist', 'bin.js');
+export const program = path.join(root, 'packages', 'tools', 'cli', 'dist', 'bin.js');
 
 /** What `barnabas start --json` prints when it serves. */
 export interface ReadyLine {

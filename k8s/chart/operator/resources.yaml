@@ -1,4 +1,4 @@
-# Made by npm run gen from packages/state/src/core/kinds.ts.
+# Made by npm run gen from packages/tools/declarative-config/src/core/kinds.ts.
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition

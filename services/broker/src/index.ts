@@ -6,6 +6,4 @@ export type { OpenLogs } from './replica-node.js';
 export { stateRecordDecoder } from './state-records.js';
 /** Re-exported for composition roots and tools, which access metadata only through the roles. */
 export * from '@barnabas/metadata/acls';
-export * from '@barnabas/access';
-export * from '@barnabas/quotas';
 export { dynamicLogLevel } from '@barnabas/metadata';

@@ -1,10 +1,10 @@
 /** Assembles the broker's barnabas.v1.LogService from the individual handlers. */
 import type { InvariantError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
-import { produceOnce } from '@barnabas/log-service';
+import { produceOnce } from '@barnabas/api/log';
 import { requestScope } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { LogReaders, LogReads, ProduceHandler } from '@barnabas/log-service';
+import type { LogReaders, LogReads, ProduceHandler } from '@barnabas/api/log';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { deleteRecords } from './handlers/delete-records.js';

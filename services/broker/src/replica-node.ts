@@ -5,7 +5,7 @@
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { RemoteStore } from '@barnabas/log';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
-import { ProduceHandler, WriteBudget } from '@barnabas/log-service';
+import { ProduceHandler, WriteBudget } from '@barnabas/api/log';
 import {
   JOURNAL_LEDGER_STORAGE_VERSION,
   STORAGE_VERSION,

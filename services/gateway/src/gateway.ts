@@ -27,9 +27,9 @@ import {
   historyService,
   makeSharedTopic,
   telemetry,
-} from '@barnabas/handlers';
-import type { CallerAccess, MetadataService, PortAccess } from '@barnabas/handlers';
-import { ProduceHandler, WriteBudget } from '@barnabas/log-service';
+} from '@barnabas/api';
+import type { CallerAccess, MetadataService, PortAccess } from '@barnabas/api';
+import { ProduceHandler, WriteBudget } from '@barnabas/api/log';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { BoundAddress, Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
@@ -39,8 +39,8 @@ import {
   SubscribeMetrics,
   SubscribeService,
   TransactService,
-} from '@barnabas/subscribe';
-import { NodeRouting, ReadBuffers } from '@barnabas/subscribe/cluster';
+} from '@barnabas/api/subscribe';
+import { NodeRouting, ReadBuffers } from '@barnabas/api/routing';
 import { GatewaySet } from './cluster/gateway-set.js';
 import type { SetMember } from './cluster/gateway-set.js';
 import type { GatewayConfig } from './config.js';

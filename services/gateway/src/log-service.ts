@@ -1,6 +1,6 @@
 /** barnabas.v1.LogService on a gateway: the shared handlers, backed by the router's connections to leaders. */
-import { LogReaders, produceOnce } from '@barnabas/log-service';
-import type { ProduceHandler } from '@barnabas/log-service';
+import { LogReaders, produceOnce } from '@barnabas/api/log';
+import type { ProduceHandler } from '@barnabas/api/log';
 import { requestScope } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';

@@ -17,6 +17,7 @@ export interface OldRelease {
 
 /** `folder`: where it is built already. Otherwise it is built once, which takes minutes. */
 export function oldRelease(folder = path.join(repository, '.cache', 'upgrade', COMMIT)): OldRelease {
+  // That release has no role folders in packages/.
   const program = path.join(folder, 'packages', 'cli', 'dist', 'bin.js');
   if (!existsSync(program)) {
     console.log(`building ${COMMIT} in ${folder}`);

@@ -93,7 +93,7 @@ async function main(): Promise<number> {
       withKafka: true,
       withKafkaBrokers: true,
       onUnexpectedExit: (node, how) => exits.push(`${node.name} ${how}`),
-      programOf: () => release && path.resolve(release, 'packages/cli/dist/bin.js'),
+      programOf: () => release && path.resolve(release, 'scripts/barnabas.cjs'),
     });
     const client = new BarnabasClient({ bootstrap: cluster.bootstrap, clientId: 'chaos', requestTimeoutMs: 10_000 });
     const writers: KafkaTransactionalWriter[] = [];

@@ -10,7 +10,7 @@
  *   --cuts-per-round N     (default 12)
  *   --seed S               the load and the times of the cuts (default 1)
  *   --file-systems a,b     ext4 and xfs by default. XFS is left out, with a message, where it cannot be mounted.
- *   --program FILE         packages/cli/dist/bin.js of another release
+ *   --program FILE         scripts/barnabas.cjs of another release
  *
  * Needs Linux, root, and mkfs.ext4 and mkfs.xfs. Exits with status 2 if it can mount none of the file systems, and with
  * status 1 after an anomaly. The images of failed cuts are kept.

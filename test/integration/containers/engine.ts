@@ -69,7 +69,7 @@ export class Engine {
   /** Runs the image's entry point. */
   run(definition: ContainerDefinition): Container {
     const { name, hostname, command, environment, ports, volume = `anonymous-${name}` } = definition;
-    const program = { PROGRAM: path.join(repository, 'packages/cli/dist/bin.js') };
+    const program = { PROGRAM: path.join(repository, 'packages/tools/cli/dist/bin.js') };
     const entry = ['sh', path.join(repository, 'k8s/barnabas.sh'), ...command];
     const container = this.#spawn(name, hostname, volume, entry, { ...environment, ...program });
     for (const mapping of ports) {

@@ -2,19 +2,16 @@
 // `moduleNameMapper` because Jest caches only a resolver's results across test files.
 const fs = require('node:fs');
 const path = require('node:path');
+const { workspaces } = require('../../../scripts/workspaces.cjs');
 
 const root = path.resolve(__dirname, '../../..');
 const FAST_CHECK = path.join(__dirname, 'fast-check.cjs');
 
 const sources = new Map();
-for (const parent of ['packages', 'services']) {
-  for (const name of fs.readdirSync(path.join(root, parent))) {
-    const manifest = path.join(root, parent, name, 'package.json');
-    if (!fs.existsSync(manifest)) continue;
-    for (const [subpath, target] of Object.entries(JSON.parse(fs.readFileSync(manifest, 'utf8')).exports)) {
-      const source = target.replace('./dist/', 'src/').replace(/\.js$/, '.ts');
-      sources.set(`@barnabas/${name}${subpath.slice(1)}`, path.join(root, parent, name, source));
-    }
+for (const { folder, manifest } of workspaces(root)) {
+  for (const [subpath, target] of Object.entries(manifest.exports)) {
+    const source = target.replace('./dist/', 'src/').replace(/\.js$/, '.ts');
+    sources.set(`${manifest.name}${subpath.slice(1)}`, path.join(root, folder, source));
   }
 }
 

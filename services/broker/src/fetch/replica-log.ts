@@ -10,7 +10,7 @@
 import { InvariantError } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
 import type { PartitionLog, TimestampAndOffset } from '@barnabas/log';
-import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/log-service';
+import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/api/log';
 import { NO_LEADER } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { replicaErrors } from '../core/index.js';

@@ -1,6 +1,6 @@
 /**
  * One client's reads from this broker's replicas: its subscriptions, its flow-control credit, and their scheduling. The
- * client's stream itself is handled by packages/log-service.
+ * client's stream itself is handled by packages/server/api/src/log.
  *
  * A subscription's errors are either thrown immediately or sent in its `ended` message: UNKNOWN_TOPIC_OR_PARTITION,
  * INVALID_TOPIC_EXCEPTION, NOT_LEADER_OR_FOLLOWER, LEADER_NOT_AVAILABLE, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
@@ -18,8 +18,8 @@
 import { InvariantError, assert } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
 import type { ReadResult } from '@barnabas/log';
-import { endedMessage } from '@barnabas/log-service';
-import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/log-service';
+import { endedMessage } from '@barnabas/api/log';
+import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/api/log';
 import { BarnabasError, countRecords, errorToProto, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { Fifo } from '../core/fifo.js';

@@ -3,7 +3,7 @@ import type { InvariantError } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
-import { ServedGroupService } from '@barnabas/subscribe';
+import { ServedGroupService } from '@barnabas/api/subscribe';
 import type { GroupCoordinator } from './group-coordinator.js';
 import { commitOffsets } from './handlers/commit-offsets.js';
 import type { JoinTransaction } from './handlers/commit-offsets.js';

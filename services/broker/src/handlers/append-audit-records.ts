@@ -4,8 +4,8 @@
  * Errors: those of Produce, for the whole call.
  */
 import type { Clock, InvariantError } from '@barnabas/common';
-import { produceOnce } from '@barnabas/log-service';
-import type { ProduceHandler } from '@barnabas/log-service';
+import { produceOnce } from '@barnabas/api/log';
+import type { ProduceHandler } from '@barnabas/api/log';
 import { AUDIT_TOPIC } from '@barnabas/metadata';
 import { errorFromProto, internal, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';

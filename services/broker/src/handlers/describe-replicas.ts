@@ -1,12 +1,12 @@
 /**
  * The local part of AdminService/DescribeReplicas: the progress that replicas have reported for the partitions that
- * this broker leads. @barnabas/handlers routes the request to the leaders.
+ * this broker leads. @barnabas/api routes the request to the leaders.
  *
  * Per-partition errors: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, LEADER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR
  * (the leader's log is offline). A full disk is reported alongside the offsets.
  */
 import type { Clock } from '@barnabas/common';
-import type { LocalReplicas } from '@barnabas/handlers';
+import type { LocalReplicas } from '@barnabas/api';
 import { errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import { replicaErrors } from '../core/index.js';

@@ -1,7 +1,7 @@
-/** The local part of AdminService/DescribeLogDirs and AlterReplicaLogDirs. @barnabas/handlers routes the requests. */
+/** The local part of AdminService/DescribeLogDirs and AlterReplicaLogDirs. @barnabas/api routes the requests. */
 import type { LogManager } from '@barnabas/log';
 import type { MetadataSource } from '@barnabas/metadata';
-import type { LocalLogDirs } from '@barnabas/handlers';
+import type { LocalLogDirs } from '@barnabas/api';
 import { BarnabasError } from '@barnabas/protocol';
 import type { Stall } from '../cleanup/partition-task.js';
 

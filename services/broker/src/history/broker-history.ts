@@ -6,7 +6,7 @@
  */
 import type { Clock } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
-import type { LocalHistory } from '@barnabas/handlers';
+import type { LocalHistory } from '@barnabas/api';
 import { v1 } from '@barnabas/protocol';
 import { IntervalValues } from './interval-values.js';
 import type { IntervalOptions } from './interval-values.js';

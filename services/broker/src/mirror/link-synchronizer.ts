@@ -12,7 +12,7 @@ import type { Admin, MirrorTopicDescription, TopicDescription } from '@barnabas/
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
-import type { LinkStatus } from '@barnabas/handlers';
+import type { LinkStatus } from '@barnabas/api';
 import { BarnabasError, errorFromProto, toBarnabasError, TopicPattern, v1 } from '@barnabas/protocol';
 import { ruleChanges } from './acl-sync.js';
 import { GroupPositions } from './group-positions.js';

@@ -31,7 +31,7 @@ interface KafkaLink {
   close(): void;
 }
 
-/** The signature of `kafkaLink` in packages/kafka-source. Throws INVALID_CONFIG. */
+/** The signature of `kafkaLink` in packages/front-ends/kafka-source. Throws INVALID_CONFIG. */
 export type OpenKafkaLink = (options: {
   readonly servers: string;
   readonly clientId: string;

@@ -2,7 +2,7 @@
 export { brokerConfig, brokerConfigEntries } from '../config.js';
 export type { BrokerConfig } from '../config.js';
 export { deleteRecords } from '../handlers/delete-records.js';
-export { FetchStream, listOffsets } from '@barnabas/log-service';
+export { FetchStream, listOffsets } from '@barnabas/api/log';
 export type { FollowerStream, LeaderStream } from '../replication/messages.js';
 export { checkGroup } from '../group/core/check-group.js';
 export { emptyGroup, stateOf, targetOf } from '../group/core/group-image.js';

@@ -8,8 +8,8 @@
  * individual records, MESSAGE_TOO_LARGE and INVALID_TIMESTAMP reject the whole entry.
  */
 import type { Clock } from '@barnabas/common';
-import { toBatchRecord } from '@barnabas/log-service';
-import type { Receipt, WritePort, Writer, WriteTerms } from '@barnabas/log-service';
+import { toBatchRecord } from '@barnabas/api/log';
+import type { Receipt, WritePort, Writer, WriteTerms } from '@barnabas/api/log';
 import { SCHEMAS_TOPIC } from '@barnabas/metadata';
 import type { TopicConfig } from '@barnabas/metadata';
 import { BarnabasError, BatchBuilder, v1 } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
  * barnabas.v1.ShareService for the share groups that this broker coordinates. Nodes forward calls here through
- * RoutedShares in @barnabas/subscribe.
+ * RoutedShares in @barnabas/api/subscribe.
  *
  * Errors are returned in the response body: those of share/core, coordinator-runtime.ts and coordinator.ts.
  */

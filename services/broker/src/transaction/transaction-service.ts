@@ -13,7 +13,7 @@ import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import type { ErrorMessage } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
-import type { TransactHandlers } from '@barnabas/subscribe';
+import type { TransactHandlers } from '@barnabas/api/subscribe';
 import { partitionKey } from '../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../coordinator/core/partition-key.js';
 import { errorOf } from '../coordinator/error-of.js';

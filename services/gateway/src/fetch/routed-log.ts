@@ -5,10 +5,10 @@
  * handlers/leader-requests.ts for their errors.
  */
 import type { Clock, InvariantError, Timers } from '@barnabas/common';
-import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/log-service';
+import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
-import { outageOf } from '@barnabas/subscribe/cluster';
+import { outageOf } from '@barnabas/api/routing';
 import { checkNotBehind, checkTopicId } from '../cluster/checks.js';
 import { callPartitionLeaders } from '../handlers/leader-requests.js';
 import { DEFAULT_MAX_BYTES, RoutedReads } from './routed-reads.js';

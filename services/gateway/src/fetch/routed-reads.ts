@@ -18,11 +18,11 @@
  */
 import { FetchSession } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchedData, FetchLimits, FetchSubscription } from '@barnabas/client/internals';
-import { endedMessage } from '@barnabas/log-service';
-import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/log-service';
+import { endedMessage } from '@barnabas/api/log';
+import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
-import type { FollowedView, ReadBuffers } from '@barnabas/subscribe/cluster';
+import type { FollowedView, ReadBuffers } from '@barnabas/api/routing';
 import { checkNotBehind, checkPartition, checkTopicId } from '../cluster/checks.js';
 import type { GatewayMetrics } from '../metrics.js';
 

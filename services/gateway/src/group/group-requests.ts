@@ -13,7 +13,7 @@
  */
 import { GroupCalls } from '@barnabas/client/internals';
 import type { ClusterRouter, GroupCallOptions, WholeGroupClient } from '@barnabas/client/internals';
-import { timeToTry } from '@barnabas/log-service';
+import { timeToTry } from '@barnabas/api/log';
 import { BarnabasError, errorFromProto, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { peerHost } from '@barnabas/rpc';
 import type { CallContext, CallOptions, Handlers } from '@barnabas/rpc';

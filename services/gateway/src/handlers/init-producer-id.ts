@@ -5,7 +5,7 @@
  * Errors: BROKER_NOT_AVAILABLE (no broker is serving), or the error from the last broker tried.
  */
 import type { ClusterRouter } from '@barnabas/client/internals';
-import { timeToTry } from '@barnabas/log-service';
+import { timeToTry } from '@barnabas/api/log';
 import { v1 } from '@barnabas/protocol';
 import type { CallContext } from '@barnabas/rpc';
 

@@ -9,10 +9,10 @@
  */
 import { callLeaders } from '@barnabas/client/internals';
 import type { ClusterRouter, LeaderCall, TopicMetadata } from '@barnabas/client/internals';
-import { timeToTry } from '@barnabas/log-service';
+import { timeToTry } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { CallContext } from '@barnabas/rpc';
-import type { FollowedView } from '@barnabas/subscribe/cluster';
+import type { FollowedView } from '@barnabas/api/routing';
 import { checkPartition } from '../cluster/checks.js';
 
 const MAX_ENTRIES = 10_000;

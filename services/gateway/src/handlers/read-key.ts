@@ -3,7 +3,7 @@
  * leader returns.
  */
 import { partitionForKey } from '@barnabas/client';
-import { timeToTry } from '@barnabas/log-service';
+import { timeToTry } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext } from '@barnabas/rpc';
 import { callPartitionLeaders } from './leader-requests.js';

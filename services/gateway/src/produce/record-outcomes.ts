@@ -4,7 +4,7 @@
  */
 import type { Timer, Timers } from '@barnabas/common';
 import type { AppendResult } from '@barnabas/client/internals';
-import type { Receipt, WriteOutcome, WrittenPart } from '@barnabas/log-service';
+import type { Receipt, WriteOutcome, WrittenPart } from '@barnabas/api/log';
 import { BarnabasError } from '@barnabas/protocol';
 
 interface Part extends WrittenPart {

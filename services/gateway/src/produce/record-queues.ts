@@ -10,8 +10,8 @@
 import { LingerQueue } from '@barnabas/client/internals';
 import type { BatchForwarder, ClusterRouter, TopicMetadata } from '@barnabas/client/internals';
 import { InvariantError } from '@barnabas/common';
-import { toBatchRecord } from '@barnabas/log-service';
-import type { Receipt, WriteTerms } from '@barnabas/log-service';
+import { toBatchRecord } from '@barnabas/api/log';
+import type { Receipt, WriteTerms } from '@barnabas/api/log';
 import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';

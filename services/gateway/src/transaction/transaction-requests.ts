@@ -1,7 +1,7 @@
 /**
  * TransactionService on a gateway. Each call is routed to the coordinator of its transactional id or to the leader of
  * its partition, and transient failures are retried until the caller's deadline. Transact runs as a transaction of the
- * gateway's own client (packages/subscribe).
+ * gateway's own client (packages/server/api/src/subscribe).
  *
  * As on a broker, errors are returned in the `error` field of the response.
  */
@@ -9,8 +9,8 @@ import { callLeaders, callTransactionCoordinator } from '@barnabas/client/intern
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, CallOptions, Channel, Handlers, ServiceClient } from '@barnabas/rpc';
-import type { TransactService } from '@barnabas/subscribe';
-import { timeToTry } from '@barnabas/log-service';
+import type { TransactService } from '@barnabas/api/subscribe';
+import { timeToTry } from '@barnabas/api/log';
 
 type Stub = ServiceClient<typeof v1.TransactionServiceDefinition>;
 type Context = Pick<CallContext, 'timeoutMs'>;

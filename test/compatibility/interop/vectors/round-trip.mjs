@@ -1,4 +1,4 @@
-// Batches built by packages/protocol, read by Kafka's Java client and compared field by field.
+// Batches built by packages/core/protocol, read by Kafka's Java client and compared field by field.
 // Needs Java, Maven and a built tree (npm run build). Exits with 1 at the first difference.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -8,9 +8,9 @@ import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 
 const here = fileURLToPath(new URL('.', import.meta.url));
-const protocol = createRequire(import.meta.url)('../../../../packages/protocol/dist/index.js');
+const protocol = createRequire(import.meta.url)('../../../../packages/core/protocol/dist/index.js');
 const vectors = JSON.parse(
-  readFileSync(`${here}../../../../packages/protocol/src/record-batch/vectors/java-client.vec`, 'utf8'),
+  readFileSync(`${here}../../../../packages/core/protocol/src/record-batch/vectors/java-client.vec`, 'utf8'),
 );
 
 const LEVELS = {

@@ -14,7 +14,7 @@ import org.apache.kafka.common.record.EndTransactionMarker;
 import org.apache.kafka.common.record.MutableRecordBatch;
 import org.apache.kafka.common.record.Record;
 
-/** What Kafka's own classes read from a batch, as JSON. Names are those of packages/protocol. */
+/** What Kafka's own classes read from a batch, as JSON. Names are those of packages/core/protocol. */
 final class BatchJson {
     static final ObjectMapper MAPPER = new ObjectMapper();
 

@@ -1,0 +1,270 @@
+/** How connections live and end, looked at over real sockets. */
+import { connect, createServer } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
+import { EventEmitter, once } from 'node:events';
+import http2 from 'node:http2';
+import type { ServerHttp2Session } from 'node:http2';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { VirtualTime } from '@barnabas/common';
+import { BarnabasError } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
+import { until } from '../../../../../test/support/until.js';
+import { ListenerAdmission, REAUTH_INTERVAL_MS } from '../admission.js';
+import type { Authenticator, ListenerIdentity } from '../admission.js';
+import { NODE_HEADERS } from '../caller.js';
+import type { Caller } from '../caller.js';
+import { createConnector } from '../connector.js';
+import type { ConnectorOptions } from '../connector.js';
+import type { ConnectionAge } from '../limits.js';
+import { rejectAll, service } from '../role.js';
+import { Ear, record, TestDefinition, text } from '../test-kit/index.js';
+import type { StreamEnd } from '../stream-end.js';
+import type { Connector, MessageStream, RunningServer } from '../types.js';
+import { ConnectionLifetime } from './connection-lifetime.js';
+import { serve } from './server.js';
+import type { ServeOptions } from './server.js';
+
+let server: RunningServer | undefined;
+let connector: Connector | undefined;
+const callers: Caller[] = [];
+
+async function start(options: Partial<ServeOptions>, connectorOptions: ConnectorOptions = {}) {
+  server = await serve({
+    listen: { host: '127.0.0.1', port: 0 },
+    services: [
+      service(TestDefinition, {
+        ask: async (request, { caller }) => {
+          callers.push(caller);
+          return request;
+        },
+        list: (_request, stream) => stream.handle({ onMessage() {}, onClose() {} }),
+        chat: (stream) => stream.handle({ onMessage: (message) => void stream.write(message), onClose() {} }),
+      }),
+    ],
+    ...options,
+  });
+  connector = createConnector({ clientId: 'gateway-1', ...connectorOptions });
+  return connector.channel(`127.0.0.1:${server.port}`).client(TestDefinition);
+}
+
+afterEach(async () => {
+  connector?.close();
+  await server?.stop(0);
+  connector = server = undefined;
+  callers.length = 0;
+});
+
+test('a connection is taken at once, later or not at all, and told of when it has closed', async () => {
+  const open: string[] = [];
+  let verdict: number | undefined = 1;
+  const connectionGate = {
+    opened: (address: string) => {
+      open.push(address);
+      return verdict;
+    },
+    closed: (address: string) => void open.splice(open.indexOf(address), 1),
+  };
+  const client = await start({ connectionGate });
+  expect(text(await client.ask(record('late')))).toBe('late');
+  expect(open).toEqual(['127.0.0.1']);
+  connector?.close();
+  await until(() => open.length === 0);
+
+  verdict = undefined;
+  const refused = connect({ port: server?.port ?? 0, host: '127.0.0.1' }).on('error', () => {});
+  await once(refused, 'close');
+  // One that waits does not keep the server from stopping.
+  verdict = 1_000_000;
+  const waiting = connect({ port: server?.port ?? 0, host: '127.0.0.1' }).on('error', () => {});
+  await until(() => open.length >= 2);
+  await server?.stop(1_000_000);
+  if (!waiting.destroyed) await once(waiting, 'close');
+});
+
+/** Node 20 does not let its limit on cancelled calls be raised. */
+const sinceNode22 = Number(process.versions.node.split('.')[0]) < 22 ? test.skip : test;
+
+sinceNode22('many cancelled calls do not end the connection that others use', async () => {
+  const client = await start({}, { limits: { maxStreamsPerConnection: 900 } });
+  const chat = new Ear(client.chat());
+  chat.stream.write(record('before'));
+  await chat.until(() => chat.messages.length === 1);
+  // Node ends a connection by itself after 1,000.
+  for (let round = 0; round < 3; round += 1) {
+    const streams = Array.from({ length: 400 }, () => new Ear(client.list(record(''))));
+    await client.ask(record('all of them are there'));
+    for (const { stream } of streams) stream.cancel();
+    await Promise.all(streams.map(({ closed }) => closed));
+  }
+  await client.ask(record('all resets have come'));
+  chat.stream.write(record('after'));
+  await chat.until(() => chat.messages.length === 2 || chat.events.includes('close'));
+  expect(chat.events).not.toContain('close');
+});
+
+test('a connection of the greatest age ends, no call fails by it, and streams end with the grace', async () => {
+  const client = await start({ connectionAge: { maxAgeMs: 150, maxAgeGraceMs: 150 } });
+  const chat = new Ear(client.chat());
+  let isOver = false;
+  void chat.closed.then(() => (isOver = true));
+  let calls = 0;
+  while (!isOver || calls < 50) expect(text(await client.ask(record(`${calls}`)))).toBe(`${calls++}`);
+  expect((await chat.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+});
+
+test('pings are answered during the grace period, so keepalive does not end its streams', async () => {
+  const echoAfterPing = (stream: MessageStream<v1.Record, v1.Record>) =>
+    stream.handle({
+      onMessage: (message) =>
+        void stream.ping?.().then(
+          () => stream.write(message),
+          () => stream.cancel(),
+        ),
+      onClose() {},
+    });
+  const services = [service(TestDefinition, { ...rejectAll(TestDefinition), chat: echoAfterPing })];
+  const connected = jest.spyOn(http2, 'connect');
+  const chat = new Ear((await start({ services, connectionAge: { maxAgeMs: 500, maxAgeGraceMs: 600_000 } })).chat());
+  chat.stream.write(record('before'));
+  await chat.until(() => chat.messages.length === 1);
+  const session = connected.mock.results[0]?.value as http2.ClientHttp2Session;
+  connected.mockRestore();
+  if (!session.closed) await once(session, 'goaway');
+  await nextTurn();
+  expect(session.closed).toBe(true);
+  expect(await new Promise((resolve) => session.ping(resolve))).toBeNull();
+  chat.stream.write(record('after'));
+  await chat.until(() => chat.messages.length === 2 || chat.events.includes('close'));
+  expect(chat.messages.map(text)).toEqual(['before', 'after']);
+});
+
+describe('the life of a connection', () => {
+  const fakeSession = () =>
+    Object.assign(new EventEmitter(), { destroyed: false, close: jest.fn(), destroy: jest.fn() });
+  const live = (session: ReturnType<typeof fakeSession>, age: ConnectionAge) =>
+    new ConnectionLifetime(session as unknown as ServerHttp2Session, age);
+
+  beforeEach(() => void jest.useFakeTimers());
+  afterEach(() => void jest.useRealTimers());
+
+  test('without calls it ends, and not while one is open', () => {
+    const session = fakeSession();
+    live(session, { maxIdleMs: 1_000 });
+    jest.advanceTimersByTime(900);
+    const call = new EventEmitter();
+    session.emit('stream', call);
+    jest.advanceTimersByTime(5_000);
+    call.emit('close');
+    jest.advanceTimersByTime(999);
+    expect(session.close).not.toHaveBeenCalled();
+    jest.advanceTimersByTime(1_001);
+    expect(session.close).toHaveBeenCalledTimes(1);
+  });
+
+  test('old, it ends in good order, and with the grace at once; one that has closed leaves no timers', () => {
+    const [old, closed] = [fakeSession(), fakeSession()];
+    for (const session of [old, closed]) live(session, { maxAgeMs: 1_000, maxAgeGraceMs: 500, maxIdleMs: 60_000 });
+    closed.emit('close');
+    jest.advanceTimersByTime(1_100);
+    expect([old.close.mock.calls.length, old.destroy.mock.calls.length]).toEqual([1, 0]);
+    jest.advanceTimersByTime(500);
+    expect(old.destroy).toHaveBeenCalledTimes(1);
+    expect(closed.close).not.toHaveBeenCalled();
+    old.emit('close');
+    expect(jest.getTimerCount()).toBe(0);
+  });
+});
+
+test('a server that accepts connections and says nothing is given up', async () => {
+  const sockets: Socket[] = [];
+  const silent = createServer((socket) => sockets.push(socket)).listen(0, '127.0.0.1');
+  await once(silent, 'listening');
+  const impatient = createConnector({ limits: { connectTimeoutMs: 50 } });
+  const { port } = silent.address() as AddressInfo;
+  await expect(impatient.channel(`127.0.0.1:${port}`).client(TestDefinition).ask(record(''))).rejects.toMatchObject({
+    errorName: 'NETWORK_EXCEPTION',
+  });
+  impatient.close();
+  for (const socket of sockets) socket.destroy();
+  silent.close();
+});
+
+describe('callers', () => {
+  const client: Caller = {
+    principal: 'User:Klamm, of the castle',
+    clientId: 'letters',
+    listener: 'CLIENT',
+    address: '10.0.0.7',
+    gateway: undefined,
+  };
+  /** `authorization` is the user's name. */
+  const authenticator: Authenticator = {
+    authenticate(authorization) {
+      if (authorization === undefined) throw new BarnabasError('SASL_AUTHENTICATION_FAILED', 'no credentials');
+      return { principal: `User:${authorization}`, isValid: () => true };
+    },
+  };
+  const identity: ListenerIdentity = {
+    name: 'INTERNAL',
+    authenticator,
+    mayForward: (principal) => principal === 'User:gateway',
+  };
+
+  test('without authentication a gateway may name the client id of its client, and no principal', async () => {
+    const server = await start({ identity: { name: 'INTERNAL' } });
+    await server.ask(record(''), { onBehalfOf: client });
+    expect(callers[0]).toEqual({
+      principal: 'User:ANONYMOUS',
+      clientId: 'letters',
+      listener: 'INTERNAL',
+      address: '127.0.0.1',
+      gateway: 'User:ANONYMOUS',
+    });
+  });
+
+  test('a client that says to be a node is not believed where only clients call', async () => {
+    const server = await start({ identity: { name: 'CLIENT', isForClients: true } });
+    await server.ask(record(''), { onBehalfOf: client, headers: NODE_HEADERS });
+    await server.ask(record(''), { headers: NODE_HEADERS });
+    const own = { principal: 'User:ANONYMOUS', listener: 'CLIENT', address: '127.0.0.1', gateway: undefined };
+    expect(callers).toEqual([
+      { ...own, clientId: 'letters' },
+      { ...own, clientId: 'gateway-1' },
+    ]);
+  });
+
+  test('a principal that may speak for others is believed, and any other is refused', async () => {
+    const server = await start({ identity });
+    await server.ask(record(''), { onBehalfOf: client, headers: { authorization: 'gateway' } });
+    expect(callers[0]).toEqual({ ...client, listener: 'INTERNAL', gateway: 'User:gateway' });
+    await expect(
+      server.ask(record(''), { onBehalfOf: client, headers: { authorization: 'Frieda' } }),
+    ).rejects.toMatchObject({ errorName: 'CLUSTER_AUTHORIZATION_FAILED' });
+    await server.ask(record(''), { headers: { authorization: 'Frieda' } });
+    expect(callers[1]).toMatchObject({ principal: 'User:Frieda', clientId: 'gateway-1', gateway: undefined });
+  });
+
+  test('without credentials nothing is called, and streams are refused as well', async () => {
+    const server = await start({ identity });
+    await expect(server.ask(record(''))).rejects.toMatchObject({ errorName: 'SASL_AUTHENTICATION_FAILED' });
+    expect((await new Ear(server.chat()).closed)?.errorName).toBe('SASL_AUTHENTICATION_FAILED');
+    expect(callers).toEqual([]);
+  });
+});
+
+test('a stream ends soon after the credentials that opened it', () => {
+  const time = new VirtualTime();
+  let isValid = true;
+  const authenticator = { authenticate: () => ({ principal: 'User:Olga', isValid: () => isValid }) };
+  const admission = new ListenerAdmission({ name: 'CLIENT', authenticator }, time).call({}, () => ({ address: 'x' }));
+  const ends: (string | undefined)[] = [];
+  const stream = { isOver: false, end: (error?: BarnabasError) => ends.push(error?.errorName) };
+  void admission.admit(() => undefined);
+  admission.opened(stream as unknown as StreamEnd<unknown, unknown>);
+  time.advance(REAUTH_INTERVAL_MS);
+  expect(ends).toEqual([]);
+  isValid = false;
+  time.advance(REAUTH_INTERVAL_MS);
+  expect(ends).toEqual(['NETWORK_EXCEPTION']);
+  expect(time.nextDeadline()).toBeUndefined();
+});

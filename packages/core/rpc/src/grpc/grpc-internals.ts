@@ -1,0 +1,257 @@
+/**
+ * All uses of grpc-js internals. package.json pins the exact version. Before upgrading it, read this file and run its
+ * test, which checks the behavior on the wire.
+ *
+ *   commonServerOptions, createHttp2Server   a server's HTTP/2 settings: the public options widen only a client's
+ *                                            window, and the server default of 64 KiB at least halves upload speed
+ *   call.stream                              the public API cannot reset a stream whose peer is not reading (the status
+ *                                            would wait behind the data), check whether a caller is still connected
+ *                                            without ending the call, or distinguish a half-close from an abort
+ *   call.stream.session                      identifies a call's connection, so that its caller is created only once
+ *   metadata.internalRepr                    lists a call's headers without copying them into an object first
+ *   http2Server.listen                       binds to `::`, which fails on a machine without IPv6
+ *   tcpConnect                               has no timeout: a dead host would block a channel for the two minutes that
+ *                                            the kernel keeps trying to connect
+ *   createSession, session.closed            Node fails every ping after a GOAWAY, and grpc-js then drops the connection
+ *                                            and its streams long before their grace period ends
+ *   session.close                            tryShutdown relies on a callback from every session
+ */
+import { InvariantError } from '@barnabas/common';
+import { hostToListenOn } from '@barnabas/common/hosts';
+import { callerDisconnected } from '../call-errors.js';
+import type { Metadata, MetadataValue, Server, ServerCredentials } from '@grpc/grpc-js';
+import { Http2SubchannelConnector } from '@grpc/grpc-js/build/src/transport.js';
+import type { Http2Server, Http2Session, ServerHttp2Session, ServerHttp2Stream, ServerOptions } from 'node:http2';
+import { constants } from 'node:http2';
+import { connect } from 'node:net';
+import type { ListenOptions, Socket, TcpSocketConnectOpts } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { PeerFacts } from '../admission.js';
+import { ConnectionLifetime } from './connection-lifetime.js';
+import type { ConnectionAge, ServerLimits } from '../limits.js';
+import { certificateFacts } from '../tls/connection-server.js';
+import { peerHost } from '../types.js';
+
+interface ServerInternals {
+  /** The last two options are newer than the type definitions. */
+  commonServerOptions: ServerOptions & { streamResetBurst?: number; streamResetRate?: number };
+  createHttp2Server(credentials: ServerCredentials): Http2Server;
+}
+
+/** A server's open connections. */
+export type Sessions = ReadonlySet<ServerHttp2Session>;
+
+/** Applies the HTTP/2 limits. Call it before the server is bound. */
+export function tuneServer(
+  server: Server,
+  limits: ServerLimits,
+  age: ConnectionAge = {},
+  onCreated?: (server: Http2Server) => void,
+): Sessions {
+  const internals = server as unknown as ServerInternals;
+  if (typeof internals.commonServerOptions !== 'object' || typeof internals.createHttp2Server !== 'function') {
+    throw new InvariantError(
+      'The internals of grpc-js have changed; update packages/core/rpc/src/grpc/grpc-internals.ts',
+    );
+  }
+  internals.commonServerOptions = {
+    ...internals.commonServerOptions,
+    streamResetBurst: limits.streamResetBurst,
+    streamResetRate: limits.streamResetRate,
+    settings: {
+      ...internals.commonServerOptions.settings,
+      initialWindowSize: limits.streamWindowBytes,
+      maxConcurrentStreams: limits.maxStreamsPerConnection,
+      maxHeaderListSize: limits.maxHeaderBytes,
+    },
+  };
+  const sessions = new Set<ServerHttp2Session>();
+  const create = internals.createHttp2Server;
+  internals.createHttp2Server = (credentials) => {
+    const http2Server = create.call(server, credentials);
+    http2Server.maxConnections = limits.maxConnections;
+    onCreated?.(http2Server);
+    fallBackToIpv4(http2Server);
+    http2Server.on('session', (session) => {
+      sessions.add(session);
+      session.once('close', () => sessions.delete(session));
+      ensureCloseCallback(session);
+      allowPingsWhileDraining(session);
+      session.setLocalWindowSize(limits.connectionWindowBytes);
+      new ConnectionLifetime(session, age);
+    });
+    // grpc-js handles one error per stream and none per session. Additional errors must not end the process.
+    http2Server.prependListener('stream', (stream: ServerHttp2Stream) => stream.on('error', () => {}));
+    http2Server.on('sessionError', () => {});
+    http2Server.on('error', () => {});
+    return http2Server;
+  };
+  return sessions;
+}
+
+/** grpc-js binds explicitly to `::`, which fails on a machine without IPv6. */
+function fallBackToIpv4(http2Server: Http2Server): void {
+  const listen = http2Server.listen.bind(http2Server) as (address: object, onListening?: () => void) => Http2Server;
+  http2Server.listen = ((address: ListenOptions, onListening?: () => void) => {
+    const { host, ...rest } = address;
+    const named = host === undefined ? undefined : hostToListenOn(host);
+    return listen(named === undefined ? rest : address, onListening);
+  }) as Http2Server['listen'];
+}
+
+/**
+ * Node never calls the `close` callback of a session that is destroyed but not yet closed. A server that stops just as
+ * a client disconnects would wait for its whole grace period.
+ */
+function ensureCloseCallback(session: ServerHttp2Session): void {
+  const close = session.close.bind(session);
+  session.close = (callback) => {
+    if (session.destroyed && callback !== undefined) session.once('close', callback);
+    else close(callback);
+  };
+}
+
+/** HTTP/2 allows pings after a GOAWAY, and a connection that drains for minutes needs them. Node checks only `closed`. */
+function allowPingsWhileDraining(session: Http2Session): void {
+  const ping = session.ping.bind(session) as (...parameters: unknown[]) => boolean;
+  session.ping = (...parameters: unknown[]) => {
+    if (!session.closed) return ping(...parameters);
+    Object.defineProperty(session, 'closed', { value: false, configurable: true });
+    try {
+      return ping(...parameters);
+    } finally {
+      Reflect.deleteProperty(session, 'closed');
+    }
+  };
+}
+
+/** Concurrent pings on a connection are shared, because Node allows only ten in flight. */
+const pings = new WeakMap<Http2Session, Promise<void>>();
+
+/** Resolves when the caller's HTTP/2 stack responds to a ping. Rejects if its connection is closed. */
+export function pingPeer(call: object): Promise<void> {
+  const { session } = streamOf(call);
+  if (session === undefined || session.destroyed) return Promise.reject(callerDisconnected());
+  const known = pings.get(session);
+  if (known !== undefined) return known;
+  const ping = new Promise<void>((resolve, reject) => {
+    const isSent = session.ping((error) => (error === null ? resolve() : reject(callerDisconnected())));
+    if (!isSent) reject(callerDisconnected());
+  }).finally(() => pings.delete(session));
+  pings.set(session, ping);
+  return ping;
+}
+
+/**
+ * Whether the end of a call's requests was a real half-close. Node also ends the requests when the connection is lost,
+ * and its clients half-close just before they cancel. Such a reset arrives by the time that a new ping is acknowledged.
+ */
+export async function isHalfClosed(call: object): Promise<boolean> {
+  const stream = streamOf(call);
+  const earlier = stream.session && pings.get(stream.session);
+  await earlier?.catch(() => {});
+  if (!stream.closed) await pingPeer(call).catch(() => {});
+  // The ping acknowledgement overtakes a reset that is sent with it.
+  await nextTurn();
+  return !stream.closed && stream.session?.destroyed === false;
+}
+
+/** A custom channel option; see `tcpConnect` above. */
+export const CONNECT_TIMEOUT_OPTION = 'barnabas.connect_timeout_ms';
+
+interface ConnectorInternals {
+  tcpConnect(address: TcpSocketConnectOpts, options: Readonly<Record<string, unknown>>): Promise<Socket>;
+  createSession(
+    socket: unknown,
+    address: unknown,
+    options: Readonly<Record<string, unknown>>,
+  ): Promise<{ readonly session: Http2Session }>;
+}
+
+/**
+ * Gives channels with CONNECT_TIMEOUT_OPTION that timeout, and pings after a GOAWAY. Other channels of this process are
+ * not affected. Idempotent.
+ */
+export function tuneClients(): void {
+  if (areClientsTuned) return;
+  areClientsTuned = true;
+  const internals = Http2SubchannelConnector.prototype as unknown as ConnectorInternals;
+  const original = internals.tcpConnect;
+  const create = internals.createSession;
+  if (typeof original !== 'function' || typeof create !== 'function') {
+    throw new InvariantError(
+      'The internals of grpc-js have changed; update packages/core/rpc/src/grpc/grpc-internals.ts',
+    );
+  }
+  internals.tcpConnect = function tcpConnect(address, options) {
+    const timeoutMs = options[CONNECT_TIMEOUT_OPTION];
+    return typeof timeoutMs === 'number' ? connectWithin(timeoutMs, address) : original.call(this, address, options);
+  };
+  internals.createSession = async function createSession(socket, address, options) {
+    const transport = await create.call(this, socket, address, options);
+    if (CONNECT_TIMEOUT_OPTION in options) allowPingsWhileDraining(transport.session);
+    return transport;
+  };
+}
+
+let areClientsTuned = false;
+
+/**
+ * The server must both connect and send data in time, because the kernel accepts connections even for a hung process.
+ */
+function connectWithin(timeoutMs: number, address: TcpSocketConnectOpts): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    const socket = connect(address);
+    const timer = setTimeout(() => {
+      if (socket.bytesRead === 0) socket.destroy(new Error(`no response within ${timeoutMs} ms`));
+    }, timeoutMs);
+    timer.unref();
+    const closed = () => reject(new Error('the connection closed while it was being established'));
+    socket.once('close', () => clearTimeout(timer));
+    socket.once('error', reject).once('close', closed);
+    socket.once('connect', () => {
+      socket.off('error', reject).off('close', closed);
+      // Until a session takes over, an error event without a listener would end the process.
+      socket.on('error', () => {});
+      resolve(socket);
+    });
+  });
+}
+
+/** Returns the transport's information about the peer of the call's connection. */
+export function peerFacts(call: object, peer: string): PeerFacts {
+  const address = peerHost(peer);
+  return { address, ...certificateFacts(connectionOf(call)?.socket ?? {}) };
+}
+
+/** Returns the call's connection, or undefined if it is closed. */
+export function connectionOf(call: object): Http2Session | undefined {
+  return streamOf(call).session;
+}
+
+/** The values of each header, by lowercase name. */
+export function metadataEntries(metadata: Metadata): ReadonlyMap<string, readonly MetadataValue[]> {
+  return metadata['internalRepr'];
+}
+
+function streamOf(call: object): ServerHttp2Stream {
+  const stream = (call as { call?: { stream?: Partial<ServerHttp2Stream> } }).call?.stream;
+  if (typeof stream?.close !== 'function') {
+    throw new InvariantError(
+      'The internals of grpc-js have changed; update packages/core/rpc/src/grpc/grpc-internals.ts',
+    );
+  }
+  return stream as ServerHttp2Stream;
+}
+
+/**
+ * Whether a closing connection refused the call before the server processed it, which makes any call safe to resend.
+ */
+export function isRefusedStream({ details }: { readonly details: string }): boolean {
+  return /^Stream refused by server|NGHTTP2_REFUSED_STREAM/.test(details);
+}
+
+/** Aborts a call immediately, discarding any unsent data. */
+export function resetStream(call: object, reason: 'cancelled' | 'too-slow'): void {
+  streamOf(call).close(reason === 'cancelled' ? constants.NGHTTP2_CANCEL : constants.NGHTTP2_ENHANCE_YOUR_CALM);
+}

@@ -1,0 +1,147 @@
+/** Connections to a port beside gRPC: each says hello with who it is, and then echoes. */
+import { once } from 'node:events';
+import { connect as connectPlain } from 'node:net';
+import type { Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import type { ConnectionOptions, TLSSocket } from 'node:tls';
+import { silentLogger, VirtualTime } from '@barnabas/common';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
+import type { CertifiedKey } from '@barnabas/auth';
+import { until } from '../../../../../test/support/until.js';
+import { CertificateStore } from './certificate-store.js';
+import { ConnectionServer } from './connection-server.js';
+import type { ConnectionServerOptions } from './connection-server.js';
+import type { TlsVersion } from './cipher-suites.js';
+import type { ListenerTls } from './credentials.js';
+
+const authority = makeAuthority({ commonName: 'The castle', days: 30 });
+const serverKey = makeCertificate({ commonName: 'gateway', hosts: ['localhost'], days: 30 }, authority);
+const ann = makeCertificate({ commonName: 'ann', days: 30 }, authority);
+
+let server: ConnectionServer;
+let port: number;
+let warnings: string[];
+const clients: Socket[] = [];
+const stores: CertificateStore[] = [];
+
+async function listen(tls?: Partial<ListenerTls>, more: Partial<ConnectionServerOptions> = {}): Promise<void> {
+  warnings = [];
+  const certificates = storeOf(serverKey);
+  server = new ConnectionServer({
+    tls: tls && { certificates, ...tls },
+    logger: { ...silentLogger, warn: (_, { reason }) => void warnings.push(String(reason)) },
+    onConnection(socket, { certificate }) {
+      socket.write(certificate === undefined ? 'nobody' : `${certificate.subject} ${certificate.isTrusted}`);
+      socket.on('data', (data) => socket.write(data));
+    },
+    ...more,
+  });
+  port = await server.listen('127.0.0.1', 0);
+}
+
+function storeOf({ certificate, key }: CertifiedKey): CertificateStore {
+  const sources = { certificateChain: certificate, key, truststoreCertificates: authority.certificate };
+  const store = new CertificateStore({ name: 'TEST', sources, timers: new VirtualTime() });
+  stores.push(store);
+  return store;
+}
+
+afterEach(() => {
+  server.close();
+  for (const client of clients.splice(0)) client.destroy();
+  for (const store of stores.splice(0)) store.close();
+});
+
+function kept<S extends Socket>(socket: S): S {
+  clients.push(socket);
+  return socket;
+}
+const plain = () => kept(connectPlain(port, '127.0.0.1'));
+const secure = (options: ConnectionOptions = {}): TLSSocket =>
+  kept(connectTls({ port, host: '127.0.0.1', servername: 'localhost', ca: authority.certificate, ...options }));
+
+/** What comes next; 'closed' where the connection ends instead. */
+function heard(socket: Socket): Promise<string> {
+  return new Promise((resolve) => {
+    socket.once('data', (data: Buffer) => resolve(data.toString()));
+    socket.on('error', () => undefined).once('close', () => resolve('closed'));
+  });
+}
+
+const asAnn = { cert: ann.certificate, key: ann.key };
+
+test('a client is known by its certificate, over both versions of TLS, and anonymous without one', async () => {
+  await listen({ clientAuth: 'requested' });
+  for (const version of ['TLSv1.2', 'TLSv1.3'] satisfies TlsVersion[]) {
+    const socket = secure({ ...asAnn, minVersion: version, maxVersion: version });
+    expect([await heard(socket), socket.getProtocol()]).toEqual(['CN=ann true', version]);
+    // Told again by a session that is resumed.
+    const session = socket.getSession();
+    expect(await heard(secure({ ...asAnn, session, maxVersion: version }))).toBe('CN=ann true');
+  }
+  expect(await heard(secure())).toBe('nobody');
+  const stranger = makeCertificate({ commonName: 'ann', days: 1 }, makeAuthority({ commonName: 'Another', days: 1 }));
+  expect(await heard(secure({ cert: stranger.certificate, key: stranger.key }))).toBe('CN=ann false');
+});
+
+test('who must show a certificate and has none, or speaks no TLS, is refused, and told of once', async () => {
+  await listen({ clientAuth: 'required' });
+  expect(await heard(secure(asAnn))).toBe('CN=ann true');
+  expect(await heard(secure())).toBe('closed');
+  expect(warnings).toEqual([expect.stringContaining('certificate')]);
+  const socket = plain();
+  socket.write(Buffer.from([0, 0, 0, 20, 0, 18, 0, 3]));
+  expect(await heard(socket)).toBe('closed');
+  expect(warnings).toHaveLength(1);
+});
+
+test('renewed certificates are for new connections, and open ones go on', async () => {
+  const listeners: (() => void)[] = [];
+  let { current } = storeOf(serverKey);
+  const certificates = {
+    get current() {
+      return current;
+    },
+    onChange(listener: () => void) {
+      listeners.push(listener);
+      return () => void listeners.pop();
+    },
+  };
+  await listen({ certificates });
+  const before = secure();
+  await heard(before);
+  const next = makeCertificate({ commonName: 'renewed', hosts: ['localhost'], days: 30 }, authority);
+  ({ current } = storeOf(next));
+  for (const listener of listeners) listener();
+  const after = secure();
+  await heard(after);
+  expect([before, after].map((socket) => socket.getPeerCertificate().subject.CN)).toEqual(['gateway', 'renewed']);
+  before.write('still there');
+  expect(await heard(before)).toBe('still there');
+  server.close();
+  expect(listeners).toEqual([]);
+});
+
+test('while clients move to TLS, both are taken on one port', async () => {
+  await listen({ acceptsPlaintext: true, clientAuth: 'required' });
+  const socket = plain();
+  socket.write('hello');
+  expect(await heard(socket)).toMatch(/^nobody/);
+  expect(await heard(secure(asAnn))).toBe('CN=ann true');
+  const silent = plain();
+  await once(silent, 'connect');
+  server.close();
+  expect(await heard(silent)).toBe('closed');
+});
+
+test('connections count towards the limits of their address', async () => {
+  let open = 0;
+  const gate = { opened: () => (open === 1 ? undefined : open++), closed: () => void open-- };
+  await listen(undefined, { gate });
+  const first = plain();
+  expect(await heard(first)).toBe('nobody');
+  expect(await heard(plain())).toBe('closed');
+  first.destroy();
+  await until(() => open <= 0);
+  expect(await heard(plain())).toBe('nobody');
+});

@@ -1,0 +1,289 @@
+/** The console of a node whose clients log in with passwords: who gets in, what each sees, how records are read, and what is refused. */
+import { request } from 'node:http';
+import { ruleKey } from '@barnabas/broker';
+import { BarnabasClient } from '@barnabas/client';
+import { startTestNode } from '../../../../test/support/test-node.js';
+import type { RunningNode } from '../../../../test/support/test-node.js';
+
+const HTML = '<img src=x onerror="alert(1)">';
+let node: RunningNode;
+
+beforeAll(async () => {
+  node = await startTestNode({
+    config: {
+      'gateway.listeners': 'GATE://127.0.0.1:0',
+      'listener.security.protocol.map': 'GATE:SASL_PLAINTEXT',
+      'barnabas.sasl.plain.users': 'admin:a,ann:b',
+      'authorizer.class.name': 'StandardAuthorizer',
+      'super.users': 'User:admin',
+      'console.allowed.hosts': 'console.example',
+    },
+  });
+  const client = new BarnabasClient({
+    bootstrap: node.bootstrap ?? '',
+    route: 'bootstrap',
+    security: { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.username': 'admin', 'sasl.password': 'a' },
+  });
+  const admin = client.admin();
+  await admin.createTopics([{ name: 'open', partitions: 2 }, { name: 'secret' }]);
+  const key = ruleKey({
+    resourceType: 'TOPIC',
+    patternType: 'LITERAL',
+    resourceName: 'open',
+    principal: 'User:ann',
+    host: '*',
+    operation: 'READ',
+  });
+  const ops = [{ key, value: 'ALLOW' }];
+  await admin.incrementalAlterConfigs([{ resource: { type: 'acl', name: '' }, ops }]);
+  const producer = client.producer();
+  for (let at = 0; at < 10; at += 1) {
+    await producer.send({ topic: 'open', partition: at % 2, key: `k${at}`, value: `v${at}`, timestamp: 1_000 + at });
+  }
+  const headers = [{ key: HTML, value: Buffer.from(HTML) }];
+  await producer.send({ topic: 'open', partition: 0, key: HTML, value: HTML, headers, timestamp: 2_000 });
+  await producer.send({ topic: 'open', partition: 1, key: null, value: Buffer.from([0, 255]), timestamp: 2_001 });
+  await producer.send({ topic: 'open', partition: 1, key: 'long', value: 'ä'.repeat(5_000), timestamp: 2_002 });
+  await client.close(1_000);
+});
+afterAll(async () => {
+  await node.stop(2_000);
+});
+
+interface Answer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
+  readonly text: string;
+}
+
+/** As ann, unless other headers are given. */
+function get(
+  place: string,
+  headers: Readonly<Record<string, string>> = as('ann', 'b'),
+  method = 'GET',
+  body?: unknown,
+): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    const call = request({ host: '127.0.0.1', port: node.http?.port, path: `/console/${place}`, headers, method });
+    call.on('response', (response) => {
+      const chunks: Buffer[] = [];
+      response.on('data', (chunk: Buffer) => chunks.push(chunk));
+      response.on('end', () => {
+        const text = Buffer.concat(chunks).toString();
+        resolve({ status: response.statusCode ?? 0, headers: response.headers, text });
+      });
+    });
+    call.on('error', reject);
+    call.end(body === undefined ? undefined : JSON.stringify(body));
+  });
+}
+
+function as(user: string, password: string) {
+  return { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}` };
+}
+
+const OWN = { 'content-type': 'application/json', 'x-barnabas-console': '1' };
+const change = async (name: string, body: unknown, headers = as('admin', 'a')) => {
+  const { status, text } = await get(`api/${name}`, { ...OWN, ...headers }, 'POST', body);
+  return { status, ...JSON.parse(text) };
+};
+
+const json = async (place: string, headers?: Readonly<Record<string, string>>) =>
+  JSON.parse((await get(place, headers)).text);
+
+interface Found {
+  readonly offset: number;
+  readonly partition: number;
+  readonly value: { readonly text?: string } | null;
+}
+
+async function messages(query: string): Promise<{ found: Found[]; next: Record<string, number> }> {
+  const { text } = await get(`api/messages?topic=open&${query}`);
+  const news = text
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  return { found: news.flatMap(({ records = [] }) => records), next: news.at(-1).end.next };
+}
+
+const values = ({ found }: { found: readonly Found[] }) => found.map(({ value }) => value?.text?.slice(0, 3));
+
+test('lets in whom the gateway’s listener lets in, and shows each what it may see', async () => {
+  const refused = await get('api/me', {});
+  expect([refused.status, refused.headers['www-authenticate']]).toEqual([401, expect.stringContaining('Basic')]);
+  // The page has a form of its own: browsers must not open theirs.
+  expect((await get('api/me', { 'x-barnabas-console': '1' })).headers['www-authenticate']).not.toContain('Basic');
+  expect((await get('api/topics', as('ann', 'wrong'))).status).toBe(401);
+  const page = await get('', {});
+  expect([page.status, page.headers['content-security-policy']]).toEqual([
+    200,
+    expect.stringContaining("default-src 'none'"),
+  ]);
+  for (const file of page.text.match(/(?<=(?:src|href)=")[^"#]+/g) ?? []) expect((await get(file)).status).toBe(200);
+
+  const seen = async (headers: Readonly<Record<string, string>>) =>
+    (await json('api/topics', headers))
+      .filter(({ internal }: { internal: boolean }) => !internal)
+      .map(({ name }: { name: string }) => name);
+  expect(await seen(as('ann', 'b'))).toEqual(['open']);
+  expect(await seen(as('admin', 'a'))).toEqual(['open', 'secret']);
+  expect((await get('api/messages?topic=secret')).status).not.toBe(200);
+  expect((await json('api/access')).rules).toMatchObject({ error: 'CLUSTER_AUTHORIZATION_FAILED' });
+  expect((await json('api/access', as('admin', 'a'))).rules.value).toMatchObject([{ principal: 'User:ann' }]);
+});
+
+test('shows what goes on as soon as the page opens, and each no more than it may see', async () => {
+  const all = await json('api/activity', as('admin', 'a'));
+  const names = (of: readonly { topics: readonly string[]; text: string }[]) =>
+    of.flatMap(({ topics }) => topics).sort();
+  expect(all.traffic.value).toMatchObject({ intervalMs: 10_000, recordsIn: expect.any(Array) });
+  expect(all.topics.value).toMatchObject([{ topic: 'open' }]);
+  expect(all.groups.value).toEqual({ shown: [], behind: 0, all: 0 });
+  expect(names(all.changes.shown)).toEqual(['open', 'secret']);
+  const ann = await json('api/activity?minutes=360');
+  for (const part of ['traffic', 'disks', 'topics', 'groups']) {
+    expect(ann[part]).toMatchObject({ error: 'CLUSTER_AUTHORIZATION_FAILED' });
+  }
+  expect(names(ann.changes.shown)).toEqual(['open']);
+  expect((await get('api/activity?minutes=361')).status).toBe(400);
+});
+
+test('reads the newest or the oldest first, page by page, without holes or repetition', async () => {
+  const first = await messages('order=oldest&limit=7');
+  expect(values(first)).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'v5', 'v6']);
+  const next = Object.entries(first.next).map((pair) => pair.join(':'));
+  expect(values(await messages(`order=oldest&limit=4&next=${next.join()}`))).toEqual(['v7', 'v8', 'v9', '<im']);
+  const newest = await messages('limit=4');
+  expect(values(newest)).toEqual(['äää', undefined, '<im', 'v9']);
+  const before = Object.entries(newest.next).map((pair) => pair.join(':'));
+  const rest = await messages(`next=${before.join()}`);
+  expect([values(rest), rest.next]).toEqual([['v8', 'v7', 'v6', 'v5', 'v4', 'v3', 'v2', 'v1', 'v0'], {}]);
+});
+
+test('finds records by partition, offset, time, key and content', async () => {
+  expect(values(await messages('partition=1&offset=3&until=1970-01-01T00:00:02.000Z'))).toEqual(['v9', 'v7']);
+  expect(values(await messages('since=1970-01-01T00:00:01.004Z&until=1970-01-01T00:00:01.007Z'))).toEqual([
+    'v6',
+    'v5',
+    'v4',
+  ]);
+  expect(values(await messages('since=1970-01-01T00:00:09.999Z'))).toEqual([]);
+  expect(values(await messages('key=k3'))).toEqual(['v3']);
+  expect(values(await messages('text=v3&order=oldest'))).toEqual(['v3']);
+  expect(values(await messages('text=ONERROR'))).toEqual(['<im']);
+  expect(values(await messages(`where=${encodeURIComponent('key = K3')}`))).toEqual(['v3']);
+  expect(values(await messages(`where=${encodeURIComponent('key > k7 and key <= k9')}`))).toEqual(['v9', 'v8']);
+});
+
+test('HTML comes as text, bytes as hexadecimal, and long values in two steps', async () => {
+  const { found } = await messages('limit=3');
+  const cell = { size: HTML.length, text: HTML };
+  expect(found).toMatchObject([
+    { key: { text: 'long' }, value: { size: 10_000, text: 'ä'.repeat(1_000), cut: true } },
+    { key: null, value: { size: 2, hex: '00ff' } },
+    { key: cell, value: cell, headers: [[HTML, cell]] },
+  ]);
+  const whole = await get(`api/record?topic=open&partition=1&offset=${found[0]?.offset}`);
+  expect(JSON.parse(whole.text).value).toEqual({ size: 10_000, text: 'ä'.repeat(5_000) });
+  expect([whole.headers['content-type'], whole.headers['x-content-type-options']]).toEqual([
+    'application/json; charset=utf-8',
+    'nosniff',
+  ]);
+});
+
+test('refuses other sites, other names of this address, and bad input', async () => {
+  const ann = as('ann', 'b');
+  const status = async (place: string, headers = {}, method = 'GET') =>
+    (await get(place, { ...ann, ...headers }, method)).status;
+  expect(await status('', { host: 'attacker.example' })).toBe(403);
+  expect(await status('', { host: 'console.example:8443' })).toBe(200);
+  expect(await status('api/topics', { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' })).toBe(403);
+  expect(await status('api/topics', { origin: 'http://attacker.example' })).toBe(403);
+  expect(await status('api/topics', { 'sec-fetch-site': 'same-origin' })).toBe(200);
+  expect(await status('api/topics', {}, 'PUT')).toBe(405);
+  expect(await status('', {}, 'POST')).toBe(405);
+  expect(await status('../../package.json')).toBe(404);
+  expect(await status('api/__proto__')).toBe(404);
+  expect(await status('api/topic')).toBe(400);
+  expect(await status('api/topic?topic=a&topic=b')).toBe(400);
+  expect(await status('api/topic?topic=nowhere', as('admin', 'a'))).toBe(404);
+  for (const bad of ['partition=-1', 'limit=1001', 'order=up', 'next=1', 'since=1e3', 'where=key']) {
+    expect([bad, await status(`api/messages?topic=open&${bad}`)]).toEqual([bad, 400]);
+  }
+  expect(await status('api/messages?topic=open&partition=7')).toBe(404);
+});
+
+test('changes what the caller may change, when the console’s own page asks', async () => {
+  const topic = { name: 'made', partitions: 1, configs: { 'retention.ms': '60000' } };
+  const status = async (headers: Readonly<Record<string, string>>) =>
+    (await get('api/create-topic', { ...as('admin', 'a'), ...headers }, 'POST', topic)).status;
+  expect(await status({ 'content-type': 'application/json' })).toBe(403);
+  expect(await status({ ...OWN, 'content-type': 'text/plain' })).toBe(403);
+  expect(await status({ ...OWN, 'sec-fetch-site': 'same-site' })).toBe(403);
+  expect(await change('create-topic', topic, as('ann', 'b'))).toMatchObject({ error: 'TOPIC_AUTHORIZATION_FAILED' });
+  expect(await change('create-topic', topic)).toMatchObject({ status: 200, name: 'made', partitions: 1 });
+  expect(await change('create-topic', topic)).toMatchObject({ error: 'TOPIC_ALREADY_EXISTS' });
+
+  const record = { topic: 'made', key: { text: HTML }, value: { hex: '00ff' }, headers: [] };
+  expect(await change('produce', record, as('ann', 'b'))).toMatchObject({ status: 403 });
+  expect(await change('produce', record)).toMatchObject({ partition: 0, offset: 0 });
+  expect(await change('produce', { ...record, value: { hex: 'f' } })).toMatchObject({ status: 400 });
+  expect(await change('produce', { ...record, partition: 'x' })).toMatchObject({
+    message: expect.stringContaining('partition'),
+  });
+  expect(await json('api/record?topic=made&partition=0&offset=0', as('admin', 'a'))).toMatchObject({
+    key: { text: HTML },
+    value: { hex: '00ff' },
+  });
+  expect(await change('nothing', {})).toMatchObject({ status: 404 });
+});
+
+test('resets groups, sets quotas, and requires permission for connectors', async () => {
+  const offsets = { group: HTML, topic: 'open', partition: 0, target: { to: 'latest' }, execute: false };
+  const planned = await change('reset-offsets', offsets);
+  expect(planned.offsets).toEqual([{ topic: 'open', partition: 0, offset: 6 }]);
+  expect((await get(`api/group?group=${encodeURIComponent(HTML)}`, as('admin', 'a'))).status).toBe(404);
+  await change('reset-offsets', { ...offsets, target: { to: 'shift', by: -2 }, execute: true });
+  await change('reset-offsets', { ...offsets, target: { to: 'offset', offset: 2 }, execute: true });
+  const lags = await json(`api/lags?groups=${encodeURIComponent(JSON.stringify([HTML]))}`, as('admin', 'a'));
+  expect(lags).toEqual({ [HTML]: 4 });
+
+  await change('set-quotas', { entity: { user: HTML }, quotas: { producer_byte_rate: '5kB' } });
+  const { quotas } = await json('api/access', as('admin', 'a'));
+  expect(quotas.value).toEqual([{ entity: { user: HTML }, quotas: { producer_byte_rate: 5_000 } }]);
+  expect(await change('change-connector', { name: 'a', action: 'pause' }, as('ann', 'b'))).toMatchObject({
+    status: 403,
+  });
+});
+
+test('records with a registered schema are shown as JSON, and subjects to who may see their topic', async () => {
+  const headers = { ...as('admin', 'a'), 'content-type': 'application/json' };
+  const registered = await fetch(`http://127.0.0.1:${node.http?.port}/subjects/typed-value/versions`, {
+    method: 'POST',
+    headers: { ...headers, connection: 'close' },
+    body: JSON.stringify({ schema: '{"type":"record","name":"R","fields":[{"name":"html","type":"string"}]}' }),
+  });
+  expect(await registered.json()).toEqual({ id: 1, version: 1 });
+  await change('create-topic', { name: 'typed', partitions: 1, configs: {} });
+  const encoded = Buffer.concat([Buffer.from([0, 0, 0, 0, 1, HTML.length * 2]), Buffer.from(HTML)]).toString('hex');
+  for (const hex of [encoded, '0000000001ff', '0000000009']) {
+    await change('produce', { topic: 'typed', key: null, value: { hex }, headers: [] });
+  }
+  const decoded = { schema: 'typed-value 1', json: JSON.stringify({ html: HTML }) };
+  const record = (offset: number) => json(`api/record?topic=typed&partition=0&offset=${offset}`, as('admin', 'a'));
+  expect((await record(0)).value).toMatchObject({ hex: encoded, decoded });
+  // What does not fit its schema, or has none that is there, is shown as it is.
+  expect([(await record(1)).value, (await record(2)).value]).toEqual([
+    { size: 6, hex: '0000000001ff' },
+    { size: 5, hex: '0000000009' },
+  ]);
+  const { text } = await get('api/messages?topic=typed', as('admin', 'a'));
+  expect(text).toContain(JSON.stringify(decoded));
+  expect(await json('api/schemas', as('admin', 'a'))).toMatchObject([{ subject: 'typed-value', version: 1, id: 1 }]);
+  expect(await json('api/schemas')).toEqual([]);
+  expect(await json('api/schema?subject=typed-value', as('admin', 'a'))).toMatchObject({
+    shown: { type: 'AVRO', version: 1 },
+    settings: { value: { compatibility: 'BACKWARD' } },
+  });
+  expect((await get('api/schema?subject=typed-value')).status).toBe(403);
+});

@@ -1,0 +1,127 @@
+/**
+ * The OTLP services, which write exports from OpenTelemetry SDKs and collectors to the configured topics. They produce
+ * as the caller, so producer ACLs and quotas apply. A service is disabled if its topic name is empty.
+ *
+ * An export succeeds once all of it is acknowledged with acks=all. A record that is too large for its topic is split.
+ * Permanently rejected data is counted in `partial_success`. The whole export fails with a LogService/Produce error if
+ * nothing was written, or if any part failed with a retriable error. The client must then resend the whole export,
+ * which can create duplicates.
+ */
+import type { Clock } from '@barnabas/common';
+import { timeToTry } from '@barnabas/api/log';
+import { BarnabasError, errorFromProto, otlp, v1 } from '@barnabas/protocol';
+import { service } from '@barnabas/rpc';
+import type { CallContext, FaultListener, ServiceClient, ServiceRegistration } from '@barnabas/rpc';
+import type { LocalServer } from '@barnabas/edge/local-server';
+import { countOf, halvesOf, OTLP_SIGNALS, partsOf, valueOf } from './records.js';
+import type { OtlpEncoding, TelemetryPart } from './records.js';
+
+export interface OtlpSettings {
+  /** An empty name disables that signal. */
+  readonly topics: Readonly<Record<otlp.Signal, string>>;
+  readonly encoding: OtlpEncoding;
+  /** The signals whose records have keys. */
+  readonly keyed: readonly otlp.Signal[];
+}
+
+export interface OtlpServiceParts {
+  readonly settings: OtlpSettings;
+  readonly clock: Clock;
+  /** Returns undefined if the gateway cannot authenticate callers, in which case all exports are rejected. */
+  readonly localServer: () => LocalServer | undefined;
+  readonly onFault: FaultListener;
+}
+
+const CLIENT_ID = 'otlp';
+const MAX_ENTRIES = 10_000;
+
+/** The signals that have a topic. */
+export function servedSignals({ topics }: OtlpSettings): readonly otlp.Signal[] {
+  return OTLP_SIGNALS.filter((signal) => topics[signal] !== '');
+}
+
+export function otlpServices(parts: OtlpServiceParts): readonly ServiceRegistration[] {
+  return servedSignals(parts.settings).map((signal) => {
+    const handler = (request: otlp.ExportRequest, context: CallContext) => write(parts, signal, request, context);
+    return service(otlp.SERVICES[signal], { export: handler }, parts.onFault);
+  });
+}
+
+async function write(
+  { settings, clock, localServer: localServerOf }: OtlpServiceParts,
+  signal: otlp.Signal,
+  { resources }: otlp.ExportRequest,
+  context: CallContext,
+): Promise<otlp.ExportResponse> {
+  if (!otlp.hasItems(resources)) return {};
+  const localServer = localServerOf();
+  if (localServer === undefined) throw new BarnabasError('UNSUPPORTED_VERSION', 'OTLP is not enabled on this gateway');
+  const { clientId } = context.caller;
+  const caller = { ...context.caller, clientId: clientId === '' ? CLIENT_ID : clientId };
+  const { channel, connector } = localServer.open({ identity: undefined, ...caller });
+  const log = channel.client(v1.LogServiceDefinition);
+  const deadline = clock.monotonic() + timeToTry(context);
+  const refused: Refusal[] = [];
+  let hasWritten = false;
+  try {
+    let waiting = partsOf(signal, resources, settings.keyed.includes(signal));
+    while (waiting.length > 0) {
+      const records = waiting.map((part) =>
+        v1.Record.create({ key: part.key, value: valueOf(signal, part, settings.encoding) }),
+      );
+      const timeoutMs = Math.max(1, Math.round(deadline - clock.monotonic()));
+      const failed = await produce(log, { topic: settings.topics[signal], records, timeoutMs }, context.signal);
+      hasWritten ||= failed.size < waiting.length;
+      waiting = waiting.flatMap((part, index) => {
+        const error = failed.get(index);
+        if (error === undefined) return [];
+        if (error.retriable) throw error;
+        const halves = error.errorName === 'MESSAGE_TOO_LARGE' ? halvesOf(part) : undefined;
+        if (halves === undefined) refused.push({ part, error });
+        return halves ?? [];
+      });
+    }
+  } finally {
+    connector.close();
+  }
+  const [first] = refused;
+  if (first === undefined) return {};
+  if (!hasWritten) throw first.error;
+  const rejected = refused.reduce((sum, { part }) => sum + countOf(signal, part), 0);
+  return { partialSuccess: { rejected, errorMessage: first.error.message } };
+}
+
+interface Refusal {
+  readonly part: TelemetryPart;
+  readonly error: BarnabasError;
+}
+
+interface Written {
+  readonly topic: string;
+  readonly records: v1.Record[];
+  readonly timeoutMs: number;
+}
+
+/** Returns the errors of the records that were not written, by record index. */
+async function produce(
+  log: ServiceClient<v1.LogServiceDefinition>,
+  { topic, records, timeoutMs }: Written,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<number, BarnabasError>> {
+  // Use one entry per record, up to the request's limit, because the records of an entry share one error message.
+  const size = Math.ceil(records.length / MAX_ENTRIES);
+  const entries = Array.from({ length: Math.ceil(records.length / size) }, (_, at) => {
+    const payload = { $case: 'records' as const, records: { records: records.slice(at * size, (at + 1) * size) } };
+    return v1.ProduceEntry.create({ topic, payload });
+  });
+  const request = v1.ProduceRequest.create({ acks: v1.Acks.ALL, timeoutMs, entries });
+  const { results } = await log.produce(request, { signal });
+  const failed = new Map<number, BarnabasError>();
+  for (const { entry, error, recordIndexes } of results) {
+    if (error === undefined) continue;
+    const known = errorFromProto(error);
+    const all = Array.from({ length: Math.min(size, records.length - entry * size) }, (_, index) => index);
+    for (const index of recordIndexes.length > 0 ? recordIndexes : all) failed.set(entry * size + index, known);
+  }
+  return failed;
+}

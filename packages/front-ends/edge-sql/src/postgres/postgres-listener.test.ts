@@ -1,0 +1,297 @@
+/** The port for PostgreSQL's clients, before an engine that answers what a test wants. */
+import { silentLogger, VirtualTime } from '@barnabas/common';
+import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
+import type { Answer, ExecuteOptions } from '@barnabas/sql';
+import { until } from '../../../../../test/support/until.js';
+import type { SqlSession } from '../sql-service.js';
+import { settled } from '../test-kit/settled.js';
+import { errorOf, int16, PostgresClient, valuesOf } from '../test-kit/postgres-client.js';
+import { PostgresListener } from './postgres-listener.js';
+
+const clients: PostgresClient[] = [];
+let [listener, port]: [PostgresListener | undefined, number] = [undefined, 0];
+/** What the engine gives, and whether its caller has ended it. */
+let answers: (signal: AbortSignal) => AsyncGenerator<Answer, void> = () => list([]);
+/** What the last statement was called with. */
+let values: readonly unknown[] = [];
+let given = 0;
+let ended = 0;
+
+const COLUMNS: Answer = {
+  kind: 'columns',
+  columns: [
+    { name: 'user', type: { kind: 'VARCHAR' } },
+    { name: 'ms', type: { kind: 'BIGINT' } },
+  ],
+};
+const rowOf = (...row: readonly unknown[]): Answer => ({ kind: 'row', row, isGone: false });
+
+async function* list(rows: readonly (readonly unknown[])[]): AsyncGenerator<Answer, void> {
+  yield COLUMNS;
+  for (const row of rows) yield rowOf(...row);
+}
+
+/** Rows without an end, as long as they are taken. */
+async function* endless(): AsyncGenerator<Answer, void> {
+  try {
+    yield COLUMNS;
+    for (;;) {
+      given += 1;
+      yield rowOf('x'.repeat(20_000), given);
+      if (given % 10 === 0) await new Promise((resolve) => setImmediate(resolve));
+    }
+  } finally {
+    ended += 1;
+  }
+}
+
+/** Columns, and then nothing until its caller leaves. */
+async function* silent(signal: AbortSignal): AsyncGenerator<Answer, void> {
+  yield COLUMNS;
+  await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));
+  ended += 1;
+}
+
+const environment = {
+  random: systemRandom,
+  logger: silentLogger,
+  metrics: new PrometheusMetrics({ processMetrics: false }),
+};
+
+beforeAll(async () => {
+  const session = {
+    engine: {
+      execute(_: string, { signal }: { signal: AbortSignal }, { parameters = [] }: ExecuteOptions) {
+        values = parameters.map(({ value }) => value);
+        return answers(signal);
+      },
+    },
+    caller: (signal: AbortSignal) => ({ signal }),
+    close: () => Promise.resolve(),
+  } as unknown as SqlSession;
+  listener = new PostgresListener({
+    listener: { host: '127.0.0.1', port: 0 },
+    access: { mechanisms: [], principalOf: () => 'User:CN=ann', isOpen: true },
+    environment: { ...environment, clock: systemClock, timers: systemTimers },
+    sql: { open: () => Promise.resolve(session) },
+  });
+  port = await listener.start();
+});
+afterEach(() => {
+  for (const { socket } of clients.splice(0)) socket.destroy();
+  [given, ended] = [0, 0];
+});
+afterAll(() => listener?.close());
+
+async function ready(): Promise<PostgresClient> {
+  const client = await PostgresClient.ready(port);
+  clients.push(client);
+  return client;
+}
+
+const linesOf = (messages: Awaited<ReturnType<PostgresClient['query']>>): string =>
+  messages.flatMap(({ type, body }) => (type === 'd' ? [body.toString()] : [])).join('');
+
+test('COPY writes rows as lines of text, or of CSV', async () => {
+  const client = await ready();
+  answers = () =>
+    list([
+      ['a\tb\\', 1],
+      [null, null],
+      ['say "hi", you', 3],
+      ['', 4],
+    ]);
+  const text = await client.query('COPY (SELECT user, ms FROM clicks) TO STDOUT');
+  expect(text.map(({ type }) => type).join('')).toBe('HddddcCZ');
+  expect(linesOf(text)).toBe('a\\tb\\\\\t1\n\\N\t\\N\nsay "hi", you\t3\n\t4\n');
+  const csv = await client.query("COPY clicks (user, ms) TO STDOUT WITH (FORMAT csv, HEADER true, DELIMITER ';')");
+  expect(linesOf(csv)).toBe('user;ms\na\tb\\;1\n;\n"say ""hi"", you";3\n"";4\n');
+  expect(linesOf(await client.query("copy clicks to stdout csv header null 'none'"))).toContain('none,none');
+  expect(csv.find(({ type }) => type === 'C')?.body.toString()).toBe('COPY 4\0');
+});
+
+test('binary COPY sends the header with the first row, and CSV uses its escape character', async () => {
+  const client = await ready();
+  const binary = await client.query('COPY (SELECT 7::int, NULL) TO STDOUT (FORMAT "binary")');
+  expect(binary.flatMap(({ type, body }) => (type === 'd' ? [body.toString('hex')] : []))).toEqual([
+    '5047434f50590aff0d0a00000000000000000000020000000400000007ffffffff',
+    'ffff',
+  ]);
+  expect(linesOf(await client.query(`COPY (SELECT 'a"!') TO STDOUT (FORMAT csv, ESCAPE '!')`))).toBe('"a!"!!"\n');
+});
+
+test('the time zone takes effect, is reported, and follows transactions', async () => {
+  const client = await ready();
+  const time = async () =>
+    linesOf(await client.query("COPY (SELECT TIMESTAMPTZ '2026-01-02 03:00Z') TO STDOUT")).trim();
+  const set = await client.query("SET TIMEZONE TO 'America/New_York'");
+  expect(set.find(({ type }) => type === 'S')?.body.toString()).toBe('TimeZone\0America/New_York\0');
+  await client.query("BEGIN; SET LOCAL TIME ZONE 'Asia/Kolkata'");
+  expect(await time()).toBe('2026-01-02 08:30:00+05:30');
+  await client.query('COMMIT; BEGIN; SET TIME ZONE 1; ROLLBACK');
+  expect(errorOf(await client.query("SET TIME ZONE 'Mars/Olympus'"))['C']).toBe('22023');
+  expect(await time()).toBe('2026-01-01 22:00:00-05');
+  await client.query('SELECT pg_advisory_unlock_all(); CLOSE ALL; UNLISTEN *; RESET ALL');
+  expect(await time()).toBe('2026-01-02 03:00:00+00');
+});
+
+test('a read-only session rejects writes, and a setting without an effect says so', async () => {
+  const client = await ready();
+  await client.query('SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY');
+  expect(errorOf(await client.query('DROP STREAM clicks'))['C']).toBe('25006');
+  const set = await client.query("SET DateStyle = 'ISO, DMY'");
+  expect(set.find(({ type }) => type === 'N')?.body.toString()).toContain('has no effect');
+});
+
+test.each([
+  ['COPY clicks FROM STDIN', '0A000', undefined],
+  ["COPY clicks TO '/tmp/x'", '0A000', '16'],
+  ['COPY (SELECT 1 TO STDOUT', '42601', '25'],
+  ['COPY (SELECT 1) TO STDOUT (FORMAT binary, HEADER)', '0A000', undefined],
+  ["COPY (SELECT 1) TO STDOUT (ENCODING 'latin1')", '0A000', undefined],
+  ['COPY (SELECT 1) TO STDOUT (SPEED 3)', '42601', undefined],
+  ["COPY (SELECT 1) TO STDOUT CSV DELIMITER 'ab'", '22023', undefined],
+  ['COPY (DROP STREAM a) TO STDOUT', '42601', '7'],
+])('%s is refused', async (text, state, position) => {
+  const client = await ready();
+  const { C, P } = errorOf(await client.query(text));
+  expect([C, position === undefined ? undefined : P]).toEqual([state, position]);
+  expect((await client.query('SELECT 1')).map(({ type }) => type).join('')).toBe('TDCZ');
+});
+
+test('a client that asks for a newer version is told of 3.0, as a whole number', async () => {
+  const client = new PostgresClient(port);
+  clients.push(client);
+  client.first((3 << 16) | 2, Buffer.from('user\0ann\0_pq_.more\x001\0\0'));
+  const told = (await client.until('Z')).find(({ type }) => type === 'v')?.body;
+  expect([told?.readInt32BE(0), told?.readInt32BE(4), told?.toString('utf8', 8)]).toEqual([3 << 16, 1, '_pq_.more\0']);
+});
+
+test('a portal gives as many rows as are asked for, and goes on behind them', async () => {
+  const client = await ready();
+  answers = () => list([1, 2, 3].map((ms) => ['ann', ms]));
+  client.send('P', '', 'SELECT user, ms FROM clicks', int16(0));
+  client.send('B', '', '', int16(0, 0, 1, 1));
+  client.send('E', '', 2);
+  client.send('E', '', 2);
+  client.send('S');
+  const messages = await client.until('Z');
+  expect(messages.map(({ type }) => type).join('')).toBe('12DDsDCZ');
+  // In binary: a BIGINT has eight bytes.
+  expect(messages[2]?.body.subarray(-12).toString('hex')).toBe('000000080000000000000001');
+});
+
+test('a cursor takes values for the query that it is declared for', async () => {
+  const client = await ready();
+  answers = () => list([['ann', 1]]);
+  await client.query('BEGIN');
+  client.send('P', '', 'DECLARE c CURSOR FOR SELECT user, ms FROM clicks WHERE ms < $1', int16(0));
+  client.send('B', '', '', int16(0, 1), 1, Buffer.from('3'), int16(0));
+  client.send('E', '', 0);
+  client.send('S');
+  expect((await client.until('Z')).map(({ type }) => type).join('')).toBe('12CZ');
+  expect(values).toEqual(['3']);
+  expect((await client.query('FETCH ALL FROM c')).map(({ type }) => type).join('')).toBe('TDCZ');
+});
+
+test('an endless query waits for a client that does not read, and ends with it', async () => {
+  const client = await ready();
+  answers = endless;
+  client.socket.pause();
+  client.send('Q', 'SELECT * FROM clicks EMIT CHANGES');
+  await until(() => given > 0);
+  for (let before = -1; before < given; await settled()) before = given;
+  const waiting = given;
+  // What the system keeps for a connection is some megabytes.
+  expect(waiting).toBeLessThan(1_500);
+  client.socket.resume();
+  await until(() => given > waiting + 100);
+  client.socket.destroy();
+  await until(() => ended === 1);
+});
+
+test('a client that leaves ends a query that has no rows yet', async () => {
+  const client = await ready();
+  answers = silent;
+  client.send('Q', 'SELECT * FROM clicks EMIT CHANGES');
+  await client.until('T');
+  client.socket.destroy();
+  await until(() => ended === 1);
+});
+
+test('another connection cancels a statement by its key, and no other', async () => {
+  const client = new PostgresClient(port);
+  clients.push(client);
+  client.start('ann');
+  const key = (await client.until('Z')).find(({ type }) => type === 'K')?.body ?? Buffer.alloc(0);
+  answers = silent;
+  client.send('Q', 'SELECT * FROM clicks EMIT CHANGES');
+  await client.until('T');
+  const cancel = async (with_: Buffer): Promise<void> => {
+    const other = new PostgresClient(port);
+    other.first(80_877_102, with_);
+    expect(await other.next()).toBeUndefined();
+  };
+  const wrong = Buffer.from(key);
+  wrong.writeUInt8(wrong.readUInt8(7) ^ 1, 7);
+  await cancel(wrong);
+  await settled();
+  expect(ended).toBe(0);
+  await cancel(key);
+  expect(errorOf(await client.until('Z')).C).toBe('57014');
+  answers = () => list([['ann', 1]]);
+  const row = (await client.query('SELECT * FROM clicks')).find(({ type }) => type === 'D');
+  expect(row && valuesOf(row)).toEqual(['ann', '1']);
+});
+
+test('a connection ends with the login that it was opened by', async () => {
+  const time = new VirtualTime();
+  let isValid = true;
+  const identity = { principal: 'User:bob', isValid: () => isValid };
+  /** Takes any proof, in two steps. */
+  const begin = () => {
+    let steps = 0;
+    const answer = () => Promise.resolve({ message: Buffer.from('x'), isDone: ++steps === 2, identity });
+    return { answer };
+  };
+  const refuse = (): never => {
+    throw new Error('the client has not logged in');
+  };
+  const strict = new PostgresListener({
+    listener: { host: '127.0.0.1', port: 0 },
+    access: { mechanisms: [{ name: 'SCRAM-SHA-256', begin }], principalOf: refuse, isOpen: false, maxReauthMs: 60_000 },
+    environment: { ...environment, clock: time, timers: time },
+    sql: { open: () => Promise.reject(new Error('no topic is read here')) },
+  });
+  const at = await strict.start();
+  const logIn = async (): Promise<PostgresClient> => {
+    const client = new PostgresClient(at);
+    clients.push(client);
+    client.start('bob');
+    await client.until('R');
+    client.send('p', 'SCRAM-SHA-256', 1, Buffer.from('n'));
+    await client.until('R');
+    client.send('p', Buffer.from('c'));
+    await client.until('Z');
+    return client;
+  };
+  const [first, second] = [await logIn(), await logIn()];
+  time.advance(50_000);
+  const row = (await first.query('SELECT current_user')).find(({ type }) => type === 'D');
+  expect(row && valuesOf(row)).toEqual(['bob']);
+  // As connections.max.reauth.ms says.
+  time.advance(15_000);
+  expect(errorOf(await first.until('never'))).toMatchObject({ C: '28000', S: 'FATAL' });
+  expect(errorOf(await second.until('never')).C).toBe('28000');
+  const third = await logIn();
+  isValid = false;
+  time.advance(5_000);
+  expect(errorOf(await third.until('never')).M).toContain('no longer valid');
+  strict.close();
+});
+
+test('a client is who its certificate says', async () => {
+  const client = await ready();
+  const row = (await client.query('SELECT current_user, session_user')).find(({ type }) => type === 'D');
+  expect(row && valuesOf(row)).toEqual(['CN=ann', 'CN=ann']);
+});

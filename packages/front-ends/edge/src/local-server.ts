@@ -1,0 +1,11 @@
+/**
+ * The entry point to a node's services, with the same access that clients have. Edges make all their calls to the
+ * cluster through it.
+ */
+export { LocalServer, LOCAL_ADDRESS, accessOf, addressOfHttpCaller } from '@barnabas/api';
+export type { Admitted, CallerAccess, HttpCaller, PortAccess } from '@barnabas/api';
+/** Topics that edges of all nodes share. */
+export { SCHEMAS_TOPIC, SQL_TOPIC } from '@barnabas/metadata';
+/** For edges that follow the metadata log. */
+export { Tenants } from '@barnabas/metadata';
+export type { MetadataImage, MetadataPublisher } from '@barnabas/metadata';

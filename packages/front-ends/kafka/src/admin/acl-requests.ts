@@ -1,0 +1,119 @@
+/**
+ * Kafka's admin requests to list, create and delete ACLs. They operate on the cluster's own ACLs (docs/security.md).
+ */
+import { ruleKey, ruleMatches, v1 } from '@barnabas/protocol';
+import type { AccessRuleFilter } from '@barnabas/protocol';
+import { DONE, told } from '../listener/answering.js';
+import type { Answer } from '../listener/answering.js';
+import { numbered, refusedAll } from '../listener/apis.js';
+import type { AdministrationPorts } from '../listener/apis.js';
+import type { KEYS } from '../messages/table.js';
+import type { Requests } from '../messages/types.js';
+
+/** Kafka's codes are indexes into these lists. Values that Barnabas does not support are rejected on creation. */
+const [UNKNOWN, ANY] = ['UNKNOWN', 'ANY'];
+const RESOURCES = [UNKNOWN, ANY, 'TOPIC', 'GROUP', 'CLUSTER', 'TRANSACTIONAL_ID', 'DELEGATION_TOKEN', 'USER'];
+const PATTERNS = [UNKNOWN, ANY, 'MATCH', 'LITERAL', 'PREFIXED'];
+const OPERATIONS = [
+  ...[UNKNOWN, ANY, 'ALL', 'READ', 'WRITE', 'CREATE', 'DELETE', 'ALTER', 'DESCRIBE', 'CLUSTER_ACTION'],
+  ...['DESCRIBE_CONFIGS', 'ALTER_CONFIGS', 'IDEMPOTENT_WRITE', 'CREATE_TOKENS', 'DESCRIBE_TOKENS', 'TWO_PHASE_COMMIT'],
+];
+const PERMISSIONS = [UNKNOWN, ANY, 'DENY', 'ALLOW'];
+
+/** An ACL or an ACL filter. */
+interface Pattern {
+  readonly resourceType: string;
+  readonly resourceName: string | null;
+  readonly patternType: string;
+  readonly principal: string | null;
+  readonly host: string | null;
+  readonly operation: string;
+  readonly permission: string;
+}
+
+type Filter = Requests[typeof KEYS.describeAcls];
+
+function patternOf(filter: Filter): Pattern {
+  return {
+    resourceType: RESOURCES[filter.resourceTypeFilter] ?? UNKNOWN,
+    resourceName: filter.resourceNameFilter,
+    patternType: PATTERNS[filter.patternTypeFilter] ?? UNKNOWN,
+    principal: filter.principalFilter,
+    host: filter.hostFilter,
+    operation: OPERATIONS[filter.operation] ?? UNKNOWN,
+    permission: PERMISSIONS[filter.permissionType] ?? UNKNOWN,
+  };
+}
+
+/** In a filter, null and ANY match everything. */
+function matches(filter: Pattern, rule: v1.AccessRule): boolean {
+  const parts = Object.entries(filter).filter(([, value]) => value !== null && value !== ANY);
+  return ruleMatches(Object.fromEntries(parts) as AccessRuleFilter, rule);
+}
+
+const permissionOf = ({ allow }: v1.AccessRule): string => (allow ? 'ALLOW' : 'DENY');
+
+async function rulesOf({ channel }: AdministrationPorts): Promise<readonly v1.AccessRule[]> {
+  return (await channel.client(v1.AuthorizationServiceDefinition).describeAcls({})).rules;
+}
+
+const shown = (rule: v1.AccessRule) => ({
+  resourceType: RESOURCES.indexOf(rule.resourceType),
+  resourceName: rule.resourceName,
+  patternType: PATTERNS.indexOf(rule.patternType),
+  principal: rule.principal,
+  host: rule.host,
+  operation: OPERATIONS.indexOf(rule.operation),
+  permissionType: PERMISSIONS.indexOf(permissionOf(rule)),
+});
+
+export const describeAcls: Answer<typeof KEYS.describeAcls> = async (ports, request) => {
+  const filter = patternOf(request);
+  const found = await rulesOf(ports).catch(numbered);
+  if ('code' in found) return told(found);
+  const rules = found.filter((rule) => matches(filter, rule)).map(shown);
+  return { ...DONE, resources: rules.map((rule) => ({ ...rule, acls: [rule] })) };
+};
+
+/** Creates or deletes one ACL. */
+async function change(
+  { channel }: AdministrationPorts,
+  rule: Omit<v1.AccessRule, 'allow'>,
+  value: string | undefined,
+): Promise<v1.Error | undefined> {
+  const resource = { type: v1.ConfigResourceType.ACL, name: '' };
+  const type = value === undefined ? v1.AlterConfigOpType.DELETE : v1.AlterConfigOpType.SET;
+  // The controller rejects unknown operations and resource types.
+  const key = ruleKey(rule as Parameters<typeof ruleKey>[0]);
+  const resources = [{ resource, ops: [{ key, type, value: value ?? '' }] }];
+  try {
+    const admin = channel.client(v1.AdminServiceDefinition);
+    return (await admin.incrementalAlterConfigs({ resources, validateOnly: false })).results[0]?.error;
+  } catch (error) {
+    return refusedAll(error).error;
+  }
+}
+
+export const createAcls: Answer<typeof KEYS.createAcls> = async (ports, { creations }) => {
+  const results = creations.map(async ({ resourcePatternType, principal, host, ...rule }) => {
+    const named = {
+      resourceType: RESOURCES[rule.resourceType] ?? UNKNOWN,
+      resourceName: rule.resourceName,
+      patternType: PATTERNS[resourcePatternType] ?? UNKNOWN,
+      operation: OPERATIONS[rule.operation] ?? UNKNOWN,
+    };
+    return told(await change(ports, { ...named, principal, host }, PERMISSIONS[rule.permissionType] ?? UNKNOWN));
+  });
+  return { results: await Promise.all(results) };
+};
+
+export const deleteAcls: Answer<typeof KEYS.deleteAcls> = async (ports, { filters }) => {
+  const found = await rulesOf(ports).catch(numbered);
+  const filterResults = filters.map(async (filter) => {
+    if ('code' in found) return told(found);
+    const rules = found.filter((rule) => matches(patternOf(filter), rule));
+    const deleted = rules.map(async (rule) => ({ ...shown(rule), ...told(await change(ports, rule, undefined)) }));
+    return { ...DONE, matchingAcls: await Promise.all(deleted) };
+  });
+  return { filterResults: await Promise.all(filterResults) };
+};

@@ -1,0 +1,41 @@
+/** A client's authorized operations on a resource (KIP-430), as a bit field with one bit per Kafka operation. */
+import type { Access } from '@barnabas/metadata/acls';
+import { CLUSTER_NAME } from '@barnabas/protocol';
+import type { AdministrationPorts } from '../listener/apis.js';
+
+type Operation = Access['operation'];
+type Ports = Pick<AdministrationPorts, 'permits'>;
+
+/** Kafka's operation codes. */
+const BITS: Readonly<Record<Operation, number>> = {
+  READ: 3,
+  WRITE: 4,
+  CREATE: 5,
+  DELETE: 6,
+  ALTER: 7,
+  DESCRIBE: 8,
+  CLUSTER_ACTION: 9,
+  DESCRIBE_CONFIGS: 10,
+  ALTER_CONFIGS: 11,
+};
+/** Idempotent writes are always allowed. */
+const IDEMPOTENT_WRITE = 1 << 12;
+
+const CONFIGS = ['DESCRIBE_CONFIGS', 'ALTER_CONFIGS'] as const;
+const OF_TOPICS = ['READ', 'WRITE', 'CREATE', 'DELETE', 'ALTER', 'DESCRIBE', ...CONFIGS] as const;
+const OF_GROUPS = ['READ', 'DELETE', 'DESCRIBE', ...CONFIGS] as const;
+const OF_CLUSTER = ['CREATE', 'ALTER', 'DESCRIBE', 'CLUSTER_ACTION', ...CONFIGS] as const;
+
+const allowed = ({ permits }: Ports, operations: readonly Operation[], resource: Omit<Access, 'operation'>): number =>
+  operations
+    .filter((operation) => permits({ operation, ...resource }))
+    .reduce((bits, operation) => bits | (1 << BITS[operation]), 0);
+
+export const allowedOnTopic = (ports: Ports, resourceName: string): number =>
+  allowed(ports, OF_TOPICS, { resourceType: 'TOPIC', resourceName });
+
+export const allowedOnGroup = (ports: Ports, resourceName: string): number =>
+  allowed(ports, OF_GROUPS, { resourceType: 'GROUP', resourceName });
+
+export const allowedOnCluster = (ports: Ports): number =>
+  allowed(ports, OF_CLUSTER, { resourceType: 'CLUSTER', resourceName: CLUSTER_NAME }) | IDEMPOTENT_WRITE;

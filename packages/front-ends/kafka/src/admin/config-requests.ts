@@ -1,0 +1,324 @@
+/**
+ * Kafka's admin requests to read and change configuration. When one node represents all brokers, it reports the
+ * configuration of one live broker, and applies changes to all of them.
+ */
+import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
+import { told } from '../listener/answering.js';
+import type { Answer } from '../listener/answering.js';
+import { numbered, refusedAll } from '../listener/apis.js';
+import type { AdministrationPorts } from '../listener/apis.js';
+import type { KEYS } from '../messages/table.js';
+import { alterShareSettings, isShareKey, shareSettingsOf } from './share-configs.js';
+
+const { ConfigResourceType, ConfigSource, AlterConfigOpType } = v1;
+
+/** Kafka's resource type codes. */
+const TYPES: ReadonlyMap<number, v1.ConfigResourceType> = new Map([
+  [2, ConfigResourceType.TOPIC],
+  [4, ConfigResourceType.BROKER],
+  [16, ConfigResourceType.CLIENT_METRICS],
+  [32, ConfigResourceType.GROUP],
+]);
+
+/** Kafka's config source codes. */
+const SOURCES: ReadonlyMap<v1.ConfigSource, number> = new Map([
+  [ConfigSource.DYNAMIC_TOPIC_CONFIG, 1],
+  [ConfigSource.DYNAMIC_BROKER_CONFIG, 2],
+  [ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG, 3],
+  [ConfigSource.STATIC_BROKER_CONFIG, 4],
+  [ConfigSource.DEFAULT_CONFIG, 5],
+  [ConfigSource.DYNAMIC_CLIENT_METRICS_CONFIG, 7],
+  [ConfigSource.DYNAMIC_GROUP_CONFIG, 8],
+]);
+const [FOR_ALL_BROKERS, DEFAULT, DYNAMIC_GROUP] = [3, 5, 8];
+/** The sources of dynamic values that are set on the resource itself, and can be removed. */
+const SET = new Set([1, 2, 7, 8]);
+
+const OPERATIONS = [
+  AlterConfigOpType.SET,
+  AlterConfigOpType.DELETE,
+  AlterConfigOpType.APPEND,
+  AlterConfigOpType.SUBTRACT,
+];
+
+interface Resource {
+  readonly type: number;
+  readonly name: string;
+}
+
+interface Change extends Resource {
+  readonly ops: readonly v1.AlterConfigOp[];
+}
+
+export interface Setting {
+  readonly key: string;
+  /** Null for a sensitive value, or an unset number. */
+  readonly value: string | null;
+  readonly source: number;
+  readonly readOnly: boolean;
+  readonly sensitive: boolean;
+  readonly documentation: string;
+  /** Kafka's name for the value type. */
+  readonly type?: string | undefined;
+  /** The sources that define a value for the key, highest precedence first. */
+  readonly synonyms: readonly { readonly name: string; readonly value: string | null; readonly source: number }[];
+}
+
+export const describeConfigs: Answer<typeof KEYS.describeConfigs> = async (
+  ports,
+  { resources, includeSynonyms, includeDocumentation },
+) => {
+  const results = resources.map(async ({ resourceType, resourceName, configurationKeys }) => {
+    const resource = { type: resourceType, name: resourceName };
+    const { error, settings } = await settingsOf(ports, resource, configurationKeys ?? undefined);
+    const configs = settings.map((setting) => ({
+      ...configOf(setting),
+      configType: Math.max(0, VALUE_TYPES.indexOf(OTHER_TYPES.get(setting.key) ?? setting.type ?? '')),
+      synonyms: includeSynonyms ? setting.synonyms : [],
+      documentation: includeDocumentation ? setting.documentation : null,
+    }));
+    return { resourceType, resourceName, ...told(error), configs };
+  });
+  return { results: await Promise.all(results) };
+};
+
+/** Kafka's value type codes are indexes into this list. */
+const VALUE_TYPES = ['', 'BOOLEAN', 'STRING', 'INT', 'SHORT', 'LONG', 'DOUBLE', 'LIST', 'CLASS', 'PASSWORD'];
+/** Keys whose type in Kafka differs from their type in Barnabas. */
+const OTHER_TYPES: ReadonlyMap<string, string> = new Map([
+  ['offsets.topic.replication.factor', 'SHORT'],
+  ['transaction.state.log.replication.factor', 'SHORT'],
+  ['share.coordinator.state.topic.replication.factor', 'SHORT'],
+  ['share.coordinator.state.topic.min.isr', 'SHORT'],
+  ['replica.lag.time.max.ms', 'LONG'],
+  ['log.cleaner.io.max.bytes.per.second', 'DOUBLE'],
+  ['log.dir', 'LIST'],
+]);
+
+/** The fields of a key that DescribeConfigs and CreateTopics both return. */
+export function configOf({ key: name, value, readOnly, source: configSource, sensitive: isSensitive }: Setting) {
+  return { name, value, readOnly, configSource, isSensitive };
+}
+
+/** Sets the listed keys, and resets all others. */
+export const alterConfigs: Answer<typeof KEYS.alterConfigs> = async (ports, { resources, validateOnly }) => {
+  const changes = resources.map(async ({ resourceType: type, resourceName: name, configs }): Promise<Change> => {
+    const { settings } = await settingsOf(ports, { type, name }, undefined);
+    const named = new Set(configs.map((config) => config.name));
+    const others = settings.filter(({ key, source }) => (name === '' || SET.has(source)) && !named.has(key));
+    const ops = [
+      ...configs.map((config) => ({ key: config.name, type: AlterConfigOpType.SET, value: config.value ?? '' })),
+      ...others.map(({ key }) => ({ key, type: AlterConfigOpType.DELETE, value: '' })),
+    ];
+    return { type, name, ops };
+  });
+  return { responses: await alter(ports, await Promise.all(changes), validateOnly) };
+};
+
+export const incrementalAlterConfigs: Answer<typeof KEYS.incrementalAlterConfigs> = async (
+  ports,
+  { resources, validateOnly },
+) => {
+  const changes = resources.map(({ resourceType: type, resourceName: name, configs }): Change => {
+    const ops = configs.map(({ name: key, configOperation, value }) => {
+      return { key, type: OPERATIONS[configOperation] ?? AlterConfigOpType.UNSPECIFIED, value: value ?? '' };
+    });
+    return { type, name, ops };
+  });
+  return { responses: await alter(ports, changes, validateOnly) };
+};
+
+/** ListConfigResources: before this version, the request lists only client metrics resources. */
+const WITH_TYPES = 1;
+const CLIENT_METRICS = 16;
+
+/** Lists the configurable resources, by type. */
+export const listConfigResources: Answer<typeof KEYS.listConfigResources> = async (
+  { channel, version, cluster },
+  { resourceTypes },
+) => {
+  const asked = version < WITH_TYPES ? [CLIENT_METRICS] : resourceTypes;
+  const types = asked.length === 0 ? [...TYPES.keys()] : asked.filter((type) => TYPES.has(type));
+  const named = async (type: number): Promise<readonly string[]> => {
+    switch (TYPES.get(type)) {
+      case ConfigResourceType.TOPIC: {
+        const request = v1.GetMetadataRequest.create({});
+        const { topics } = await channel.client(v1.MetadataServiceDefinition).getMetadata(request);
+        return topics.map(({ name }) => name);
+      }
+      case ConfigResourceType.BROKER:
+        return cluster.nodes.map(({ id }) => String(id));
+      case ConfigResourceType.GROUP: {
+        const [consumers, shares] = await Promise.all([
+          channel.client(v1.GroupServiceDefinition).listGroups({ states: [] }),
+          channel.client(v1.ShareServiceDefinition).listShareGroups({}),
+        ]);
+        return [...new Set([...consumers.groups, ...shares.groups].map(({ groupId }) => groupId))];
+      }
+      default:
+        return (await channel.client(v1.TelemetryServiceDefinition).listClientMetricsResources({})).names;
+    }
+  };
+  try {
+    const all = types.map(async (resourceType) =>
+      (await named(resourceType)).map((resourceName) => ({ resourceName, resourceType })),
+    );
+    return { configResources: (await Promise.all(all)).flat() };
+  } catch (error) {
+    return { errorCode: numbered(error).code };
+  }
+};
+
+async function alter(ports: AdministrationPorts, changes: readonly Change[], validateOnly: boolean) {
+  const { channel, cluster } = ports;
+  const answers = changes.map(async ({ type, name, ops }) => {
+    const change = async (): Promise<v1.Error | undefined> => {
+      const resource = { type: typeOf(type), name: type === BROKER && !cluster.hasBrokers ? '' : name };
+      const ofShares = type === GROUP ? ops.filter(({ key }) => isShareKey(key)) : [];
+      if (ofShares.length > 0) await alterShareSettings(channel, name, { ops: ofShares, validateOnly });
+      const others = ops.filter((op) => !ofShares.includes(op) && !clearsDiskThrottle(op));
+      if (others.length === 0) return undefined;
+      const send = async (sent: readonly v1.AlterConfigOp[]): Promise<v1.Error | undefined> => {
+        const request = { resources: [{ resource, ops: [...sent] }], validateOnly };
+        return (await channel.client(v1.AdminServiceDefinition).incrementalAlterConfigs(request)).results[0]?.error;
+      };
+      const error = await send(others);
+      if (type !== BROKER || error === undefined || errorFromProto(error).errorName !== 'INVALID_CONFIG') return error;
+      const dynamic = await withoutStaticKeys(ports, others);
+      return dynamic.length === others.length ? error : send(dynamic);
+    };
+    const error = await change().catch((thrown: unknown) => refusedAll(thrown).error);
+    return { resourceType: type, resourceName: name, ...told(error) };
+  });
+  return Promise.all(answers);
+}
+
+/**
+ * The controller knows only the dynamic broker keys, but DescribeConfigs also shows the static ones. As in Kafka, deleting
+ * one changes nothing, and setting one throws.
+ */
+async function withoutStaticKeys(
+  ports: AdministrationPorts,
+  ops: readonly v1.AlterConfigOp[],
+): Promise<readonly v1.AlterConfigOp[]> {
+  const broker = { type: BROKER, name: await anyBroker(ports.channel) };
+  const { settings } = await settingsOf(ports, broker, undefined);
+  const isStatic = ({ key }: v1.AlterConfigOp) => settings.some((one) => one.key === key && one.readOnly);
+  const { key } = ops.find((op) => isStatic(op) && op.type !== AlterConfigOpType.DELETE) ?? {};
+  if (key === undefined) return ops.filter((op) => !isStatic(op));
+  const finer = IN_HOURS.get(key.replace(/minutes$/, 'hours'));
+  const remedy =
+    finer === undefined ? "Set it in the broker's configuration and restart the broker." : `Set ${finer} instead.`;
+  throw new BarnabasError('INVALID_CONFIG', `Cannot update ${key} dynamically. ${remedy}`, { key });
+}
+
+/**
+ * kafka-reassign-partitions deletes this key along with the replication throttles, even if it never set it. Brokers do
+ * not have this key, and would reject the whole change.
+ */
+const clearsDiskThrottle = ({ key, type }: v1.AlterConfigOp): boolean =>
+  type === AlterConfigOpType.DELETE && key === 'replica.alter.log.dirs.io.max.bytes.per.second';
+
+const [BROKER, GROUP] = [4, 32];
+export const TOPIC = 2;
+
+function typeOf(type: number): v1.ConfigResourceType {
+  const known = TYPES.get(type);
+  if (known !== undefined) return known;
+  throw new BarnabasError('INVALID_REQUEST', `Configuration of resource type ${type} is not supported`);
+}
+
+/** The configuration of a topic, broker or group. */
+export async function settingsOf(
+  { channel, cluster }: AdministrationPorts,
+  { type, name }: Resource,
+  keys: readonly string[] | undefined,
+): Promise<{
+  readonly error?: { readonly code: number; readonly message: string };
+  readonly settings: readonly Setting[];
+}> {
+  try {
+    const isOne =
+      !cluster.hasBrokers && type === BROKER && [cluster.own, ...cluster.nodes].some(({ id }) => name === String(id));
+    const resource = { type: typeOf(type), name: isOne ? await anyBroker(channel) : name };
+    const isWanted = ({ key }: Pick<Setting, 'key'>): boolean => !keys?.length || keys.includes(key);
+    const request = {
+      resources: [resource],
+      keys: keys?.flatMap((key) => [key, IN_HOURS.get(key) ?? []].flat()) ?? [],
+    };
+    const { results } = await channel.client(v1.AdminServiceDefinition).describeConfigs(request);
+    const { error, entries = [] } = results[0] ?? {};
+    if (error !== undefined) return { error, settings: [] };
+    const sourceOf = (from: v1.ConfigSource): number => {
+      // A cluster-wide default appears as a setting of the single broker that clients see.
+      const isForAll = isOne && from === ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG;
+      return SOURCES.get(isForAll ? ConfigSource.DYNAMIC_BROKER_CONFIG : from) ?? 0;
+    };
+    const settings = entries.filter(isWanted).map((entry): Setting => {
+      const shown = ({ key, value, source }: v1.ConfigSynonym) => {
+        const text = entry.sensitive ? null : shownValue({ key, value, type: entry.type }, entries);
+        return { name: key, value: text, source: sourceOf(source) };
+      };
+      const places = (entry.synonyms?.places ?? [entry]).map(shown);
+      const { value, source } = shown(entry);
+      return {
+        ...entry,
+        value,
+        source,
+        synonyms: places.filter((one) => one.value !== null || one.source !== DEFAULT),
+      };
+    });
+    // For the cluster-wide default, Kafka returns only the keys that are set.
+    if (type === BROKER && name === '')
+      return { settings: settings.filter(({ source }) => source === FOR_ALL_BROKERS) };
+    if (type !== GROUP) return { settings };
+    const ofShares = (await shareSettingsOf(channel, name)).map(({ key, value, isSet }): Setting => {
+      const source = isSet ? DYNAMIC_GROUP : DEFAULT;
+      const about = {
+        type: /^\d+$/.test(value) ? 'INT' : 'STRING',
+        readOnly: false,
+        sensitive: false,
+        documentation: '',
+      };
+      return { key, value, source, ...about, synonyms: [{ name: key, value, source }] };
+    });
+    return { settings: [...settings, ...ofShares.filter(isWanted)] };
+  } catch (error) {
+    return { error: numbered(error), settings: [] };
+  }
+}
+
+/**
+ * Keys that always have a value in Kafka, and that monitoring tools read. In Barnabas the defaults are on the
+ * millisecond keys.
+ */
+const IN_HOURS: ReadonlyMap<string, string> = new Map([
+  ['log.retention.hours', 'log.retention.ms'],
+  ['log.roll.hours', 'log.roll.ms'],
+  ['log.roll.jitter.hours', 'log.roll.jitter.ms'],
+]);
+const HOUR_MS = 3_600_000;
+/** Kafka's maximum LONG, which Barnabas represents by its own maximum integer. */
+const WITHOUT_END = '9223372036854775807';
+
+/** Over gRPC an unset key has an empty string, which Kafka clients would try to parse as the key's type. */
+function shownValue(
+  { key, value, type }: Pick<v1.ConfigEntry, 'key' | 'value' | 'type'>,
+  entries: readonly v1.ConfigEntry[],
+): string | null {
+  if (type === 'LONG' && value === String(Number.MAX_SAFE_INTEGER)) return WITHOUT_END;
+  if (value !== '' || type === undefined || type === 'STRING' || type === 'LIST') return value;
+  const finer = IN_HOURS.get(key);
+  const ms = finer === undefined ? undefined : entries.find((entry) => entry.key === finer)?.value;
+  if (ms === undefined) return null;
+  // -1 is no limit in either unit.
+  return Number(ms) < 0 ? ms : String(Math.min(2 ** 31 - 1, Math.ceil(Number(ms) / HOUR_MS)));
+}
+
+async function anyBroker(channel: AdministrationPorts['channel']): Promise<string> {
+  const metadata = channel.client(v1.MetadataServiceDefinition);
+  const { brokers } = await metadata.getMetadata(v1.GetMetadataRequest.create({ brokersOnly: true }));
+  const serving = brokers.find(({ fenced }) => !fenced);
+  if (serving !== undefined) return String(serving.id);
+  throw new BarnabasError('BROKER_NOT_AVAILABLE', 'No broker is available. Retry later.');
+}

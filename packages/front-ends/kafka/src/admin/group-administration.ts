@@ -1,0 +1,220 @@
+/**
+ * Kafka's admin requests to list, describe and delete groups. Groups with server-side assignment have the type
+ * `Consumer`, as in Kafka's newer group protocol. Clients that do not support that protocol see them as classic groups.
+ */
+import { CONSUMER_OFFSETS_TOPIC, KafkaWriter, v1, writeAssignment, writeSubscription } from '@barnabas/protocol';
+import type { Channel } from '@barnabas/rpc';
+import { allowedOnGroup } from './allowed-operations.js';
+import { inOrder, partitionsByTopic, told } from '../listener/answering.js';
+import type { Answer } from '../listener/answering.js';
+import { gathered, numbered, refusedAll } from '../listener/apis.js';
+import type { AdministrationPorts } from '../listener/apis.js';
+import { isClassicMember } from '../groups/group-members.js';
+import type { KEYS } from '../messages/table.js';
+
+const { GroupState } = v1;
+const STATES: ReadonlyMap<v1.GroupState, string> = new Map([
+  [GroupState.EMPTY, 'Empty'],
+  [GroupState.RECONCILING, 'PreparingRebalance'],
+  [GroupState.ASSIGNING, 'CompletingRebalance'],
+  [GroupState.STABLE, 'Stable'],
+  [GroupState.DEAD, 'Dead'],
+]);
+const CONSUMERS = 'consumer';
+const [CLASSIC, CONSUMER, SHARE, STREAMS] = ['Classic', 'Consumer', 'Share', 'Streams'];
+/** The protocol type of streams groups, whose members are assigned tasks (streams-administration.ts). */
+const OF_STREAMS = 'streams';
+
+/** The state names of the newer group protocol. */
+const NEWER_STATES: ReadonlyMap<v1.GroupState, string> = new Map([
+  ...STATES,
+  [GroupState.RECONCILING, 'Reconciling'],
+  [GroupState.ASSIGNING, 'Assigning'],
+]);
+
+/** ListGroups: from this version on, clients support group types. */
+const WITH_TYPES = 5;
+
+/** Clients query every broker and merge the responses, so only its coordinator lists a group. */
+export const listGroups: Answer<typeof KEYS.listGroups> = async ({ channel, version, cluster }, request) => {
+  const found = await channel
+    .client(v1.GroupServiceDefinition)
+    .listGroups({ states: [] })
+    .catch((error: unknown) => ({ groups: [], errors: [numbered(error)] }));
+  const listed = found.groups.map(({ groupId, protocolType, state, notReady }) => {
+    const newer = protocolType === '' ? CONSUMER : protocolType === OF_STREAMS ? STREAMS : undefined;
+    const groupType = version >= WITH_TYPES ? (newer ?? CLASSIC) : CLASSIC;
+    const known = (groupType === CLASSIC ? STATES : NEWER_STATES).get(state) ?? '';
+    const groupState = notReady === true ? 'NotReady' : known;
+    return { groupId, protocolType: protocolType || CONSUMERS, groupType, groupState };
+  });
+  // Older clients do not know about share groups.
+  if (version >= WITH_TYPES) listed.push(...(await listedShares(channel)));
+  const isWanted = (filter: readonly string[], name: string): boolean =>
+    filter.length === 0 || filter.some((one) => one.toLowerCase() === name.toLowerCase());
+  const { statesFilter, typesFilter } = request;
+  return {
+    errorCode: found.errors[0]?.code,
+    groups: listed.filter(
+      ({ groupId, groupState, groupType }) =>
+        isWanted(statesFilter, groupState) &&
+        isWanted(typesFilter, groupType) &&
+        cluster.tellsOf(CONSUMER_OFFSETS_TOPIC, groupId),
+    ),
+  };
+};
+
+async function listedShares(channel: Channel) {
+  const { groups } = await channel
+    .client(v1.ShareServiceDefinition)
+    .listShareGroups({})
+    .catch(() => ({ groups: [] }));
+  return groups.map(({ groupId, consumers }) => {
+    return { groupId, protocolType: 'share', groupType: SHARE, groupState: consumers === 0 ? 'Empty' : 'Stable' };
+  });
+}
+
+async function describedGroups(channel: Channel, groupIds: string[]): Promise<readonly v1.DescribedGroup[]> {
+  const { groups } = await channel
+    .client(v1.GroupServiceDefinition)
+    .describeGroups({ groupIds })
+    .catch((error: unknown) => ({
+      groups: groupIds.map((groupId) => v1.DescribedGroup.create({ groupId, ...refusedAll(error) })),
+    }));
+  // Clients describe these groups with a separate request.
+  return groups.map((group) => {
+    if (group.protocolType !== OF_STREAMS) return group;
+    const { groupId } = group;
+    const error = { code: v1.ErrorCode.GROUP_ID_NOT_FOUND, message: `Group ${groupId} is a streams group` };
+    return v1.DescribedGroup.create({ groupId, error: v1.Error.create(error) });
+  });
+}
+
+/** DescribeGroups: from this version on, a missing group is an error. Older clients see it as a dead group. */
+const WITH_MISSING = 6;
+
+export const describeGroups: Answer<typeof KEYS.describeGroups> = async (ports, asked) => {
+  const { channel, version } = ports;
+  const found = await describedGroups(channel, [...asked.groups]);
+  return {
+    groups: found.map(({ groupId, state, members, assignor, error, ...group }) => {
+      const isGone = error?.code === v1.ErrorCode.GROUP_ID_NOT_FOUND;
+      const protocolType = isGone ? '' : group.protocolType || CONSUMERS;
+      return {
+        ...(isGone && version < WITH_MISSING ? {} : told(error)),
+        groupId,
+        groupState: error === undefined ? STATES.get(state) : isGone ? 'Dead' : '',
+        protocolType,
+        protocolData: assignor,
+        authorizedOperations: operationsOf(ports, asked, groupId),
+        members: members.map((member) => ({
+          memberId: member.memberId,
+          groupInstanceId: member.instanceId || null,
+          clientId: member.clientId,
+          clientHost: `/${member.clientHost}`,
+          // The metadata and assignments of other protocol types are opaque.
+          ...(protocolType === CONSUMERS ? consumersForm(member) : {}),
+        })),
+      };
+    }),
+  };
+};
+
+/** Encodes the subscription and assignment in the classic consumer protocol's format. */
+function consumersForm({ subscription, assignment }: v1.DescribedMember) {
+  const [memberMetadata, memberAssignment] = [new KafkaWriter(), new KafkaWriter()];
+  writeSubscription(memberMetadata, subscription?.topics ?? []);
+  writeAssignment(memberAssignment, partitionsByTopic(assignment));
+  return { memberMetadata: memberMetadata.build(), memberAssignment: memberAssignment.build() };
+}
+
+/** The authorized operations, if the client requested them. */
+export const operationsOf = (
+  ports: Pick<AdministrationPorts, 'permits'>,
+  asked: { readonly includeAuthorizedOperations: boolean },
+  groupId: string,
+): number | undefined => (asked.includeAuthorizedOperations ? allowedOnGroup(ports, groupId) : undefined);
+
+const [CLASSIC_MEMBER, CONSUMER_MEMBER] = [0, 1];
+
+/** Describes groups of type `Consumer`. Clients fall back to DescribeGroups for other types. */
+export const describeConsumerGroups: Answer<typeof KEYS.consumerGroupDescribe> = async (ports, asked) => {
+  const found = await describedGroups(ports.channel, [...asked.groupIds]);
+  return {
+    groups: found.map(({ groupId, protocolType, state, epoch, targetEpoch, assignor, members, error }) => {
+      if (error !== undefined) return { groupId, ...told(error) };
+      if (protocolType !== '') {
+        const message = `Group ${groupId} uses the classic protocol, in which the members assign the partitions`;
+        return { groupId, ...told({ code: v1.ErrorCode.GROUP_ID_NOT_FOUND, message }) };
+      }
+      return {
+        groupId,
+        groupState: NEWER_STATES.get(state),
+        groupEpoch: epoch,
+        assignmentEpoch: targetEpoch,
+        assignorName: assignor,
+        authorizedOperations: operationsOf(ports, asked, groupId),
+        members: members.map(({ memberId, clientId, clientHost, subscription, ...member }) => ({
+          memberId,
+          instanceId: member.instanceId || null,
+          rackId: member.rackId || null,
+          memberEpoch: member.epoch,
+          clientId,
+          clientHost: `/${clientHost}`,
+          subscribedTopicNames: subscription?.topics,
+          subscribedTopicRegex: subscription?.pattern || null,
+          assignment: { topicPartitions: placesOf(member.assignment) },
+          targetAssignment: { topicPartitions: placesOf(member.target) },
+          memberType: isClassicMember(memberId) ? CLASSIC_MEMBER : CONSUMER_MEMBER,
+        })),
+      };
+    }),
+  };
+};
+
+const placesOf = (places: readonly v1.GroupPartition[]) =>
+  gathered(places).map(({ topic: topicName, partitions }) => {
+    const topicId = partitions[0]?.topicId;
+    return { topicId, topicName, partitions: partitions.map(({ partition }) => partition) };
+  });
+
+export const deleteGroups: Answer<typeof KEYS.deleteGroups> = async ({ channel }, { groupsNames }) => {
+  const groupIds = [...groupsNames];
+  const refused = (error: unknown) => groupIds.map((groupId) => ({ groupId, ...refusedAll(error) }));
+  const { results } = await channel
+    .client(v1.GroupServiceDefinition)
+    .deleteGroups({ groupIds })
+    .catch((error: unknown) => ({ results: refused(error) }));
+  // Also try share groups, because the request does not specify the group type.
+  const left = results.filter(({ error }) => error?.code === v1.ErrorCode.GROUP_ID_NOT_FOUND);
+  const shares = channel.client(v1.ShareServiceDefinition);
+  const { groups } =
+    left.length === 0
+      ? { groups: [] }
+      : await shares.deleteShareGroups({ groupIds: left.map(({ groupId }) => groupId) }).catch(() => ({ groups: [] }));
+  const ofShares = new Map(groups.map(({ groupId, error }) => [groupId, error]));
+  return {
+    results: results.map(({ groupId, error }) => {
+      return { groupId, ...told(ofShares.has(groupId) ? ofShares.get(groupId) : error) };
+    }),
+  };
+};
+
+/** OffsetDelete. */
+export const deleteOffsets: Answer<typeof KEYS.offsetDelete> = async ({ channel }, { groupId, topics }) => {
+  const partitions = topics.flatMap(({ name: topic, partitions: all }) =>
+    all.map(({ partitionIndex: partition }) => v1.GroupPartition.create({ topic, partition })),
+  );
+  const { results, error } = await channel
+    .client(v1.GroupServiceDefinition)
+    .deleteOffsets({ groupId, partitions })
+    .catch((thrown: unknown) => ({ results: [], ...refusedAll(thrown) }));
+  if (error !== undefined) return { errorCode: error.code };
+  const next = inOrder(results);
+  return {
+    topics: topics.map(({ name, partitions: all }) => ({
+      name,
+      partitions: all.map(({ partitionIndex }) => ({ partitionIndex, errorCode: next()?.error?.code })),
+    })),
+  };
+};

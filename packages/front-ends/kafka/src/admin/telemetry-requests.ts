@@ -1,0 +1,76 @@
+/**
+ * Kafka client telemetry (KIP-714), handled together with that of gRPC clients. Subscriptions define which metrics to
+ * collect from which clients, and the node exposes the latest values on its /metrics page.
+ */
+import { randomUUID } from 'node:crypto';
+import { crc32c, readOtlpMetrics, v1 } from '@barnabas/protocol';
+import type { Answer } from '../listener/answering.js';
+import { numbered } from '../listener/apis.js';
+import type { AdministrationPorts } from '../listener/apis.js';
+import type { KEYS } from '../messages/table.js';
+
+/** The prefix of metric names in Kafka, which Barnabas omits. */
+const PREFIX = 'org.apache.kafka.';
+const ALL = '*';
+const MAX_BYTES = 1024 * 1024;
+/** Only this many metrics are kept, in name order. */
+const MAX_METRICS = 100;
+const NO_COMPRESSION = 0;
+/** Errors that exist only for Kafka clients. */
+const [UNKNOWN_SUBSCRIPTION_ID, TELEMETRY_TOO_LARGE, UNSUPPORTED_COMPRESSION_TYPE] = [117, 118, 76];
+
+export const getTelemetrySubscriptions: Answer<typeof KEYS.getTelemetrySubscriptions> = async (ports, request) => {
+  const made = () => Buffer.from(randomUUID().replaceAll('-', ''), 'hex').toString('base64url');
+  const clientInstanceId = request.clientInstanceId || made();
+  const found = await push(ports, { clientInstanceId, metrics: [], terminating: false });
+  return {
+    errorCode: found.code,
+    clientInstanceId,
+    subscriptionId: subscriptionOf(found),
+    pushIntervalMs: found.pushIntervalMs,
+    telemetryMaxBytes: MAX_BYTES,
+    requestedMetrics: found.requestedMetrics.map((name) => (name === ALL ? ALL : `${PREFIX}${name}`)),
+  };
+};
+
+export const pushTelemetry: Answer<typeof KEYS.pushTelemetry> = async (ports, request) => {
+  const { clientInstanceId, subscriptionId, terminating, compressionType, metrics: bytes } = request;
+  if (compressionType !== NO_COMPRESSION) return { errorCode: UNSUPPORTED_COMPRESSION_TYPE };
+  if (bytes.length > MAX_BYTES) return { errorCode: TELEMETRY_TOO_LARGE };
+  try {
+    const metrics = readOtlpMetrics(bytes)
+      .map(({ name, value }) => ({ name: name.replace(PREFIX, ''), value }))
+      .sort((one, other) => (one.name < other.name ? -1 : 1))
+      .slice(0, MAX_METRICS);
+    const found = await push(ports, { clientInstanceId, metrics, terminating });
+    // After this error, the client fetches the current subscription.
+    const isOther = found.code === 0 && !terminating && subscriptionOf(found) !== subscriptionId;
+    return { errorCode: isOther ? UNKNOWN_SUBSCRIPTION_ID : found.code };
+  } catch (error) {
+    return { errorCode: numbered(error).code };
+  }
+};
+
+interface Wanted extends v1.PushTelemetryResponse {
+  readonly code: number;
+}
+
+const ASK_AGAIN_MS = 60_000;
+
+async function push(
+  { channel, software }: AdministrationPorts,
+  pushed: Pick<v1.PushTelemetryRequest, 'clientInstanceId' | 'metrics' | 'terminating'>,
+): Promise<Wanted> {
+  const request = { ...pushed, clientSoftwareName: software.name, clientSoftwareVersion: software.version };
+  return channel
+    .client(v1.TelemetryServiceDefinition)
+    .pushTelemetry(request)
+    .then(
+      (wanted) => ({ ...wanted, code: 0 }),
+      (error: unknown) => ({ pushIntervalMs: ASK_AGAIN_MS, requestedMetrics: [], code: numbered(error).code }),
+    );
+}
+
+/** Equal subscriptions get the same id. */
+const subscriptionOf = ({ pushIntervalMs, requestedMetrics }: v1.PushTelemetryResponse): number =>
+  crc32c(Buffer.from(JSON.stringify([pushIntervalMs, requestedMetrics]))) >>> 1;

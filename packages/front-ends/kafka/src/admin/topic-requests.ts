@@ -1,0 +1,182 @@
+/**
+ * Kafka's admin requests to create and delete topics, add partitions and delete records. Applications often create
+ * their own topics at startup.
+ */
+import { v1 } from '@barnabas/protocol';
+import { DONE, inOrder, told } from '../listener/answering.js';
+import type { Answer } from '../listener/answering.js';
+import { numbered, refusedAll } from '../listener/apis.js';
+import type { AdministrationPorts } from '../listener/apis.js';
+import { configOf, settingsOf, TOPIC } from './config-requests.js';
+import type { KEYS } from '../messages/table.js';
+import type { Requests } from '../messages/types.js';
+
+const { ErrorCode } = v1;
+
+/** When one node represents all brokers, their real ids differ from the one that clients see. */
+export const BY_HAND = {
+  code: ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+  message:
+    'Manual replica assignment is not supported on this listener. Use "barnabas topics" and "barnabas reassign" to place replicas.',
+};
+
+/** From these versions on clients know THROTTLING_QUOTA_EXCEEDED, and wait for the throttle time. */
+const KNOWS_QUOTA = { createTopics: 6, deleteTopics: 5, createPartitions: 3 } as const;
+
+/** Older clients get an error that they treat as retriable instead. */
+function within(version: number, knowsQuota: number, error: v1.Error | undefined): v1.Error | undefined {
+  if (error?.code !== ErrorCode.THROTTLING_QUOTA_EXCEEDED || version >= knowsQuota) return error;
+  return { ...error, code: ErrorCode.REQUEST_TIMED_OUT };
+}
+
+/** From this version on, the response describes the created topics. */
+const WITH_TOPICS = 5;
+
+/** A count for which the cluster's default applies. */
+const DEFAULT = -1;
+
+/** Detects errors that the controller cannot, because its request cannot express them. */
+function faultOf(
+  { assignments, configs }: Requests[typeof KEYS.createTopics]['topics'][number],
+  hasBrokers: boolean,
+): { readonly code: number; readonly message: string } | undefined {
+  if (assignments.length > 0 && !hasBrokers) return BY_HAND;
+  const numbers = new Set(assignments.map(({ partitionIndex }) => partitionIndex));
+  const missing = assignments.findIndex((_, number) => !numbers.has(number));
+  if (missing >= 0) {
+    const message = `Partition ${missing} has no replica assignment. Number the partitions consecutively from 0.`;
+    return { code: ErrorCode.INVALID_REPLICA_ASSIGNMENT, message };
+  }
+  const empty = configs.find(({ value }) => value === null);
+  return empty && { code: ErrorCode.INVALID_CONFIG, message: `${empty.name} is null. Give it a value or omit it.` };
+}
+
+export const createTopics: Answer<typeof KEYS.createTopics> = async (ports, { topics, timeoutMs, validateOnly }) => {
+  const { channel, version, cluster } = ports;
+  const made = topics.filter((topic) => faultOf(topic, cluster.hasBrokers) === undefined);
+  const wanted = made.map(({ name, numPartitions, replicationFactor, configs, assignments }) =>
+    v1.NewTopic.create({
+      name,
+      assignments: assignments
+        .toSorted((one, other) => one.partitionIndex - other.partitionIndex)
+        .map(({ brokerIds }) => ({ replicas: [...brokerIds] })),
+      partitions: numPartitions === DEFAULT ? undefined : numPartitions,
+      replicationFactor: replicationFactor === DEFAULT ? undefined : replicationFactor,
+      configs: Object.fromEntries(configs.map((config) => [config.name, config.value ?? ''])),
+    }),
+  );
+  const { results, throttleTimeMs } = await channel
+    .client(v1.AdminServiceDefinition)
+    .createTopics({ topics: wanted, timeoutMs, validateOnly })
+    .catch((error: unknown) => ({ results: wanted.map(() => refusedAll(error)), throttleTimeMs: 0 }));
+  return {
+    throttleTimeMs,
+    topics: await Promise.all(
+      topics.map(async (topic) => {
+        const { name, configs } = topic;
+        const result = results[made.indexOf(topic)];
+        const error = faultOf(topic, cluster.hasBrokers) ?? within(version, KNOWS_QUOTA.createTopics, result?.error);
+        if (error !== undefined || result === undefined || !('topicId' in result)) return { name, ...told(error) };
+        const { topicId, partitions: numPartitions, replicationFactor } = result;
+        const about = { name, topicId, ...DONE, numPartitions, replicationFactor };
+        if (version < WITH_TOPICS) return about;
+        if (!validateOnly) return { ...about, ...(await configsOf(ports, name)) };
+        // The topic does not exist, so its other keys cannot be reported.
+        const asked = configs.map((config) => ({ ...config, configSource: DYNAMIC_TOPIC }));
+        return { ...about, configs: asked };
+      }),
+    ),
+  };
+};
+
+const DYNAMIC_TOPIC = 1;
+
+async function configsOf(ports: AdministrationPorts, name: string) {
+  const { error, settings } = await settingsOf(ports, { type: TOPIC, name }, undefined);
+  if (error !== undefined) return { topicConfigErrorCode: error.code, configs: null };
+  return { configs: settings.map(configOf) };
+}
+
+/** Up to version 5, topics are identified by name. Later versions may identify them by id only. */
+export const deleteTopics: Answer<typeof KEYS.deleteTopics> = async (
+  { channel, version },
+  { topicNames, topics, timeoutMs },
+) => {
+  const asked = [...topicNames.map((name) => ({ name, topicId: '' })), ...topics];
+  const names = asked.some(({ name }) => name === null) ? await namesById(channel).catch(numbered) : new Map();
+  const found = asked.map(({ name, topicId }) => {
+    if (name !== null) return { name, topicId };
+    return { name: 'code' in names ? null : (names.get(topicId) ?? null), topicId };
+  });
+  const known = [...new Set(found.flatMap(({ name }) => name ?? []))];
+  const deleted =
+    known.length === 0
+      ? { results: [], throttleTimeMs: 0 }
+      : await channel
+          .client(v1.AdminServiceDefinition)
+          .deleteTopics({ names: known, timeoutMs })
+          .catch((error: unknown) => ({
+            results: known.map((name) => ({ name, topicId: '', ...refusedAll(error) })),
+            throttleTimeMs: 0,
+          }));
+  const byName = new Map(deleted.results.map((result) => [result.name, result]));
+  const missing = 'code' in names ? names : { code: ErrorCode.UNKNOWN_TOPIC_ID, message: 'No topic has this ID' };
+  return {
+    throttleTimeMs: deleted.throttleTimeMs,
+    responses: found.map(({ name, topicId }) => {
+      if (name === null) return { name, topicId, ...told(missing) };
+      const result = byName.get(name);
+      const error = within(version, KNOWS_QUOTA.deleteTopics, result?.error);
+      return { name, topicId: topicId || result?.topicId, ...told(error) };
+    }),
+  };
+};
+
+async function namesById(channel: AdministrationPorts['channel']): Promise<ReadonlyMap<string, string>> {
+  const { topics } = await channel.client(v1.MetadataServiceDefinition).getMetadata(v1.GetMetadataRequest.create({}));
+  return new Map(topics.map(({ name, topicId }) => [topicId, name]));
+}
+
+export const createPartitions: Answer<typeof KEYS.createPartitions> = async (
+  { channel, version, cluster },
+  { topics, timeoutMs, validateOnly },
+) => {
+  const grown = topics.filter(({ assignments }) => cluster.hasBrokers || (assignments?.length ?? 0) === 0);
+  const wanted = grown.map(({ name, count: totalCount, assignments }) => ({
+    name,
+    totalCount,
+    assignments: assignments?.map(({ brokerIds }) => ({ replicas: [...brokerIds] })) ?? [],
+  }));
+  const { results, throttleTimeMs } = await channel
+    .client(v1.AdminServiceDefinition)
+    .createPartitions({ topics: wanted, timeoutMs, validateOnly })
+    .catch((error: unknown) => ({ results: wanted.map(() => refusedAll(error)), throttleTimeMs: 0 }));
+  return {
+    throttleTimeMs,
+    results: topics.map((topic) => {
+      const at = grown.indexOf(topic);
+      const error = at < 0 ? BY_HAND : within(version, KNOWS_QUOTA.createPartitions, results[at]?.error);
+      return { name: topic.name, ...told(error) };
+    }),
+  };
+};
+
+export const deleteRecords: Answer<typeof KEYS.deleteRecords> = async ({ channel }, { topics }) => {
+  const entries = topics.flatMap(({ name, partitions }) =>
+    partitions.map(({ partitionIndex: partition, offset }) => ({ topic: name, partition, beforeOffset: offset })),
+  );
+  const { results } = await channel
+    .client(v1.LogServiceDefinition)
+    .deleteRecords({ entries })
+    .catch((error: unknown) => ({ results: entries.map(() => ({ logStartOffset: -1, ...refusedAll(error) })) }));
+  const next = inOrder(results);
+  return {
+    topics: topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }) => {
+        const { logStartOffset = -1, error } = next() ?? {};
+        return { partitionIndex, lowWatermark: logStartOffset, errorCode: error?.code };
+      }),
+    })),
+  };
+};

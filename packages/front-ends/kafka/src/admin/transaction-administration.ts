@@ -1,0 +1,118 @@
+/** Kafka's admin requests to list transactions and producers. */
+import { TopicPattern, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
+import { inOrder, partitionsByTopic, told } from '../listener/answering.js';
+import type { Answer } from '../listener/answering.js';
+import { numbered, refusedAll } from '../listener/apis.js';
+import type { KEYS } from '../messages/table.js';
+
+const { TransactionState } = v1;
+const STATES: ReadonlyMap<v1.TransactionState, string> = new Map([
+  [TransactionState.EMPTY, 'Empty'],
+  [TransactionState.ONGOING, 'Ongoing'],
+  [TransactionState.PREPARE_COMMIT, 'PrepareCommit'],
+  [TransactionState.PREPARE_ABORT, 'PrepareAbort'],
+  [TransactionState.COMPLETE_COMMIT, 'CompleteCommit'],
+  [TransactionState.COMPLETE_ABORT, 'CompleteAbort'],
+]);
+
+export const listTransactions: Answer<typeof KEYS.listTransactions> = async ({ channel, cluster }, request) => {
+  const { stateFilters, producerIdFilters, durationFilter, transactionalIdPattern } = request;
+  const states = [...STATES].filter(([, name]) => stateFilters.includes(name)).map(([state]) => state);
+  const unknownStateFilters = stateFilters.filter((name) => ![...STATES.values()].includes(name));
+  if (stateFilters.length > 0 && states.length === 0) return { unknownStateFilters };
+  try {
+    const pattern = transactionalIdPattern ? new TopicPattern(transactionalIdPattern) : undefined;
+    const { transactions, errors } = await channel.client(v1.TransactionServiceDefinition).listTransactions({
+      states,
+      producerIds: [...producerIdFilters],
+      minDurationMs: Math.max(0, durationFilter),
+    });
+    return {
+      errorCode: errors[0]?.code,
+      unknownStateFilters,
+      transactionStates: transactions
+        .filter(({ transactionalId }) => pattern?.matches(transactionalId) ?? true)
+        .filter((one) => cluster.tellsOf(TRANSACTION_STATE_TOPIC, one.transactionalId))
+        .map(({ transactionalId, producerId, state }) => {
+          return { transactionalId, producerId, transactionState: STATES.get(state) };
+        }),
+    };
+  } catch (error) {
+    return { errorCode: numbered(error).code, unknownStateFilters };
+  }
+};
+
+export const describeTransactions: Answer<typeof KEYS.describeTransactions> = async (
+  { channel },
+  { transactionalIds: asked },
+) => {
+  const transactionalIds = [...asked];
+  if (transactionalIds.length === 0) return {};
+  const refused = (error: unknown) =>
+    transactionalIds.map((transactionalId) =>
+      v1.DescribedTransaction.create({ transactionalId, ...refusedAll(error) }),
+    );
+  const { transactions } = await channel
+    .client(v1.TransactionServiceDefinition)
+    .describeTransactions({ transactionalIds })
+    .catch((error: unknown) => ({ transactions: refused(error) }));
+  return {
+    transactionStates: transactions.map(({ error, transactionalId, state, partitions, ...one }) => ({
+      errorCode: error?.code,
+      transactionalId,
+      transactionState: STATES.get(state),
+      transactionTimeoutMs: one.timeoutMs,
+      transactionStartTimeMs: one.startedMs,
+      producerId: one.producerId,
+      producerEpoch: one.producerEpoch,
+      topics: partitionsByTopic(partitions),
+    })),
+  };
+};
+
+export const describeProducers: Answer<typeof KEYS.describeProducers> = async ({ channel }, { topics }) => {
+  const partitions = topics.flatMap(({ name: topic, partitionIndexes }) =>
+    partitionIndexes.map((partition) => ({ topic, partition })),
+  );
+  if (partitions.length === 0) return {};
+  const refused = (error: unknown) =>
+    partitions.map((place) => v1.PartitionProducers.create({ ...place, ...refusedAll(error) }));
+  const found = await channel
+    .client(v1.TransactionServiceDefinition)
+    .describeProducers({ partitions })
+    .catch((error: unknown) => ({ partitions: refused(error) }));
+  const next = inOrder(found.partitions);
+  return {
+    topics: topics.map(({ name, partitionIndexes }) => ({
+      name,
+      partitions: partitionIndexes.map((partitionIndex) => {
+        const { error, producers = [] } = next() ?? {};
+        const activeProducers = producers.map(({ lastTimestampMs, transactionStartOffset, ...producer }) => {
+          return { ...producer, lastTimestamp: lastTimestampMs, currentTxnStartOffset: transactionStartOffset };
+        });
+        return { partitionIndex, ...told(error), activeProducers };
+      }),
+    })),
+  };
+};
+
+/** kafka-transactions uses this to abort a hanging transaction in a partition. Only coordinators may commit. */
+export const abortHanging: Answer<typeof KEYS.writeTxnMarkers> = async ({ channel }, { markers }) => {
+  const client = channel.client(v1.TransactionServiceDefinition);
+  const abort = async (topic: string, partition: number, producerId: number): Promise<number> => {
+    const request = { transactionalId: '', partition: { topic, partition }, producerId };
+    const { error } = await client.abortTransaction(request).catch(refusedAll);
+    return error?.code ?? 0;
+  };
+  const answers = markers.map(async ({ producerId, transactionResult: isCommit, topics }) => {
+    const ended = topics.map(async ({ name, partitionIndexes }) => {
+      const partitions = partitionIndexes.map(async (partitionIndex) => {
+        const errorCode = isCommit ? v1.ErrorCode.INVALID_REQUEST : await abort(name, partitionIndex, producerId);
+        return { partitionIndex, errorCode };
+      });
+      return { name, partitions: await Promise.all(partitions) };
+    });
+    return { producerId, topics: await Promise.all(ended) };
+  });
+  return { markers: await Promise.all(answers) };
+};

@@ -1,0 +1,93 @@
+/** Kafka's admin requests to describe and alter users' SCRAM credentials. */
+import { createHash, createHmac } from 'node:crypto';
+import { v1 } from '@barnabas/protocol';
+import { DONE, told } from '../listener/answering.js';
+import type { Answer } from '../listener/answering.js';
+import { numbered, refusedAll } from '../listener/apis.js';
+import type { KEYS } from '../messages/table.js';
+
+/** Indexed by Kafka's mechanism codes. */
+const MECHANISMS: readonly (string | undefined)[] = [undefined, 'SCRAM-SHA-256', 'SCRAM-SHA-512'];
+/** Kafka's error for a user without credentials. Over gRPC, such a user does not exist. */
+const RESOURCE_NOT_FOUND = { code: 91, message: 'The user has no such SCRAM credential' } as const;
+const UNSUPPORTED_SASL_MECHANISM = { code: 33, message: 'Unknown SCRAM mechanism' } as const;
+const { SET, DELETE } = v1.AlterConfigOpType;
+
+export const describeUserScramCredentials: Answer<typeof KEYS.describeUserScramCredentials> = async (
+  { channel },
+  { users },
+) => {
+  const names = users?.map(({ name }) => name) ?? [];
+  const found = await channel.client(v1.AuthenticationServiceDefinition).describeUsers({ names }).catch(numbered);
+  if ('code' in found) return told(found);
+  const byName = new Map(
+    found.users.filter((user) => user.credentials.length > 0).map((user) => [user.name, user.credentials]),
+  );
+  const asked = names.length === 0 ? [...byName.keys()] : names;
+  return {
+    ...DONE,
+    results: asked.map((user) => {
+      const credentials = byName.get(user);
+      if (credentials === undefined) return { user, ...told(RESOURCE_NOT_FOUND) };
+      const credentialInfos = credentials.map(({ mechanism, iterations }) => {
+        return { mechanism: Math.max(0, MECHANISMS.indexOf(mechanism)), iterations };
+      });
+      return { user, ...DONE, credentialInfos };
+    }),
+  };
+};
+
+interface Change {
+  readonly name: string;
+  /** Undefined if the mechanism is unknown. */
+  readonly key: string | undefined;
+  /** Undefined if the credential is to be deleted. */
+  readonly value: string | undefined;
+}
+
+export const alterUserScramCredentials: Answer<typeof KEYS.alterUserScramCredentials> = async (
+  { channel },
+  { deletions, upsertions },
+) => {
+  const removed = deletions.map(({ name, mechanism }): Change => {
+    return { name, key: MECHANISMS[mechanism], value: undefined };
+  });
+  const set = upsertions.map(({ name, mechanism, iterations, salt, saltedPassword }): Change => {
+    const key = MECHANISMS[mechanism];
+    return { name, key, value: key && credentialOf(key, salt, saltedPassword, iterations) };
+  });
+  const changes = [...removed, ...set];
+  const names = [...new Set(changes.map(({ name }) => name))];
+  const wrong = new Set(changes.filter(({ key }) => key === undefined).map(({ name }) => name));
+  const resources = names
+    .filter((name) => !wrong.has(name))
+    .map((name) => ({
+      resource: { type: v1.ConfigResourceType.USER, name },
+      ops: changes
+        .filter((change) => change.name === name)
+        .map(({ key = '', value }) => ({ type: value === undefined ? DELETE : SET, key, value: value ?? '' })),
+    }));
+  const { results } =
+    resources.length === 0
+      ? { results: [] }
+      : await channel
+          .client(v1.AdminServiceDefinition)
+          .incrementalAlterConfigs({ resources, validateOnly: false })
+          .catch((error: unknown) => ({ results: resources.map(() => refusedAll(error)) }));
+  const errors = new Map(resources.map(({ resource }, index) => [resource.name, results[index]?.error]));
+  return {
+    results: names.map((user) => {
+      return { user, ...told(wrong.has(user) ? UNSUPPORTED_SASL_MECHANISM : errors.get(user)) };
+    }),
+  };
+};
+
+/** The stored form of a password (RFC 5802). The client salts the password, so it is never transmitted. */
+function credentialOf(mechanism: string, salt: Buffer, salted: Buffer, iterations: number): string {
+  const hash = mechanism === 'SCRAM-SHA-256' ? 'sha256' : 'sha512';
+  const keyed = (text: string): Buffer => createHmac(hash, salted).update(text).digest();
+  const storedKey = createHash(hash).update(keyed('Client Key')).digest();
+  const parts = { salt, stored_key: storedKey, server_key: keyed('Server Key') };
+  const texts = Object.entries(parts).map(([key, value]) => `${key}=${value.toString('base64')}`);
+  return [...texts, `iterations=${iterations}`].join(',');
+}

@@ -1,0 +1,140 @@
+/** Metadata and FindCoordinator: topics with their leaders, and the coordinators of groups and transactions. */
+import { BarnabasError, CONSUMER_OFFSETS_TOPIC, errorFromProto, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
+import { allowedOnCluster, allowedOnTopic } from '../admin/allowed-operations.js';
+import { DONE, told } from '../listener/answering.js';
+import type { Answer } from '../listener/answering.js';
+import { numbered } from '../listener/apis.js';
+import type { AdministrationPorts } from '../listener/apis.js';
+import type { KEYS } from '../messages/table.js';
+import type { Requests } from '../messages/types.js';
+import type { KafkaNode, SeenCluster } from './seen-cluster.js';
+
+const { ErrorCode } = v1;
+/** Metadata: before this version, an empty topic list means all topics. */
+const WITH_NONE = 1;
+/** From this version on, a topic may be returned without its name. */
+const WITHOUT_NAMES = 12;
+/** Clients that receive no leader epoch do not request its end offset. */
+const UNKNOWN_EPOCH = -1;
+
+export const metadata: Answer<typeof KEYS.metadata> = async (ports, asked) => {
+  const { channel, version, cluster } = ports;
+  const topics = version < WITH_NONE && asked.topics?.length === 0 ? null : asked.topics;
+  const found = await topicsFound(channel, topics, asked.allowAutoTopicCreation).catch(numbered);
+  if ('code' in found) return refused(found, cluster, topics);
+  const serving = new Set(found.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
+  const known = found.topics.map(({ error, name, topicId, internal: isInternal, partitions }) => ({
+    errorCode: error?.code ?? 0,
+    name,
+    topicId,
+    isInternal,
+    topicAuthorizedOperations:
+      asked.includeTopicAuthorizedOperations && error === undefined ? allowedOnTopic(ports, name) : undefined,
+    partitions: partitions.map((partition) => partitionOf(name, partition, cluster, serving)),
+  }));
+  const ids = new Set(found.topics.map(({ topicId }) => topicId));
+  const unknown = topics?.filter(({ topicId }) => topicId !== '' && !ids.has(topicId)) ?? [];
+  const missing = unknown.map(({ topicId }) => ({ errorCode: ErrorCode.UNKNOWN_TOPIC_ID, name: null, topicId }));
+  return {
+    brokers: brokersOf(cluster),
+    clusterId: found.clusterId,
+    controllerId: cluster.controllerId,
+    clusterAuthorizedOperations: asked.includeClusterAuthorizedOperations ? allowedOnCluster(ports) : undefined,
+    topics: version < WITHOUT_NAMES ? known : [...known, ...missing],
+  };
+};
+
+/** Older clients can receive errors only per topic. */
+function refused(
+  { code: errorCode }: { readonly code: number },
+  cluster: SeenCluster,
+  topics: Requests[typeof KEYS.metadata]['topics'],
+) {
+  const named = (topics ?? []).map(({ name, topicId }) => ({ errorCode, name, topicId }));
+  return { errorCode, topics: named, brokers: brokersOf(cluster), controllerId: cluster.controllerId };
+}
+
+const brokersOf = ({ nodes }: SeenCluster) =>
+  nodes.map(({ id: nodeId, host, port, rack }) => ({ nodeId, host, port, rack: rack === '' ? null : rack }));
+
+function partitionOf(
+  topic: string,
+  { partition: partitionIndex, leader, leaderEpoch, replicas, isr }: v1.Partition,
+  cluster: SeenCluster,
+  serving: ReadonlySet<number>,
+) {
+  const leaderId = cluster.leaderOf(topic, partitionIndex, leader)?.id ?? -1;
+  const errorCode = leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : 0;
+  if (!cluster.hasBrokers) {
+    const nodes = leaderId < 0 ? [] : [leaderId];
+    return { errorCode, partitionIndex, leaderId, leaderEpoch: UNKNOWN_EPOCH, replicaNodes: nodes, isrNodes: nodes };
+  }
+  const offlineReplicas = replicas.filter((id) => !serving.has(id));
+  return { errorCode, partitionIndex, leaderId, leaderEpoch, replicaNodes: replicas, isrNodes: isr, offlineReplicas };
+}
+
+/** `topics`: null for all. */
+export async function topicsFound(
+  channel: AdministrationPorts['channel'],
+  topics: Requests[typeof KEYS.metadata]['topics'],
+  allowAutoTopicCreation: boolean,
+): Promise<v1.GetMetadataResponse> {
+  const client = channel.client(v1.MetadataServiceDefinition);
+  const names = topics?.flatMap(({ topicId, name }) => (topicId === '' && name !== null ? name : [])) ?? [];
+  const ids = new Set(topics?.flatMap(({ topicId }) => (topicId === '' ? [] : topicId)));
+  // An empty list of names would return all topics.
+  const brokersOnly = topics !== null && names.length === 0;
+  const found = await client.getMetadata({ topics: names, brokersOnly, allowAutoTopicCreation });
+  if (ids.size === 0) return found;
+  const all = await client.getMetadata(v1.GetMetadataRequest.create({}));
+  return { ...found, topics: [...found.topics, ...all.topics.filter(({ topicId }) => ids.has(topicId))] };
+}
+
+/** FindCoordinator: from this version on, a request can contain several keys. */
+const WITH_SEVERAL = 4;
+const [GROUPS, TRANSACTIONS, SHARE_STATE] = [0, 1, 2];
+
+export const findCoordinator: Answer<typeof KEYS.findCoordinator> = async (ports, asked) => {
+  const keys = ports.version < WITH_SEVERAL ? [asked.key] : asked.coordinatorKeys;
+  const found = keys.map(async (key) => {
+    try {
+      const { id: nodeId, host, port } = await coordinatorOf(ports, asked.keyType, key);
+      return { key, nodeId, host, port, ...DONE };
+    } catch (error) {
+      return { key, nodeId: -1, host: '', port: -1, ...told(numbered(error)) };
+    }
+  });
+  const coordinators = await Promise.all(found);
+  return ports.version < WITH_SEVERAL ? { ...coordinators[0] } : { coordinators };
+};
+
+async function coordinatorOf({ channel, cluster }: AdministrationPorts, type: number, key: string): Promise<KafkaNode> {
+  // Every node forwards these requests (share-state-requests.ts).
+  if (type === SHARE_STATE) return cluster.own;
+  if (type !== GROUPS && type !== TRANSACTIONS) {
+    throw new BarnabasError('INVALID_REQUEST', `Coordinator type ${type} is not supported`);
+  }
+  // Gateways forward requests to the coordinators.
+  if (!cluster.hasBrokers) {
+    return placed(cluster.coordinatorOf(type === GROUPS ? CONSUMER_OFFSETS_TOPIC : TRANSACTION_STATE_TOPIC, key));
+  }
+  if (type === GROUPS) {
+    const { coordinators } = await channel.client(v1.GroupServiceDefinition).findCoordinator({ groupIds: [key] });
+    const [{ error, brokerId } = { error: undefined, brokerId: -1 }] = coordinators;
+    if (error !== undefined) throw errorFromProto(error);
+    return placed(cluster.nodeOf(brokerId));
+  }
+  // The first request creates the topic.
+  const [transaction] = (
+    await channel.client(v1.TransactionServiceDefinition).describeTransactions({ transactionalIds: [key] })
+  ).transactions;
+  if (transaction?.error?.code === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) {
+    throw errorFromProto(transaction.error);
+  }
+  return placed(cluster.coordinatorOf(TRANSACTION_STATE_TOPIC, key));
+}
+
+function placed(node: KafkaNode | undefined): KafkaNode {
+  if (node !== undefined) return node;
+  throw new BarnabasError('COORDINATOR_NOT_AVAILABLE', "The coordinator's partition has no leader. Retry the request.");
+}

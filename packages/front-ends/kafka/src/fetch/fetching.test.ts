@@ -1,0 +1,163 @@
+/** For what a Kafka client waits when it fetches, in virtual time, and how much it gets. */
+import { VirtualTime } from '@barnabas/common';
+import { BatchBuilder, NO_PRODUCER, v1 } from '@barnabas/protocol';
+import type { Channel } from '@barnabas/rpc';
+import { Fetching } from './fetching.js';
+import { SeenCluster } from '../cluster/seen-cluster.js';
+
+function batchOf(bytes: number): Buffer {
+  const builder = new BatchBuilder({ maxBytes: Infinity, maxBatchBytes: Infinity });
+  builder.tryAppend({ key: null, value: Buffer.alloc(bytes), headers: [], timestamp: 1 });
+  return builder.build({ ...NO_PRODUCER, baseOffset: 0 });
+}
+
+const BATCH = batchOf(1_000);
+const WITH_BATCH = v1.FetchResponse.create({ batches: BATCH, nextOffset: 1, highWatermark: 1 });
+
+/** `leaders`: what pushes to the reader of each partition. */
+function fetch(
+  count: number,
+  terms: { maxBytes?: number; maxWaitMs?: number; sessionId?: number; sessionEpoch?: number } = {},
+) {
+  const time = new VirtualTime();
+  const leaders: ((message: v1.FetchResponse) => void)[] = [];
+  const stream = {
+    handle: ({ onMessage }: { onMessage: (typeof leaders)[number] }) => leaders.push(onMessage),
+    write: () => true,
+    cancel: () => undefined,
+  };
+  const fetching = new Fetching({
+    channel: { client: () => ({ fetch: () => stream }) } as unknown as Channel,
+    cluster: new SeenCluster(
+      { host: 'here', port: 1 },
+      { topicName: () => 't', leaderOf: () => undefined, partitionsOf: () => count },
+    ),
+    timers: time,
+    clock: time,
+    open: { count: 0, sessions: 0 },
+  });
+  const partitions = Array.from({ length: count }, (_, partition) => ({
+    partition,
+    fetchOffset: 0,
+    currentLeaderEpoch: -1,
+    lastFetchedEpoch: -1,
+    partitionMaxBytes: 1_000_000,
+  }));
+  const topics = count === 0 ? [] : [{ topic: 't', topicId: '', partitions }];
+  const limits = { maxWaitMs: 500, minBytes: 1, maxBytes: 1_000_000, isolationLevel: 0, rackId: '' };
+  const request = { sessionId: 0, sessionEpoch: -1, topics, forgottenTopicsData: [], ...limits, ...terms };
+  const answer = fetching.fetch(request as unknown as Parameters<Fetching['fetch']>[0]);
+  const told = async () =>
+    (await answer).responses?.[0]?.partitions?.map(({ records, highWatermark }) => [records?.length, highWatermark]);
+  let sessionEpoch = 0;
+  /** The next request of the session, with new offsets by partition. Returns [partition, pieces, error code]. */
+  const next = async (offsets: Record<number, number>, forgotten: number[] = []) => {
+    const named = Object.entries(offsets).map(([at, fetchOffset]) => ({ ...partitions[Number(at)], fetchOffset }));
+    const { responses } = await fetching.fetch({
+      ...request,
+      sessionId: 1,
+      sessionEpoch: ++sessionEpoch,
+      topics: [{ topic: 't', topicId: '', partitions: named }],
+      forgottenTopicsData: [{ topic: 't', topicId: '', partitions: forgotten }],
+    } as unknown as Parameters<Fetching['fetch']>[0]);
+    return responses?.[0]?.partitions?.map((one) => [one.partitionIndex, one.records?.length, one.errorCode]);
+  };
+  return { time, leaders, answer, told, next };
+}
+
+test('who names no partition, as to end a session, is answered at once', async () => {
+  expect(await fetch(0, { sessionId: 5 }).answer).toMatchObject({ sessionId: 0, responses: [] });
+});
+
+test('the first answer tells of every partition, also to a client that does not wait', async () => {
+  const { leaders, told } = fetch(2, { maxWaitMs: 0 });
+  leaders[0]?.(WITH_BATCH);
+  leaders[1]?.(v1.FetchResponse.create({ highWatermark: 1 }));
+  await new Promise(setImmediate);
+  leaders[1]?.(WITH_BATCH);
+  expect(await told()).toEqual([
+    [1, 1],
+    [1, 1],
+  ]);
+});
+
+test('a silent leader holds up the other partitions only briefly', async () => {
+  const { time, leaders, told } = fetch(2);
+  leaders[0]?.(WITH_BATCH);
+  time.advance(200);
+  expect(await told()).toEqual([
+    [1, 1],
+    [0, -1],
+  ]);
+});
+
+test.each([0, BATCH.length + 1])('only the first batch of an answer may exceed its %i bytes', async (maxBytes) => {
+  const { leaders, told } = fetch(2, { maxBytes });
+  for (const push of leaders) push(WITH_BATCH);
+  expect(await told()).toEqual([
+    [1, 1],
+    [0, 1],
+  ]);
+});
+
+describe('in a session', () => {
+  const EMPTY = v1.FetchResponse.create({});
+  const batchAt = (offset: number) => ({ ...WITH_BATCH, nextOffset: offset + 1, highWatermark: offset + 1 });
+
+  /** Three partitions, of which the client has received one batch of the first. */
+  async function session(maxBytes = 1_000_000) {
+    const started = fetch(3, { sessionEpoch: 0, maxBytes });
+    started.leaders.forEach((push, partition) => push(partition === 0 ? WITH_BATCH : EMPTY));
+    expect(await started.told()).toHaveLength(3);
+    return started;
+  }
+
+  test('a response has only the partitions that changed, all of one turn together', async () => {
+    const { leaders, next } = await session();
+    const response = next({ 0: 1 });
+    await new Promise(setImmediate);
+    leaders[2]?.(WITH_BATCH);
+    leaders[1]?.(WITH_BATCH);
+    expect(await response).toEqual([
+      [2, 1, 0],
+      [1, 1, 0],
+    ]);
+    expect(leaders).toHaveLength(3);
+  });
+
+  test('a client that does not advance gets the same records again', async () => {
+    const { leaders, next } = await session();
+    const response = next({});
+    leaders[3]?.(WITH_BATCH);
+    expect(await response).toEqual([[0, 1, 0]]);
+  });
+
+  test('partitions take turns under max_bytes', async () => {
+    const { leaders, next } = await session(1);
+    for (const offset of [1, 2]) leaders[0]?.(batchAt(offset));
+    leaders[1]?.(WITH_BATCH);
+    expect((await next({ 0: 1 }))?.[0]).toEqual([0, 1, 0]);
+    expect((await next({ 0: 2 }))?.[0]).toEqual([1, 1, 0]);
+    expect(await next({ 1: 1 })).toEqual([[0, 1, 0]]);
+  });
+
+  test('a forgotten partition keeps its records until the client names it again', async () => {
+    const { leaders, next } = await session();
+    leaders[1]?.(WITH_BATCH);
+    leaders[2]?.(WITH_BATCH);
+    expect(await next({ 0: 1 }, [1])).toEqual([[2, 1, 0]]);
+    expect(await next({ 1: 0, 2: 1 })).toEqual([[1, 1, 0]]);
+    expect(leaders).toHaveLength(3);
+  });
+
+  test('an error follows the buffered records, and the next request reads the partition anew', async () => {
+    const { leaders, next } = await session();
+    leaders[1]?.(WITH_BATCH);
+    leaders[1]?.(v1.FetchResponse.create({ ended: true }));
+    expect(await next({ 0: 1 })).toEqual([[1, 1, 0]]);
+    expect(await next({ 1: 1 })).toEqual([[1, 0, v1.ErrorCode.NOT_LEADER_OR_FOLLOWER]]);
+    const response = next({});
+    leaders[3]?.(batchAt(1));
+    expect(await response).toEqual([[1, 1, 0]]);
+  });
+});

@@ -1,0 +1,302 @@
+/**
+ * Serves the Fetch requests of one connection. Kafka's clients poll and Barnabas pushes, so each partition has a reader
+ * that buffers a window of batches (partition-reader.ts), and a request takes what is buffered.
+ *
+ * An incremental request costs time only for the partitions that it names and those that have changed, however many the
+ * session has.
+ */
+import { atEndOfTurn } from '@barnabas/common';
+import type { Clock, Timers } from '@barnabas/common';
+import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
+import type { Channel } from '@barnabas/rpc';
+import { numbered } from '../listener/apis.js';
+import { FetchSessions } from './fetch-sessions.js';
+import type { AskedPartition, FetchTurn } from './fetch-sessions.js';
+import { LeaderHints } from '../cluster/leader-hints.js';
+import type { Given } from '../messages/codec.js';
+import type { KEYS } from '../messages/table.js';
+import type { Requests, Responses } from '../messages/types.js';
+import { PartitionReader } from './partition-reader.js';
+import { unknownId } from '../cluster/seen-cluster.js';
+import type { SeenCluster } from '../cluster/seen-cluster.js';
+
+type Request = Requests[typeof KEYS.fetch];
+type Response = Given<Responses[typeof KEYS.fetch]>;
+
+export interface FetchingPorts {
+  /** A channel to the services that forward to any leader. */
+  readonly channel: Channel;
+  /** A channel to the local broker, if it has a Kafka listener. */
+  readonly ownChannel?: Channel | undefined;
+  readonly cluster: SeenCluster;
+  readonly timers: Timers;
+  readonly clock: Clock;
+  readonly open: OpenReaders;
+}
+
+/** Counts the open partition readers and the sessions started, over all connections of a node. */
+export interface OpenReaders {
+  count: number;
+  sessions: number;
+}
+
+/** The prefetch budget for all clients of a node. Each partition gets a share between 64 KiB and 2 MiB. */
+const TOTAL_BYTES = 256 * 1024 * 1024;
+const MIN_WINDOW_BYTES = 64 * 1024;
+const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
+/** The reader of a partition that the client has not fetched for this long is closed. */
+const IDLE_MS = 30_000;
+/** A request waits this long for the first message of new readers, even if other partitions have records. */
+const OPENING_MS = 200;
+const MAX_PARTITIONS = 4_000;
+const MAX_SESSION_ID = 2 ** 31 - 1;
+const READ_COMMITTED = 1;
+const NO_REPLICA = -1;
+
+type PartitionResponse = NonNullable<NonNullable<Response['responses']>[number]['partitions']>[number];
+
+/** A partition that the client fetches, or fetched recently. */
+interface Slot {
+  asked: AskedPartition;
+  /** Empty if the topic id is unknown. */
+  topic: string;
+  reader: PartitionReader | undefined;
+  /** Why there is no reader. */
+  error: BarnabasError | undefined;
+  /** It is in the session, or in the current request. Java's client leaves out partitions for which it has records. */
+  isWanted: boolean;
+  wantedAtMs: number;
+  /** The offsets in the last response that included it. */
+  reported:
+    | { readonly highWatermark: number; readonly lastStableOffset: number; readonly logStartOffset: number }
+    | undefined;
+}
+
+export class Fetching {
+  readonly #slots = new Map<string, Slot>();
+  /** Wanted partitions that may have something to report, in the order in which they are served. */
+  readonly #changed = new Set<Slot>();
+  /** Partitions whose reader may not be at the client's position: they were served, or have failed. */
+  readonly #unconfirmed = new Set<Slot>();
+  readonly #sessions: FetchSessions;
+  #readers = 0;
+  #isCommitted = false;
+  #sweptAtMs: number;
+  /** Wakes the request that is waiting. */
+  #onChange: (() => void) | undefined;
+
+  constructor(private readonly ports: FetchingPorts) {
+    const { open, clock } = ports;
+    this.#sessions = new FetchSessions(() => (open.sessions = (open.sessions % MAX_SESSION_ID) + 1));
+    this.#sweptAtMs = clock.monotonic();
+  }
+
+  async fetch(request: Request): Promise<Response> {
+    const { clock, timers } = this.ports;
+    const turn = this.#sessions.turn(request);
+    if ('errorCode' in turn) return turn;
+    const now = clock.monotonic();
+    const opening = this.#prepare(turn, request, now);
+    await this.#until(() => {
+      while (opening.at(-1)?.isOpening === false) opening.pop();
+      return opening.length === 0;
+    }, OPENING_MS);
+    // A request without partitions, such as one that closes a session, does not wait.
+    if (turn.isIncremental || turn.named.length > 0) {
+      const waiting = this.#until(() => this.#isReady(request.minBytes), now + request.maxWaitMs - clock.monotonic());
+      // One write commits many partitions, and the first of them ends the wait.
+      await waiting?.then(() => new Promise<void>((resolve) => atEndOfTurn(timers, resolve)));
+    }
+    return this.#respond(turn, request.maxBytes);
+  }
+
+  close(): void {
+    for (const slot of this.#slots.values()) this.#closeReader(slot);
+    this.#slots.clear();
+    this.#onChange?.();
+  }
+
+  /** Applies the request to the set of partitions, and returns the readers that it has opened. */
+  #prepare({ isIncremental, named, forgotten }: FetchTurn, request: Request, now: number): PartitionReader[] {
+    if (!isIncremental) for (const slot of this.#slots.values()) this.#unwant(slot, now);
+    for (const key of forgotten) {
+      const slot = this.#slots.get(key);
+      if (slot !== undefined) this.#unwant(slot, now);
+    }
+    for (const asked of named) {
+      const slot = this.#slots.get(asked.key) ?? newSlot(asked);
+      this.#slots.set(asked.key, slot);
+      slot.asked = asked;
+      if (!slot.isWanted) this.#changed.add(slot);
+      slot.isWanted = true;
+      this.#unconfirmed.add(slot);
+    }
+    const isCommitted = request.isolationLevel === READ_COMMITTED;
+    if (isCommitted !== this.#isCommitted) for (const slot of this.#slots.values()) this.#unconfirmed.add(slot);
+    this.#isCommitted = isCommitted;
+    this.#sweep(now);
+    const opened: PartitionReader[] = [];
+    for (const slot of this.#unconfirmed) {
+      if (!slot.isWanted || slot.reader?.goesOn(slot.asked, isCommitted) === true) continue;
+      this.#open(slot, request.rackId);
+      if (slot.reader !== undefined) opened.push(slot.reader);
+    }
+    this.#unconfirmed.clear();
+    return opened;
+  }
+
+  #unwant(slot: Slot, now: number): void {
+    if (!slot.isWanted) return;
+    slot.isWanted = false;
+    slot.wantedAtMs = now;
+    slot.reported = undefined;
+    this.#changed.delete(slot);
+    if (slot.reader === undefined) this.#slots.delete(slot.asked.key);
+  }
+
+  #sweep(now: number): void {
+    if (now - this.#sweptAtMs < IDLE_MS / 4) return;
+    this.#sweptAtMs = now;
+    for (const slot of this.#slots.values()) {
+      if (slot.isWanted || now - slot.wantedAtMs <= IDLE_MS) continue;
+      this.#closeReader(slot);
+      this.#slots.delete(slot.asked.key);
+    }
+  }
+
+  #open(slot: Slot, rack: string): void {
+    const { topic: name, topicId } = slot.asked;
+    const topic = topicId === '' ? name : this.ports.cluster.metadata.topicName(topicId);
+    this.#closeReader(slot);
+    this.#changed.add(slot);
+    slot.topic = topic ?? '';
+    slot.error = undefined;
+    try {
+      if (topic === undefined) throw unknownId(topicId);
+      slot.reader = this.#newReader(slot, rack);
+      this.#readers++;
+    } catch (error) {
+      slot.error = toBarnabasError(error);
+    }
+  }
+
+  #newReader(slot: Slot, rack: string): PartitionReader {
+    const { cluster, channel, ownChannel, open } = this.ports;
+    const { asked, topic } = slot;
+    if (this.#readers >= MAX_PARTITIONS) {
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        `Cannot fetch more than ${MAX_PARTITIONS} partitions on one connection`,
+      );
+    }
+    const share = Math.floor(TOTAL_BYTES / (open.count + 1));
+    const windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(MAX_WINDOW_BYTES, share));
+    const isDirect = ownChannel !== undefined && cluster.isDirect(topic, asked.partition);
+    // A client can only be sent to a nearer replica that it can reach.
+    const isNearest = isDirect && rack !== '' && cluster.metadata.brokers?.isComplete() === true;
+    const onNews = (): void => {
+      if (!slot.isWanted) return;
+      this.#changed.add(slot);
+      this.#onChange?.();
+    };
+    const terms = { isCommitted: this.#isCommitted, windowBytes, checksEpoch: isDirect, rack: isNearest ? rack : '' };
+    return new PartitionReader(
+      { ...asked, topic, ...terms },
+      { channel: isDirect ? ownChannel : channel, open, onNews },
+    );
+  }
+
+  #closeReader(slot: Slot): void {
+    if (slot.reader === undefined) return;
+    slot.reader.close();
+    slot.reader = undefined;
+    this.#readers--;
+  }
+
+  /** Whether enough bytes are buffered, or a partition has an error to report. */
+  #isReady(minBytes: number): boolean {
+    let buffered = 0;
+    for (const { reader } of this.#changed) {
+      buffered += reader?.bytes ?? 0;
+      if (reader === undefined || reader.hasEnded || buffered >= Math.max(1, minBytes)) return true;
+    }
+    return false;
+  }
+
+  #respond({ sessionId, isIncremental }: FetchTurn, maxBytes: number): Response {
+    const hints = new LeaderHints(this.ports.cluster);
+    const topics = new Map<string, { topic: string; topicId: string; partitions: PartitionResponse[] }>();
+    const served: Slot[] = [];
+    let left = maxBytes;
+    for (const slot of this.#changed) {
+      const { reader, asked } = slot;
+      const { pieces, size } = reader?.take(Math.min(left, asked.maxBytes), left === maxBytes) ?? NOTHING;
+      const hasFailed = reader === undefined || (size === 0 && reader.bytes === 0 && reader.hasEnded);
+      left -= size;
+      if (size > 0) served.push(slot);
+      if (size > 0 || hasFailed) this.#unconfirmed.add(slot);
+      if (size > 0 || hasFailed || reader.bytes === 0) this.#changed.delete(slot);
+      if (isIncremental && size === 0 && !hasFailed && isReported(slot, reader)) continue;
+      const { highWatermark = -1, lastStableOffset = -1, logStartOffset = -1 } = reader ?? {};
+      const response = {
+        partitionIndex: asked.partition,
+        highWatermark,
+        lastStableOffset,
+        logStartOffset,
+        records: pieces,
+        errorCode: 0,
+      };
+      slot.reported = { highWatermark, lastStableOffset, logStartOffset };
+      const { topic, topicId } = asked;
+      const entry = topics.get(topicId || topic) ?? { topic, topicId, partitions: [] };
+      topics.set(topicId || topic, entry);
+      entry.partitions.push(hasFailed ? { ...response, ...failureOf(slot, hints) } : response);
+      // The failure is reported once. The next request opens a new reader.
+      if (hasFailed) this.#closeReader(slot);
+    }
+    // Partitions with more data move to the end, so that every partition is eventually served under max_bytes.
+    for (const slot of served) if (slot.reader?.bytes !== 0 || slot.reader.hasEnded) this.#changed.add(slot);
+    return { sessionId, responses: [...topics.values()], nodeEndpoints: hints.nodeEndpoints };
+  }
+
+  #until(isReady: () => boolean, ms: number): Promise<void> | undefined {
+    if (isReady()) return undefined;
+    return new Promise((resolve) => {
+      const done = (): void => {
+        timer.cancel();
+        this.#onChange = undefined;
+        resolve();
+      };
+      const timer = this.ports.timers.after(Math.max(0, ms), done);
+      this.#onChange = () => {
+        if (isReady() || this.#slots.size === 0) done();
+      };
+    });
+  }
+}
+
+const NOTHING: ReturnType<PartitionReader['take']> = { pieces: [], size: 0 };
+
+function newSlot(asked: AskedPartition): Slot {
+  return { asked, topic: '', reader: undefined, error: undefined, isWanted: false, wantedAtMs: 0, reported: undefined };
+}
+
+function isReported({ reported }: Slot, reader: PartitionReader): boolean {
+  return (
+    reported?.highWatermark === reader.highWatermark &&
+    reported.lastStableOffset === reader.lastStableOffset &&
+    reported.logStartOffset === reader.logStartOffset
+  );
+}
+
+/** The fields that say why a partition cannot be read here. */
+function failureOf({ asked, topic, reader, error }: Slot, hints: LeaderHints): Partial<PartitionResponse> {
+  if (reader === undefined) return { errorCode: numbered(error).code };
+  const { diverging, preferredReplica } = reader;
+  if (preferredReplica !== undefined) return { preferredReadReplica: preferredReplica };
+  if (diverging !== undefined && asked.lastFetchedEpoch >= 0) {
+    return { divergingEpoch: { epoch: diverging.leaderEpoch, endOffset: diverging.endOffset } };
+  }
+  const errorCode = reader.error === undefined ? 0 : numbered(reader.error).code;
+  return { errorCode, preferredReadReplica: NO_REPLICA, ...hints.of(errorCode, topic, asked.partition) };
+}

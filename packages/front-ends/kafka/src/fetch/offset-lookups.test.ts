@@ -1,0 +1,69 @@
+/** ListOffsets and OffsetForLeaderEpoch: whom each partition is asked of, and what the log is asked for. */
+import type { v1 } from '@barnabas/protocol';
+import type { Channel } from '@barnabas/rpc';
+import type { AdministrationPorts } from '../listener/apis.js';
+import { listOffsets, offsetForLeaderEpoch } from './offset-lookups.js';
+import { SeenCluster } from '../cluster/seen-cluster.js';
+
+type Heard = { at: string; entries: object[]; call: object };
+
+/** Broker 1 leads partition 0, and has no port for Kafka's clients; this is broker 2, which leads partition 1. */
+function ports(heard: Heard[], version = 11): AdministrationPorts {
+  const channel = (at: string): Channel => {
+    const service = {
+      listOffsets: (request: v1.ListOffsetsRequest, call: object) => {
+        heard.push({ at, entries: request.entries.map(({ partition, spec }) => ({ partition, spec })), call });
+        return Promise.resolve({
+          results: request.entries.map(() => ({ offset: 17, timestampMs: 5, leaderEpoch: 3 })),
+        });
+      },
+    };
+    return { client: () => service } as unknown as Channel;
+  };
+  const metadata = {
+    topicName: () => 't',
+    leaderOf: (_: string, partition: number) => ({ id: partition + 1, epoch: 3 }),
+    partitionsOf: () => 2,
+    brokers: {
+      own: { id: 2, rack: '' },
+      all: () => [{ id: 2, rack: '', host: 'b', port: 9092 }],
+      isComplete: () => false,
+    },
+  };
+  const cluster = new SeenCluster({ host: 'b', port: 9092 }, metadata);
+  const client = { software: { name: '', version: '' }, permits: () => true, nowMs: () => 0 };
+  return { channel: channel('any'), ownChannel: channel('own'), version, cluster, ...client };
+}
+
+const asked = (timestamp: number, timeoutMs = 0) => ({
+  replicaId: -1,
+  isolationLevel: 0,
+  timeoutMs,
+  topics: [{ name: 't', partitions: [{ partitionIndex: 1, currentLeaderEpoch: 3, timestamp }] }],
+});
+
+test.each([
+  [-3, 'maxTimestamp', 0],
+  [-4, 'earliestLocal', 0],
+  [-5, 'latestTiered', 1_500],
+  [-6, 'earliestPendingUpload', 1_500],
+])('%i asks for %s', async (timestamp, spec, timeoutMs) => {
+  const heard: Heard[] = [];
+  const partitions = [{ partitionIndex: 1, errorCode: 0, timestamp: 5, offset: 17, leaderEpoch: 3 }];
+  expect(await listOffsets(ports(heard), asked(timestamp, timeoutMs))).toEqual({ topics: [{ name: 't', partitions }] });
+  const call = timeoutMs > 0 ? { timeoutMs } : {};
+  expect(heard).toEqual([{ at: 'own', entries: [{ partition: 1, spec: { $case: spec, [spec]: true } }], call }]);
+});
+
+test('a partition whose leader Kafka’s clients do not reach is asked for elsewhere, and answers keep their order', async () => {
+  const heard: Heard[] = [];
+  const partitions = [0, 1].map((partition) => ({ partition, currentLeaderEpoch: -1, leaderEpoch: 2 }));
+  const answer = await offsetForLeaderEpoch(ports(heard), { replicaId: -1, topics: [{ topic: 't', partitions }] });
+  const found = { errorCode: 0, leaderEpoch: 3, endOffset: 17 };
+  expect(answer.topics).toEqual([{ topic: 't', partitions: [0, 1].map((partition) => ({ partition, ...found })) }]);
+  const spec = { $case: 'endOfEpoch', endOfEpoch: 2 };
+  expect(heard.map(({ at, entries }) => [at, entries])).toEqual([
+    ['own', [{ partition: 1, spec }]],
+    ['any', [{ partition: 0, spec }]],
+  ]);
+});

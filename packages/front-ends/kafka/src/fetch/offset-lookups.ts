@@ -1,0 +1,114 @@
+/**
+ * ListOffsets and OffsetForLeaderEpoch: offsets by timestamp, log start and end offsets, and the end of a leader epoch.
+ */
+import { v1 } from '@barnabas/protocol';
+import { inOrder } from '../listener/answering.js';
+import type { Answer } from '../listener/answering.js';
+import { numbered } from '../listener/apis.js';
+import type { AdministrationPorts } from '../listener/apis.js';
+import type { KEYS } from '../messages/table.js';
+
+const READ_COMMITTED = 1;
+
+type Found = Pick<v1.ListOffsetsResult, 'offset' | 'timestampMs' | 'leaderEpoch'> & { readonly errorCode: number };
+
+export const listOffsets: Answer<typeof KEYS.listOffsets> = async (ports, { isolationLevel, topics, timeoutMs }) => {
+  const entries = topics.flatMap(({ name: topic, partitions }) =>
+    partitions.map(({ partitionIndex: partition, timestamp, currentLeaderEpoch }) =>
+      v1.ListOffsetsEntry.create({ topic, partition, currentLeaderEpoch, spec: specOf(timestamp) }),
+    ),
+  );
+  const next = inOrder(await found(ports, entries, isolationLevel === READ_COMMITTED, timeoutMs));
+  return {
+    topics: topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }) => {
+        const { errorCode, offset, timestampMs: timestamp, leaderEpoch } = next() ?? NOTHING;
+        return { partitionIndex, errorCode, offset, timestamp, leaderEpoch };
+      }),
+    })),
+  };
+};
+
+export const offsetForLeaderEpoch: Answer<typeof KEYS.offsetForLeaderEpoch> = async (ports, { topics }) => {
+  const { cluster } = ports;
+  const entries = topics.flatMap(({ topic, partitions }) =>
+    partitions.map(({ partition, currentLeaderEpoch, leaderEpoch }) => {
+      const spec = { $case: 'endOfEpoch', endOfEpoch: leaderEpoch } as const;
+      return v1.ListOffsetsEntry.create({ topic, partition, currentLeaderEpoch, spec });
+    }),
+  );
+  const next = inOrder(await found(ports, entries, false, 0));
+  return {
+    topics: topics.map(({ topic, partitions }) => ({
+      topic,
+      partitions: partitions.map(({ partition, leaderEpoch: asked }) => {
+        const one = next() ?? NOTHING;
+        // An epoch that the leader has not reached has no end offset. A gateway cannot check this, because it may lag.
+        const leader = cluster.isDirect(topic, partition) ? cluster.metadata.leaderOf(topic, partition) : undefined;
+        const { offset: endOffset, leaderEpoch } = asked > (leader?.epoch ?? Infinity) ? NOTHING : one;
+        return { partition, errorCode: one.errorCode, leaderEpoch, endOffset };
+      }),
+    })),
+  };
+};
+
+const NOTHING: Found = { errorCode: v1.ErrorCode.UNKNOWN_SERVER_ERROR, offset: -1, timestampMs: -1, leaderEpoch: -1 };
+
+/**
+ * Returns results in entry order. If clients contact leaders directly, this broker responds only for partitions that it
+ * leads.
+ */
+async function found(
+  { channel, ownChannel, cluster }: AdministrationPorts,
+  entries: readonly v1.ListOffsetsEntry[],
+  isCommitted: boolean,
+  timeoutMs: number,
+): Promise<readonly Found[]> {
+  const isolationLevel = isCommitted ? v1.IsolationLevel.READ_COMMITTED : v1.IsolationLevel.READ_UNCOMMITTED;
+  const ask = async (to: typeof channel, asked: readonly v1.ListOffsetsEntry[]): Promise<readonly Found[]> => {
+    if (asked.length === 0) return [];
+    try {
+      const request = { entries: [...asked], isolationLevel };
+      const options = timeoutMs > 0 ? { timeoutMs } : {};
+      const { results } = await to.client(v1.LogServiceDefinition).listOffsets(request, options);
+      return results.map((result) => ({ ...result, errorCode: result.error?.code ?? 0 }));
+    } catch (error) {
+      const { code: errorCode } = numbered(error);
+      return asked.map(() => ({ ...NOTHING, errorCode }));
+    }
+  };
+  const isOwn = entries.map(({ topic, partition }) => ownChannel !== undefined && cluster.isDirect(topic, partition));
+  const [own, others] = await Promise.all([
+    ask(
+      ownChannel ?? channel,
+      entries.filter((_, index) => isOwn[index] === true),
+    ),
+    ask(
+      channel,
+      entries.filter((_, index) => isOwn[index] !== true),
+    ),
+  ]);
+  const [nextOwn, nextOther] = [inOrder(own), inOrder(others)];
+  return isOwn.map((one) => (one ? nextOwn() : nextOther()) ?? NOTHING);
+}
+
+/** Negative timestamps select special offsets, such as the start or end of the log. */
+export function specOf(timestampMs: number): v1.ListOffsetsEntry['spec'] {
+  switch (timestampMs) {
+    case -1:
+      return { $case: 'latest', latest: true };
+    case -2:
+      return { $case: 'earliest', earliest: true };
+    case -3:
+      return { $case: 'maxTimestamp', maxTimestamp: true };
+    case -4:
+      return { $case: 'earliestLocal', earliestLocal: true };
+    case -5:
+      return { $case: 'latestTiered', latestTiered: true };
+    case -6:
+      return { $case: 'earliestPendingUpload', earliestPendingUpload: true };
+    default:
+      return { $case: 'timestampMs', timestampMs };
+  }
+}

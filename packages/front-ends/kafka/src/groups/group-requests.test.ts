@@ -1,0 +1,109 @@
+/** What the clients of groups are told while their coordinator cannot be asked: Java's consumers end after errors they do not know. */
+import { VirtualTime } from '@barnabas/common';
+import { BarnabasError, KafkaWriter, v1 } from '@barnabas/protocol';
+import type { ErrorName } from '@barnabas/protocol';
+import type { Channel } from '@barnabas/rpc';
+import { CLIENT_REQUESTS } from '../listener/client-requests.js';
+import type { ClientPorts } from '../listener/client-requests.js';
+import { GroupMembers } from './group-members.js';
+import { KEYS } from '../messages/table.js';
+import { GroupOffsets } from './offsets.js';
+import { ask } from '../test-kit/asking.js';
+
+const time = new VirtualTime();
+
+/** Each request is refused with this error, whichever it is. */
+function portsOf(error: ErrorName): ClientPorts {
+  const refuse = async () => {
+    throw new BarnabasError(error, 'not now');
+  };
+  const channel = { client: () => new Proxy({}, { get: () => refuse }) } as unknown as Channel;
+  const offsets = new GroupOffsets(
+    () => channel.client(v1.GroupServiceDefinition),
+    () => channel.client(v1.LogServiceDefinition),
+  );
+  const ports = { channel, offsets, members: new GroupMembers(time, time), isOpen: () => true };
+  return { ...ports, clientId: 'ann', address: 'here' } as unknown as ClientPorts;
+}
+
+const member = { groupId: 'readers', memberId: 'streams-1', generationId: 1, groupInstanceId: null };
+const partition = { partitionIndex: 0, committedOffset: 1, committedLeaderEpoch: -1, committedMetadata: '' };
+
+async function codesOf(error: ErrorName): Promise<readonly (number | undefined)[]> {
+  const ports = portsOf(error);
+  const joining = { sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 6_000, protocolType: 'consumer', protocols: [] };
+  const joined = await ask(CLIENT_REQUESTS, ports, KEYS.joinGroup, { ...member, memberId: '', ...joining });
+  const agreed = { protocolType: 'consumer', protocolName: 'own', assignments: [] };
+  const synced = await ask(CLIENT_REQUESTS, ports, KEYS.syncGroup, { ...member, ...agreed });
+  const beaten = await ask(CLIENT_REQUESTS, ports, KEYS.heartbeat, member);
+  const topics = [{ name: 'clicks', partitionIndexes: [0] }];
+  const fetched = await ask(CLIENT_REQUESTS, ports, KEYS.offsetFetch, { groupId: 'readers', topics }, 7);
+  const commit = { groupId: 'readers', memberId: '', generationIdOrMemberEpoch: -1, groupInstanceId: null };
+  const placed = { ...commit, topics: [{ name: 'clicks', partitions: [partition] }] };
+  const committed = await ask(CLIENT_REQUESTS, ports, KEYS.offsetCommit, placed, 8);
+  const [{ partitions: [first] = [] } = {}] = committed.topics;
+  return [...[joined, synced, beaten, fetched].map(({ errorCode }) => errorCode), first?.errorCode];
+}
+
+const { COORDINATOR_NOT_AVAILABLE: GONE, COORDINATOR_LOAD_IN_PROGRESS: BUSY } = v1.ErrorCode;
+const { NOT_COORDINATOR: MOVED, GROUP_AUTHORIZATION_FAILED: REFUSED } = v1.ErrorCode;
+
+test.each<[ErrorName, readonly number[]]>([
+  ['REQUEST_TIMED_OUT', [GONE, GONE, GONE, BUSY, BUSY]],
+  ['NETWORK_EXCEPTION', [GONE, GONE, GONE, BUSY, BUSY]],
+  ['COORDINATOR_LOAD_IN_PROGRESS', [GONE, GONE, GONE, BUSY, BUSY]],
+  ['NOT_COORDINATOR', [MOVED, MOVED, MOVED, MOVED, MOVED]],
+  ['GROUP_AUTHORIZATION_FAILED', [REFUSED, REFUSED, REFUSED, REFUSED, REFUSED]],
+])('%s as JoinGroup, SyncGroup, Heartbeat, OffsetFetch and OffsetCommit tell it', async (error, codes) => {
+  expect(await codesOf(error)).toEqual(codes);
+});
+
+describe('JoinGroup of a consumer', () => {
+  /** As kafka-go writes it: version 1, without owned partitions. */
+  const subscription = new KafkaWriter()
+    .int16(1)
+    .array(['orders'], (topic, writer) => void writer.string(topic))
+    .int32(-1)
+    .build();
+
+  /** Returns the error code and the calls that the coordinator got. It rejects what is not in `offered`. */
+  async function join(names: readonly string[], metadata = subscription, offered = ['', 'range']) {
+    const calls: string[] = [];
+    const consumerGroupHeartbeat = async ({ assignor = '', subscription: sent }: v1.ConsumerGroupHeartbeatRequest) => {
+      calls.push(`${assignor}:${sent?.topics.join()}`);
+      if (!offered.includes(assignor)) throw new BarnabasError('UNSUPPORTED_ASSIGNOR', 'not offered');
+      return { memberEpoch: 1 };
+    };
+    const other = async () => {
+      calls.push('self-assigning');
+      throw new BarnabasError('INCONSISTENT_GROUP_PROTOCOL', 'the coordinator assigns');
+    };
+    const known: Record<string, unknown> = { consumerGroupHeartbeat, describeGroups: async () => ({ groups: [] }) };
+    const channel = { client: () => new Proxy(known, { get: (_, name: string) => known[name] ?? other }) };
+    const ports = { ...portsOf('NOT_COORDINATOR'), channel } as unknown as ClientPorts;
+    const protocols = names.map((name) => ({ name, metadata }));
+    const joining = { sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 6_000, protocolType: 'consumer', protocols };
+    const { errorCode = 0 } = await ask(CLIENT_REQUESTS, ports, KEYS.joinGroup, {
+      ...member,
+      memberId: '',
+      ...joining,
+    });
+    return [errorCode, ...calls];
+  }
+
+  test('asks for the range assignor if the client prefers it', async () => {
+    expect(await join(['range', 'cooperative-sticky'])).toEqual([0, 'range:orders']);
+    expect(await join(['cooperative-sticky', 'range'])).toEqual([0, ':orders']);
+  });
+
+  test('lets the client assign if the cluster does not offer range', async () => {
+    expect(await join(['range'], subscription, [''])).toEqual([0, 'range:orders', 'self-assigning', ':orders']);
+  });
+
+  test('never reports an unreadable subscription as retriable', async () => {
+    expect(await join(['range'], Buffer.from([0]))).toEqual([
+      v1.ErrorCode.INCONSISTENT_GROUP_PROTOCOL,
+      'self-assigning',
+    ]);
+  });
+});

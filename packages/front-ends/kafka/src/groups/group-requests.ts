@@ -1,0 +1,174 @@
+/** Handles the requests of Kafka's classic group protocol (group-members.ts, classic-members.ts). */
+import { BarnabasError, KafkaReader, KafkaWriter, readSubscription, v1, writeAssignment } from '@barnabas/protocol';
+import type { Subscription } from '@barnabas/protocol';
+import type { Channel } from '@barnabas/rpc';
+import type { Answer } from '../listener/answering.js';
+import { coded, numbered, passingAs } from '../listener/apis.js';
+import { beatClassic, joinClassic, leaveClassic, newMemberId, syncClassic } from './classic-members.js';
+import type { ClassicMember } from './classic-members.js';
+import type { GroupMembers } from './group-members.js';
+import type { KEYS } from '../messages/table.js';
+import type { Requests } from '../messages/types.js';
+import { removeAssigned } from './static-members.js';
+
+export interface GroupPorts {
+  readonly members: GroupMembers;
+  readonly channel: Channel;
+  readonly version: number;
+  readonly clientId: string;
+  readonly address: string;
+  /** Whether the client is still connected. */
+  readonly isOpen: () => boolean;
+}
+
+/** After this error, classic members rediscover their coordinator and continue. */
+const codeOf = (error: unknown): number => numbered(passingAs('COORDINATOR_NOT_AVAILABLE', error)).code;
+
+const groupsOf = ({ channel }: GroupPorts) => channel.client(v1.GroupServiceDefinition);
+
+type Member = Requests[typeof KEYS.heartbeat];
+
+const memberOf = ({ groupId, memberId, generationId, groupInstanceId }: Member): ClassicMember => {
+  return { groupId, memberId, generation: generationId, instanceId: groupInstanceId ?? '' };
+};
+
+export const heartbeat: Answer<typeof KEYS.heartbeat, GroupPorts> = async (ports, request) => {
+  const { groupId, memberId, generationId } = request;
+  const [{ members }, groups] = [ports, groupsOf(ports)];
+  const beat = async () =>
+    members.has(groupId, memberId)
+      ? members.heartbeat(groups, members.get(groupId, memberId, generationId))
+      : beatClassic(groups, memberOf(request));
+  return { errorCode: await beat().then(() => 0, codeOf) };
+};
+
+export const syncGroup: Answer<typeof KEYS.syncGroup, GroupPorts> = async (ports, request) => {
+  const { groupId, memberId, generationId, protocolType, protocolName, assignments } = request;
+  const { members, isOpen } = ports;
+  try {
+    // The client compares these with the JoinGroup response.
+    const agreed = { protocolType, protocolName };
+    if (!members.has(groupId, memberId)) {
+      const assignment = await syncClassic(groupsOf(ports), memberOf(request), [...assignments], isOpen);
+      return { ...agreed, assignment };
+    }
+    const own = new KafkaWriter();
+    writeAssignment(own, members.assignmentOf(members.get(groupId, memberId, generationId)));
+    return { ...agreed, assignment: own.build() };
+  } catch (error) {
+    return { errorCode: codeOf(error) };
+  }
+};
+
+/** LeaveGroup: before this version, a member can remove only itself. */
+const WITH_LEAVERS = 3;
+
+export const leaveGroup: Answer<typeof KEYS.leaveGroup, GroupPorts> = async (
+  ports,
+  { groupId, memberId, ...request },
+) => {
+  const [{ members, version }, groups] = [ports, groupsOf(ports)];
+  const leave = (leaver: string, instanceId: string) =>
+    members.has(groupId, leaver)
+      ? members.leave(groups, members.get(groupId, leaver))
+      : leaveClassic(groups, { groupId, memberId: leaver, instanceId, generation: -1 });
+  if (version < WITH_LEAVERS) return { errorCode: await coded(() => leave(memberId, '')) };
+  const left = request.members.map(async ({ memberId: leaver, groupInstanceId }) => {
+    const instanceId = groupInstanceId ?? '';
+    const remove = () =>
+      leave(leaver, instanceId).catch((error: unknown) =>
+        removeAssigned(groups, { groupId, memberId: leaver, instanceId }, error),
+      );
+    return { memberId: leaver, groupInstanceId, errorCode: await coded(remove) };
+  });
+  return { members: await Promise.all(left) };
+};
+
+/** The client-side assignors that the coordinator replaces with its own. kafkajs has a different name for one. */
+const REPLACED = new Set(['range', 'roundrobin', 'sticky', 'cooperative-sticky', 'uniform', 'RoundRobinAssigner']);
+
+interface Joined {
+  readonly generation: number;
+  readonly protocol: string;
+  readonly leaderId: string;
+  readonly memberId: string;
+  readonly members: readonly v1.JoinedMember[];
+}
+
+/**
+ * Consumers whose first assignor is in REPLACED get server-side assignment, and all others use client-side assignment.
+ * All members of a group use the same mode, so a consumer that supports both adopts the group's.
+ */
+export const joinGroup: Answer<typeof KEYS.joinGroup, GroupPorts> = async (ports, request) => {
+  const { groupId, sessionTimeoutMs, memberId: known, groupInstanceId, protocolType, protocols } = request;
+  const { members, clientId, address: clientHost, isOpen } = ports;
+  const groups = groupsOf(ports);
+  // Old clients send only a session timeout.
+  const rebalanceTimeoutMs = request.rebalanceTimeoutMs < 0 ? sessionTimeoutMs : request.rebalanceTimeoutMs;
+  const instanceId = groupInstanceId ?? '';
+  const replaced = protocolType === 'consumer' ? protocols.find(({ name }) => REPLACED.has(name)) : undefined;
+
+  const assignedBy = async (assignor: string): Promise<Joined> => {
+    const { name: protocol, metadata } = replaced ?? { name: '', metadata: Buffer.alloc(0) };
+    const subscription = subscriptionOf(protocol, metadata);
+    const timeouts = { sessionTimeoutMs, rebalanceTimeoutMs };
+    const terms = { groupId, memberId: known, instanceId, clientId, clientHost, ...timeouts, subscription, isOpen };
+    const { generation, memberId } = await members.join(groups, { ...terms, assignor });
+    return { generation, protocol, leaderId: '', memberId, members: [] };
+  };
+  const assigning = async (): Promise<Joined> => {
+    const [begins, memberId] = [known === '', known === '' ? newMemberId(clientId) : known];
+    const terms = { groupId, memberId, begins, instanceId, clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs };
+    const joining = { ...terms, protocolType, protocols: [...protocols] };
+    return { ...(await joinClassic(groups, joining, isOpen)), memberId };
+  };
+  // Applications that join topics by key depend on `range`. Kafka's other assignors only promise a balance.
+  const assigned = async (): Promise<Joined> => {
+    if (replaced?.name !== 'range') return assignedBy('');
+    try {
+      return await assignedBy('range');
+    } catch (error) {
+      if (!(error instanceof BarnabasError) || error.errorName !== 'UNSUPPORTED_ASSIGNOR') throw error;
+      // The operator has disabled this assignor, so the client runs its own, unless the group already uses server-side
+      // assignment.
+      if (known !== '') return assignedBy('');
+      return assigning().catch((other: unknown) => (isOfOtherKind(other) ? assignedBy('') : Promise.reject(other)));
+    }
+  };
+  const joined = async (): Promise<Joined> => {
+    if (known !== '') return members.has(groupId, known) ? assigned() : assigning();
+    if (replaced === undefined) return assigning();
+    const [first, second] = replaced === protocols[0] ? [assigned, assigning] : [assigning, assigned];
+    return first().catch((error: unknown) => (isOfOtherKind(error) ? second() : Promise.reject(error)));
+  };
+  try {
+    const { generation, protocol, leaderId, memberId, members: all } = await joined();
+    return {
+      generationId: generation,
+      protocolType,
+      protocolName: protocol,
+      leader: leaderId,
+      memberId,
+      members: all.map((member) => ({ ...member, groupInstanceId: member.instanceId || null })),
+    };
+  } catch (error) {
+    return { errorCode: codeOf(error), memberId: known };
+  }
+};
+
+/** Throws an error that is not retriable: the client would send the same bytes forever. */
+function subscriptionOf(protocol: string, metadata: Buffer): Subscription {
+  try {
+    return readSubscription(new KafkaReader(metadata));
+  } catch (cause) {
+    throw new BarnabasError(
+      'INCONSISTENT_GROUP_PROTOCOL',
+      `The metadata of protocol "${protocol}" is not a valid consumer subscription. Use a protocol type other than "consumer".`,
+      undefined,
+      { cause },
+    );
+  }
+}
+
+const isOfOtherKind = (error: unknown): boolean =>
+  error instanceof BarnabasError && error.errorName === 'INCONSISTENT_GROUP_PROTOCOL';

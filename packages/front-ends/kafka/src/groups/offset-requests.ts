@@ -1,0 +1,125 @@
+/** OffsetCommit and OffsetFetch (see offsets.ts). Topics are identified by name, or by id in newer versions. */
+import { v1 } from '@barnabas/protocol';
+import { inOrder } from '../listener/answering.js';
+import type { Answer } from '../listener/answering.js';
+import { gathered, numbered, passingAs } from '../listener/apis.js';
+import type { ClassicMember } from './classic-members.js';
+import { coordinatorsId } from './group-members.js';
+import type { GroupMembers } from './group-members.js';
+import type { KEYS } from '../messages/table.js';
+import type { Requests } from '../messages/types.js';
+import type { Committer, GroupOffsets } from './offsets.js';
+
+export interface OffsetPorts {
+  readonly members: GroupMembers;
+  readonly offsets: GroupOffsets;
+  readonly version: number;
+}
+
+/** The client retries after this error. */
+const codeOf = (error: unknown): number => numbered(passingAs('COORDINATOR_LOAD_IN_PROGRESS', error)).code;
+
+export const commitOffsets: Answer<typeof KEYS.offsetCommit, OffsetPorts> = async ({ members, offsets }, request) => {
+  const { groupId, memberId, generationIdOrMemberEpoch: generation, groupInstanceId, topics } = request;
+  const all = topics.flatMap(({ name: topic, topicId, partitions }) =>
+    partitions.map(({ partitionIndex: partition, committedOffset: offset, ...one }) => {
+      return { topic, topicId, partition, offset, ...committedWith(one) };
+    }),
+  );
+  let codes: readonly number[] = [];
+  let failure = 0;
+  try {
+    const member = committerOf(members, { groupId, memberId, generation, instanceId: groupInstanceId ?? '' });
+    if (all.length > 0) codes = await offsets.commit(groupId, member, all);
+  } catch (error) {
+    failure = codeOf(error);
+  }
+  const next = inOrder(codes);
+  return {
+    topics: topics.map(({ name, topicId, partitions }) => ({
+      name,
+      topicId,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: failure || next() })),
+    })),
+  };
+};
+
+type Committed = Requests[typeof KEYS.offsetCommit]['topics'][number]['partitions'][number];
+
+/** Old clients send no leader epoch. */
+export const committedWith = (one: Pick<Committed, 'committedLeaderEpoch' | 'committedMetadata'>) => ({
+  leaderEpoch: one.committedLeaderEpoch < 0 ? undefined : one.committedLeaderEpoch,
+  metadata: one.committedMetadata ?? '',
+});
+
+/** The committing group member. Undefined if the client is not a member, such as a consumer with manual assignment. */
+export function committerOf(members: GroupMembers, member: ClassicMember): Committer | undefined {
+  const { groupId, memberId, generation, instanceId } = member;
+  if (generation < 0) return undefined;
+  if (!members.has(groupId, memberId)) return { memberId, memberEpoch: generation, incarnation: 0, instanceId };
+  const own = members.get(groupId, memberId, generation);
+  return {
+    memberId: coordinatorsId(own),
+    memberEpoch: own.epoch,
+    incarnation: own.incarnation,
+    instanceId: own.instanceId,
+  };
+}
+
+/** OffsetFetch: the versions that added a group-level error, and multiple groups per request. */
+const [WITH_ERROR, WITH_GROUPS] = [2, 8];
+
+type Group = Requests[typeof KEYS.offsetFetch]['groups'][number];
+
+export const fetchOffsets: Answer<typeof KEYS.offsetFetch, OffsetPorts> = async (ports, request) => {
+  const { requireStable } = request;
+  if (ports.version >= WITH_GROUPS) {
+    return { groups: await Promise.all(request.groups.map((group) => placesOf(ports, group, requireStable))) };
+  }
+  const topics = request.topics?.map((topic) => ({ ...topic, topicId: '' })) ?? null;
+  const group = { groupId: request.groupId, memberId: null, memberEpoch: -1, topics };
+  const { errorCode, topics: found } = await placesOf(ports, group, requireStable);
+  if (errorCode === 0 || ports.version >= WITH_ERROR) return { errorCode, topics: found };
+  // Older clients expect the error on each partition.
+  const refused = (partitionIndex: number) => ({ partitionIndex, ...NOTHING_COMMITTED, errorCode });
+  return { topics: topics?.map(({ name, partitionIndexes }) => ({ name, partitions: partitionIndexes.map(refused) })) };
+};
+
+const NOTHING_COMMITTED = { committedOffset: -1, committedLeaderEpoch: -1, metadata: '' };
+
+type Found = Awaited<ReturnType<GroupOffsets['fetch']>>[number];
+
+const shown = ({ partition, offset, leaderEpoch, metadata, code }: Found) => ({
+  partitionIndex: partition,
+  committedOffset: offset,
+  committedLeaderEpoch: leaderEpoch,
+  metadata,
+  // In Kafka, a topic that does not exist yet simply has no offsets. Java consumers treat an error here as fatal.
+  errorCode: code === v1.ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? 0 : code,
+});
+
+async function placesOf(ports: OffsetPorts, group: Group, requireStable: boolean) {
+  const { groupId, memberEpoch, topics } = group;
+  const memberId = group.memberId ?? '';
+  const asked = topics?.flatMap(({ name: topic, topicId, partitionIndexes }) =>
+    partitionIndexes.map((partition) => ({ topic, topicId, partition })),
+  );
+  // Classic members need not identify themselves.
+  const isKnown = memberId === '' || ports.members.has(groupId, memberId);
+  const member: Partial<v1.FetchOffsetsRequest> = isKnown ? {} : { memberId, memberEpoch };
+  try {
+    // A request without topics asks for all of the group's offsets.
+    const isNothing = asked?.length === 0;
+    const found = isNothing ? [] : await ports.offsets.fetch(groupId, asked ?? [], { ...member, requireStable });
+    const next = inOrder(found);
+    const wanted = topics?.map(({ name, topicId, partitionIndexes }) => {
+      return { name, topicId, partitions: partitionIndexes.flatMap(() => next() ?? []) };
+    });
+    const known = () =>
+      gathered(found).map(({ topic: name, partitions }) => ({ name, topicId: partitions[0]?.topicId, partitions }));
+    const all = (wanted ?? known()).map((topic) => ({ ...topic, partitions: topic.partitions.map(shown) }));
+    return { groupId, errorCode: 0, topics: all };
+  } catch (error) {
+    return { groupId, errorCode: codeOf(error), topics: [] };
+  }
+}

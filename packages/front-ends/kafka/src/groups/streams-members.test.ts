@@ -1,0 +1,107 @@
+/** StreamsGroupHeartbeat of Kafka's protocol, before a coordinator and controllers that remember what they are asked. */
+import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
+import type { ErrorName } from '@barnabas/protocol';
+import type { Channel } from '@barnabas/rpc';
+import { CLIENT_REQUESTS } from '../listener/client-requests.js';
+import type { ClientPorts } from '../listener/client-requests.js';
+import type { Given } from '../messages/codec.js';
+import { KEYS } from '../messages/table.js';
+import type { Requests } from '../messages/types.js';
+import { StreamsMembers } from './streams-members.js';
+import { ask } from '../test-kit/asking.js';
+
+let heard: v1.StreamsGroupHeartbeatRequest[];
+let made: v1.CreateTopicsRequest[];
+let creation: v1.Error | undefined;
+let next: Partial<v1.StreamsGroupHeartbeatResponse> | ErrorName;
+
+const services = {
+  streamsGroupHeartbeat(request: v1.StreamsGroupHeartbeatRequest) {
+    heard.push(request);
+    const answer = typeof next === 'string' ? { error: errorToProto(new BarnabasError(next, 'why')) } : next;
+    return Promise.resolve(v1.StreamsGroupHeartbeatResponse.create(answer));
+  },
+  createTopics(request: v1.CreateTopicsRequest) {
+    made.push(request);
+    return Promise.resolve({ results: request.topics.map(() => ({ error: creation })), throttleTimeMs: 0 });
+  },
+};
+const channel = { client: () => services } as unknown as Channel;
+
+const tasks = (...partitions: number[]) => [{ subtopologyId: '0', partitions }];
+const assigned = (...partitions: number[]) =>
+  v1.StreamsTasks.create({ active: [{ subtopologyId: '0', partitions, assignmentEpochs: [] }] });
+
+function beat(members: StreamsMembers, said: Given<Requests[typeof KEYS.streamsGroupHeartbeat]> = {}) {
+  const client = { channel, clientId: 'ann', address: 'here', streamsMembers: members };
+  const request = { groupId: 'words', memberId: 'm', memberEpoch: 3, endpointInformationEpoch: -1, ...said };
+  return ask(CLIENT_REQUESTS, client as unknown as ClientPorts, KEYS.streamsGroupHeartbeat, request);
+}
+
+beforeEach(() => {
+  [heard, made, creation] = [[], [], undefined];
+  next = { memberEpoch: 3, assignment: assigned(0, 1), assignmentVersion: 1 };
+});
+
+test('tasks are told when they are new to the client, and to one that says that it has others', async () => {
+  const members = new StreamsMembers();
+  const told = async (said?: Parameters<typeof beat>[1]) => (await beat(members, said)).activeTasks;
+  const none = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
+  expect(await told({ memberEpoch: 0, ...none })).toEqual(tasks(0, 1));
+  expect(await told({ ...none, activeTasks: tasks(1, 0) })).toBeNull();
+  expect(await told()).toBeNull();
+  expect(await told(none)).toEqual(tasks(0, 1));
+  next = { memberEpoch: 3, assignment: assigned(1), assignmentVersion: 2 };
+  expect(await told()).toEqual(tasks(1));
+  expect((await beat(new StreamsMembers())).activeTasks).toEqual(tasks(1));
+  expect(heard.map(({ owned, appliedVersion }) => [owned !== undefined, appliedVersion])).toEqual([
+    [true, 0],
+    [true, 1],
+    [false, 1],
+    [true, 1],
+    [false, 1],
+    [false, 0],
+  ]);
+});
+
+test('topics that the application needs are made in its name, and it hears why they are not', async () => {
+  const topicConfigs = [{ key: 'cleanup.policy', value: 'compact' }];
+  const changelog = { name: 'state', partitions: 0, replicationFactor: -1, topicConfigs };
+  const source = { name: 'again', partitions: 2, replicationFactor: 3 };
+  const subtopology = {
+    subtopologyId: '0',
+    sourceTopics: ['a', 'b'],
+    repartitionSourceTopics: [source],
+    stateChangelogTopics: [changelog],
+    copartitionGroups: [{ sourceTopics: [1], repartitionSourceTopics: [0] }],
+  };
+  const needed = { name: 'state', partitions: 4, replicationFactor: 0, configs: { 'cleanup.policy': 'compact' } };
+  const status = { code: v1.StreamsStatusCode.MISSING_INTERNAL_TOPICS, detail: 'state is to be made' };
+  next = { memberEpoch: 1, topicsToCreate: [needed], statuses: [status] };
+  const join = () =>
+    beat(new StreamsMembers(), { memberEpoch: 0, topology: { epoch: 0, subtopologies: [subtopology] } });
+  expect((await join()).status).toEqual([{ statusCode: 3, statusDetail: 'state is to be made' }]);
+  expect(heard[0]?.topology?.subtopologies[0]).toMatchObject({
+    copartitionGroups: [{ topics: ['b', 'again'] }],
+    stateChangelogTopics: [{ name: 'state', replicationFactor: 0, configs: needed.configs }],
+  });
+  const { partitions, configs } = needed;
+  expect(made[0]?.topics).toMatchObject([{ name: 'state', partitions, configs, replicationFactor: undefined }]);
+  creation = v1.Error.create({ code: v1.ErrorCode.TOPIC_AUTHORIZATION_FAILED, message: 'ann may not' });
+  expect((await join()).status).toEqual([{ statusCode: 3, statusDetail: 'state is to be made: ann may not' }]);
+  // Another member was faster.
+  creation = v1.Error.create({ code: v1.ErrorCode.TOPIC_ALREADY_EXISTS, message: 'there' });
+  expect((await join()).status).toEqual([{ statusCode: 3, statusDetail: 'state is to be made' }]);
+});
+
+test.each<[ErrorName, boolean, keyof typeof v1.ErrorCode]>([
+  ['REQUEST_TIMED_OUT', false, 'COORDINATOR_LOAD_IN_PROGRESS'],
+  ['UNKNOWN_MEMBER_ID', false, 'UNKNOWN_MEMBER_ID'],
+  // It may have missed an answer alone, and is asked to say what it has.
+  ['FENCED_MEMBER_EPOCH', false, 'COORDINATOR_LOAD_IN_PROGRESS'],
+  ['FENCED_MEMBER_EPOCH', true, 'FENCED_MEMBER_EPOCH'],
+])('%s of a member that says its tasks (%s) is told as %s', async (error, saysAll, code) => {
+  next = error;
+  const said = saysAll ? { activeTasks: tasks(0), standbyTasks: [], warmupTasks: [] } : {};
+  expect(await beat(new StreamsMembers(), said)).toMatchObject({ errorCode: v1.ErrorCode[code], activeTasks: null });
+});

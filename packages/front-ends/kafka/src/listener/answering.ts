@@ -1,0 +1,60 @@
+/**
+ * Helpers for handlers that work on decoded requests. A handler accepts every version of its request that Kafka
+ * supports, and is independent of the wire encoding (messages/codec.ts).
+ */
+import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
+import { gathered } from './apis.js';
+import type { AdministrationPorts } from './apis.js';
+import { readRequest, writeResponse } from '../messages/codec.js';
+import type { Given } from '../messages/codec.js';
+import type { Requests, Responses } from '../messages/types.js';
+
+export type RequestKey = keyof Requests & keyof Responses;
+
+/** A request handler. Fields that the request's version lacks are omitted from the response. */
+export type Answer<Key extends RequestKey, Ports = AdministrationPorts> = (
+  ports: Ports,
+  request: Requests[Key],
+) => Promise<Given<Responses[Key]>>;
+
+/** Decodes a request and encodes its response. */
+export type Answering<Ports> = (ports: Ports, reader: KafkaReader, writer: KafkaWriter) => Promise<KafkaWriter>;
+
+/** Pairs a handler with the API key by which it is looked up. */
+export function answered<Key extends RequestKey, Ports extends { readonly version: number }>(
+  key: Key,
+  answer: Answer<Key, Ports>,
+): readonly [Key, Answering<Ports>] {
+  return [
+    key,
+    async (ports, reader, writer) =>
+      writeResponse(key, ports.version, writer, await answer(ports, readRequest(key, ports.version, reader))),
+  ];
+}
+
+interface ToldError {
+  readonly errorCode: number;
+  readonly errorMessage: string | null;
+}
+
+/** The error fields of a successful result. */
+export const DONE: ToldError = { errorCode: 0, errorMessage: null };
+
+/** The error fields in the form that most responses use. */
+export const told = (error: { readonly code: number; readonly message: string } | undefined): ToldError =>
+  error === undefined ? DONE : { errorCode: error.code, errorMessage: error.message };
+
+/** Iterates over results, which are in request order, to fill a response that groups them by topic. */
+export function inOrder<T>(results: readonly T[]): () => T | undefined {
+  let at = 0;
+  return () => results[at++];
+}
+
+/** Groups partition numbers by topic. */
+export function partitionsByTopic(
+  all: readonly { readonly topic: string; readonly partition: number }[],
+): { readonly topic: string; readonly partitions: readonly number[] }[] {
+  return gathered(all).map(({ topic, partitions }) => {
+    return { topic, partitions: partitions.map(({ partition }) => partition) };
+  });
+}

@@ -1,0 +1,152 @@
+/** Producers and members of groups, in the versions that they speak: what they are told by services that answer as set here. */
+import { VirtualTime } from '@barnabas/common';
+import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
+import type { ErrorName } from '@barnabas/protocol';
+import type { Channel } from '@barnabas/rpc';
+import type { RequestKey } from './answering.js';
+import { CLIENT_REQUESTS } from './client-requests.js';
+import type { ClientPorts } from './client-requests.js';
+import { ConsumerMembers } from '../groups/consumer-members.js';
+import { GroupMembers } from '../groups/group-members.js';
+import { KeptProducers } from '../transactions/kept-producers.js';
+import type { Given } from '../messages/codec.js';
+import { KEYS } from '../messages/table.js';
+import type { Requests } from '../messages/types.js';
+import { GroupOffsets } from '../groups/offsets.js';
+import { ShareMembers } from '../share-groups/share-members.js';
+import { ShareSessions } from '../share-groups/share-sessions.js';
+import { StreamsMembers } from '../groups/streams-members.js';
+import { ask as askFor } from '../test-kit/asking.js';
+import { KafkaTransactions } from '../transactions/transactions.js';
+
+const { ErrorCode } = v1;
+let heard: [call: string, request: unknown][];
+/** By call. */
+let answers: Readonly<Record<string, object>>;
+const service = new Proxy(
+  {},
+  {
+    get: (_, call: string) => (request: unknown) => {
+      heard.push([call, request]);
+      return Promise.resolve(answers[call] ?? {});
+    },
+  },
+);
+const channel = { client: () => service } as unknown as Channel;
+const refusal = (name: ErrorName) => ({ error: errorToProto(new BarnabasError(name, 'why')) });
+
+let ports: Omit<ClientPorts, 'version'>;
+
+beforeEach(() => {
+  [heard, answers] = [[], {}];
+  const time = new VirtualTime();
+  const shareMembers = new ShareMembers(time);
+  ports = {
+    channel,
+    clientId: 'ann',
+    address: 'here',
+    isOpen: () => true,
+    members: new GroupMembers(time, time),
+    consumers: new ConsumerMembers(),
+    streamsMembers: new StreamsMembers(),
+    shareMembers,
+    transactions: new KafkaTransactions(),
+    keptProducers: new KeptProducers(time),
+    offsets: new GroupOffsets(
+      () => channel.client(v1.GroupServiceDefinition),
+      () => channel.client(v1.LogServiceDefinition),
+    ),
+    shares: new ShareSessions({
+      channel,
+      principal: 'User:ann',
+      members: shareMembers,
+      clock: time,
+      timers: time,
+      topicName: () => undefined,
+    }),
+  };
+});
+
+const ask = <Key extends RequestKey>(key: Key, request: Given<Requests[Key]>, version?: number) =>
+  askFor(CLIENT_REQUESTS, ports, key, request, version);
+
+test('a producer that goes on after an error is not taken for a new one', async () => {
+  answers = { initTransactions: { producerId: 7, producerEpoch: 3 } };
+  const begun = await ask(KEYS.initProducerId, { transactionalId: 'till', transactionTimeoutMs: 9 });
+  expect(begun).toMatchObject({ errorCode: 0, producerId: 7, producerEpoch: 3 });
+  await ask(KEYS.initProducerId, { transactionalId: 'till', producerId: 7, producerEpoch: 3 });
+  const [, [, again] = []] = heard;
+  expect(again).toMatchObject({ transactionalId: 'till', producerId: 7, producerEpoch: 3 });
+  // Another has begun since.
+  answers = { initTransactions: refusal('PRODUCER_FENCED') };
+  const late = { transactionalId: 'till', producerId: 7, producerEpoch: 2 };
+  expect((await ask(KEYS.initProducerId, late)).errorCode).toBe(ErrorCode.PRODUCER_FENCED);
+  expect((await ask(KEYS.initProducerId, late, 3)).errorCode).toBe(ErrorCode.INVALID_PRODUCER_EPOCH);
+});
+
+test('the producer of a transaction that took too long is fenced', async () => {
+  answers = {
+    endTransaction: refusal('INVALID_TXN_STATE'),
+    commitOffsets: refusal('INVALID_TXN_STATE'),
+    // The coordinator does not take what the client has for a producer of now.
+    describeTransactions: { transactions: [v1.DescribedTransaction.create({ producerId: 7, producerEpoch: 4 })] },
+  };
+  const who = { transactionalId: 'till', producerId: 7, producerEpoch: 3 };
+  const end = async (committed: boolean, version?: number) =>
+    (await ask(KEYS.endTxn, { ...who, committed }, version)).errorCode;
+  expect([await end(true), await end(true, 1), await end(false)]).toEqual([
+    ErrorCode.PRODUCER_FENCED,
+    ErrorCode.INVALID_PRODUCER_EPOCH,
+    ErrorCode.INVALID_TXN_STATE,
+  ]);
+  const topics = [{ name: 'paid', partitions: [{ partitionIndex: 2, committedOffset: 5 }] }];
+  const told = await ask(KEYS.txnOffsetCommit, { ...who, groupId: 'g', topics }, 3);
+  expect(told.topics).toMatchObject([
+    { name: 'paid', partitions: [{ partitionIndex: 2, errorCode: ErrorCode.INVALID_PRODUCER_EPOCH }] },
+  ]);
+});
+
+test('a consumer that assigns itself commits as no member, whatever id it has', async () => {
+  answers = { commitOffsets: { results: [{}] } };
+  const topics = [{ name: 'paid', partitions: [{ partitionIndex: 0, committedOffset: 5, committedMetadata: null }] }];
+  const commit = (memberId: string) =>
+    ask(KEYS.offsetCommit, { groupId: 'g', memberId, generationIdOrMemberEpoch: -1, topics }, 9);
+  await Promise.all([commit(''), commit('a-member')]);
+  expect(heard).toMatchObject([
+    ['commitOffsets', { memberId: '', offsets: [{ offset: 5, metadata: '' }] }],
+    ['commitOffsets', { memberId: '' }],
+  ]);
+});
+
+test('offsets come in the form of each version, by name or by id', async () => {
+  const topicId = `${'A'.repeat(21)}Q`;
+  const partition = { topic: 'paid', topicId, partition: 1 };
+  answers = { fetchOffsets: { offsets: [{ partition, offset: 5, leaderEpoch: 2, metadata: 'm' }] } };
+  const committed = { partitionIndex: 1, committedOffset: 5, metadata: 'm', errorCode: 0 };
+  const all = await ask(KEYS.offsetFetch, { groupId: 'g', topics: null }, 5);
+  expect(all).toMatchObject({ topics: [{ name: 'paid', partitions: [{ ...committed, committedLeaderEpoch: 2 }] }] });
+  const groups = [{ groupId: 'g', topics: [{ topicId, partitionIndexes: [1] }] }];
+  const [group] = (await ask(KEYS.offsetFetch, { groups })).groups;
+  expect(group).toMatchObject({ groupId: 'g', topics: [{ name: '', topicId, partitions: [committed] }] });
+  answers = { fetchOffsets: refusal('NOT_COORDINATOR') };
+  const topics = [{ name: 'paid', partitionIndexes: [1] }];
+  // Where the oldest clients look for it.
+  expect(await ask(KEYS.offsetFetch, { groupId: 'g', topics }, 1)).toMatchObject({
+    topics: [{ partitions: [{ committedOffset: -1, errorCode: ErrorCode.NOT_COORDINATOR }] }],
+  });
+  expect((await ask(KEYS.offsetFetch, { groupId: 'g', topics }, 2)).errorCode).toBe(ErrorCode.NOT_COORDINATOR);
+});
+
+test('members hear which protocol they have agreed on', async () => {
+  answers = { joinGroup: { generation: 4, protocol: 'stream', leaderId: 'm', members: [] }, syncGroup: {} };
+  const protocols = [{ name: 'stream', metadata: Buffer.from('s') }];
+  const request = { groupId: 'g', sessionTimeoutMs: 6_000, protocolType: 'stream', protocols };
+  const joined = await ask(KEYS.joinGroup, request);
+  const agreed = { protocolType: 'stream', protocolName: 'stream' };
+  expect(joined).toMatchObject({ errorCode: 0, generationId: 4, leader: 'm', ...agreed });
+  // Of the oldest clients there is one time-out.
+  await ask(KEYS.joinGroup, request, 0);
+  expect(heard[1]?.[1]).toMatchObject({ sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 6_000 });
+  const member = { groupId: 'g', memberId: joined.memberId, generationId: 4 };
+  expect(await ask(KEYS.syncGroup, { ...member, ...agreed })).toMatchObject({ errorCode: 0, ...agreed });
+});

@@ -1,0 +1,234 @@
+/** What the port for Kafka clients asks of a connection before it serves it, and for how long it does; in bytes, and in virtual time. */
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
+import { SeededRandom, silentLogger, VirtualTime } from '@barnabas/common';
+import type { Logger } from '@barnabas/common';
+import { PrometheusMetrics } from '@barnabas/common/node';
+import { BarnabasError, KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
+import { plainLogin } from '@barnabas/rpc';
+import { LocalServer } from '@barnabas/api';
+import type { PortAccess } from '@barnabas/api';
+import { until } from '../../../../../test/support/until.js';
+import { API } from './apis.js';
+import { KafkaListener } from './kafka-listener.js';
+
+/** In the oldest forms, which requests without tagged fields have. */
+const AUTHENTICATE = { key: API.saslAuthenticate.key, version: 1 };
+const { ErrorCode } = v1;
+let time: VirtualTime;
+let listener: KafkaListener;
+let warnings: string[];
+/** Users that may come in, with the end of their tokens. */
+let users: Map<string, number | undefined>;
+const clients: Client[] = [];
+
+async function listen(access: Partial<PortAccess> = {}, at = { host: '127.0.0.1', port: 0 }): Promise<void> {
+  const serve = await listenEarly(access, at);
+  serve();
+}
+
+/** Returns what lets it serve. */
+async function listenEarly(access: Partial<PortAccess> = {}, at = { host: '127.0.0.1', port: 0 }): Promise<() => void> {
+  time = new VirtualTime();
+  warnings = [];
+  users = new Map([['ann', undefined]]);
+  const logger: Logger = { ...silentLogger, warn: (text) => void warnings.push(text) };
+  const metrics = new PrometheusMetrics({ processMetrics: false });
+  const environment = { clock: time, timers: time, random: new SeededRandom(1), logger, metrics };
+  const login = plainLogin((value) => {
+    const [user = ''] = Buffer.from(value, 'base64').toString().split(':');
+    if (!users.has(user)) throw new BarnabasError('SASL_AUTHENTICATION_FAILED', 'no');
+    const expiresAtMs = users.get(user);
+    return {
+      principal: `User:${user}`,
+      isValid: () => users.has(user),
+      ...(expiresAtMs !== undefined && { expiresAtMs }),
+    };
+  });
+  listener = new KafkaListener({
+    listener: at,
+    advertised: undefined,
+    maxRequestBytes: 1024 * 1024,
+    environment,
+    access: {
+      mechanisms: [login],
+      principalOf() {
+        throw new BarnabasError('SASL_AUTHENTICATION_FAILED', 'log in');
+      },
+      isOpen: false,
+      ...access,
+    },
+  });
+  await listener.listen();
+  const localServer = new LocalServer({ secure: (services) => services }, [], environment);
+  return () =>
+    listener.serve({
+      localServer,
+      metadata: { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 },
+    });
+}
+
+afterEach(() => {
+  for (const client of clients.splice(0)) client.socket.destroy();
+  listener.close();
+});
+
+class Client {
+  readonly socket: Socket;
+  readonly closed: Promise<'closed'>;
+  #heard = Buffer.alloc(0);
+  #wake: () => void = () => undefined;
+
+  constructor() {
+    clients.push(this);
+    this.socket = connect(listener.port, '127.0.0.1');
+    this.closed = new Promise((resolve) => {
+      this.socket.on('error', () => undefined).once('close', () => resolve('closed'));
+    });
+    this.socket.on('data', (data: Buffer) => {
+      this.#heard = Buffer.concat([this.#heard, data]);
+      this.#wake();
+    });
+  }
+
+  /** The answer behind its correlation id. */
+  async ask({ key, version }: { key: number; version: number }, write: (body: KafkaWriter) => void = () => undefined) {
+    const request = new KafkaWriter().int16(key).int16(version).int32(7).string('test');
+    write(request);
+    const bytes = request.build();
+    this.socket.write(new KafkaWriter().int32(bytes.length).raw(bytes).build());
+    const answer = new Promise<KafkaReader>((resolve) => {
+      this.#wake = () => {
+        if (this.#heard.length < 4 || this.#heard.length < 4 + this.#heard.readInt32BE(0)) return;
+        const reader = new KafkaReader(this.#heard.subarray(8));
+        this.#heard = Buffer.alloc(0);
+        resolve(reader);
+      };
+    });
+    return await Promise.race([answer, this.closed]);
+  }
+
+  async logIn(user: string, version = 1): Promise<readonly [code: number, lifetimeMs: number] | 'closed'> {
+    await this.ask(API.saslHandshake, (body) => body.string('PLAIN'));
+    const asked = this.ask({ ...AUTHENTICATE, version }, (body) => body.bytes(Buffer.from(`\0${user}\0x`)));
+    const answer = await asked;
+    if (answer === 'closed') return answer;
+    const code = answer.int16();
+    answer.nullableString();
+    answer.bytes();
+    return [code, version === 0 ? -1 : answer.int64()];
+  }
+
+  /** A request that needs a caller, and no service to answer it. */
+  async isServed(): Promise<boolean> {
+    return (await this.ask({ key: API.findCoordinator.key, version: 0 }, (body) => body.string('group'))) !== 'closed';
+  }
+}
+
+/** Timers that were set since are due. */
+async function pass(ms: number): Promise<void> {
+  await new Promise(setImmediate);
+  time.advance(ms);
+}
+
+test('a client waits a moment for a node that starts, and is turned away where that takes longer', async () => {
+  const serve = await listenEarly();
+  const askEarly = async () => {
+    const answer = new Client().ask({ ...API.apiVersions, version: 0 });
+    await until(() => time.nextDeadline() !== undefined);
+    return { answer };
+  };
+  const first = await askEarly();
+  await pass(2_000);
+  expect(await first.answer).toBe('closed');
+  const second = await askEarly();
+  await pass(1_000);
+  serve();
+  await pass(2_000);
+  const answer = await second.answer;
+  expect(answer === 'closed' || answer.int16()).toBe(0);
+});
+
+test('a handshake names the mechanisms, and no login goes without it', async () => {
+  await listen();
+  const client = new Client();
+  const answer = await client.ask(API.saslHandshake, (body) => body.string('GSSAPI'));
+  if (answer === 'closed') throw new Error(answer);
+  expect([answer.int16(), answer.array(() => answer.string())]).toEqual([
+    ErrorCode.UNSUPPORTED_SASL_MECHANISM,
+    ['PLAIN'],
+  ]);
+  const early = await client.ask(AUTHENTICATE, (body) => body.bytes(Buffer.from('\0ann\0x')));
+  expect(early === 'closed' || early.int16()).toBe(ErrorCode.ILLEGAL_SASL_STATE);
+  expect(await client.isServed()).toBe(false);
+});
+
+test('a refused login is answered late, and ends its connection', async () => {
+  await listen();
+  const client = new Client();
+  await client.ask(API.saslHandshake, (body) => body.string('PLAIN'));
+  const answer = client.ask(AUTHENTICATE, (body) => body.bytes(Buffer.from('\0bob\0x')));
+  await until(() => time.nextDeadline() === 100);
+  time.advance(100);
+  const refused = await answer;
+  expect(refused === 'closed' || refused.int16()).toBe(ErrorCode.SASL_AUTHENTICATION_FAILED);
+  expect(await client.closed).toBe('closed');
+});
+
+test('who does not log in costs little, and not for long', async () => {
+  await listen();
+  const large = new Client();
+  await large.ask({ ...API.apiVersions, version: 0 });
+  large.socket.write(new KafkaWriter().int32(65_537).build());
+  expect(await large.closed).toBe('closed');
+  const [silent, known] = [new Client(), new Client()];
+  await silent.ask({ ...API.apiVersions, version: 0 });
+  expect(await known.logIn('ann')).toEqual([0, 0]);
+  await pass(30_000);
+  expect(await silent.closed).toBe('closed');
+  expect(await known.isServed()).toBe(true);
+});
+
+test('a connection ends within five seconds of the credentials that it has logged in with', async () => {
+  await listen();
+  const client = new Client();
+  await client.logIn('ann');
+  users.delete('ann');
+  await pass(5_000);
+  expect(await client.closed).toBe('closed');
+});
+
+test('a login is renewed in its time, by the same user', async () => {
+  await listen({ maxReauthMs: 60_000 });
+  const [client, old] = [new Client(), new Client()];
+  expect(await client.logIn('ann')).toEqual([0, 60_000]);
+  expect(await old.logIn('ann', 0)).toEqual([0, -1]);
+  await pass(50_000);
+  expect([await old.isServed(), await client.logIn('ann')]).toEqual([true, [0, 60_000]]);
+  await pass(20_000);
+  expect([await client.isServed(), await old.isServed()]).toEqual([true, false]);
+  // A token that ends sooner decides.
+  users.set('olga', time.now() + 10_000);
+  const other = new Client();
+  expect(await other.logIn('olga')).toEqual([0, 10_000]);
+  const changed = other.logIn('ann');
+  await until(() => time.nextDeadline() === time.monotonic() + 100);
+  time.advance(100);
+  expect(await changed).toEqual([ErrorCode.SASL_AUTHENTICATION_FAILED, 0]);
+});
+
+test.each([
+  [false, '127.0.0.1', []],
+  [true, '127.0.0.1', []],
+  [false, '0.0.0.0', ['local address']],
+  [true, '0.0.0.0', ['full access', 'local address']],
+])('a port that is open to the network says so: %j at %s', async (isOpen, host, expected) => {
+  // The port is taken: nothing is to be open to the network here.
+  const taken = createServer().listen(0, '127.0.0.1');
+  await once(taken, 'listening');
+  const { port } = taken.address() as AddressInfo;
+  await expect(listen({ isOpen }, { host, port })).rejects.toThrow(`Cannot listen on ${host}:${port}`);
+  taken.close();
+  expect(warnings).toEqual(expected.map((text) => expect.stringContaining(text)));
+});

@@ -1,0 +1,135 @@
+/**
+ * Messages against those that Kafka's own classes have written (messages.vec: random ones of kafka-clients 4.4, each with its
+ * key, version, bytes and content), and against bytes that are none.
+ */
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { SeededRandom } from '@barnabas/common';
+import { BarnabasError, KafkaReader, KafkaWriter } from '@barnabas/protocol';
+import { runs } from '../../../../../test/support/runs.js';
+import { readRequest, readResponse, writeRequest, writeResponse } from './codec.js';
+import { MESSAGES } from './table.js';
+import type { Requests, Responses } from './types.js';
+
+type Key = keyof Requests & keyof Responses;
+
+interface Recorded {
+  readonly key: Key;
+  readonly version: number;
+  readonly side: string;
+  readonly bytes: Buffer;
+  readonly content: unknown;
+}
+
+const RECORDED = readFileSync(path.join(__dirname, 'messages.vec'), 'utf8')
+  .trim()
+  .split('\n')
+  .map((line): Recorded => {
+    const [, key, version, side = '', bytes = '', content = ''] = /^(\d+) (\d+) (\w+) (\w+) (.*)$/.exec(line) ?? [];
+    return {
+      key: Number(key) as Key,
+      version: Number(version),
+      side,
+      bytes: Buffer.from(bytes, 'hex'),
+      content: JSON.parse(content),
+    };
+  });
+
+const readAny = (side: string, key: Key, version: number, bytes: Buffer): unknown =>
+  (side === 'request' ? readRequest : readResponse)(key, version, new KafkaReader(bytes));
+
+const writeAny = (side: string, key: Key, version: number, message: unknown): Buffer =>
+  (side === 'request' ? writeRequest : writeResponse)(key, version, new KafkaWriter(), message as object).build();
+
+const ZERO_UUID = 'A'.repeat(22);
+
+/** What is read, as Kafka's classes show the same. They leave out what a version does not have, and what records there are. */
+function shown(value: unknown, like: unknown): unknown {
+  if (Buffer.isBuffer(value)) return value.toString('base64');
+  if (Array.isArray(value) && Array.isArray(like)) return value.map((item, index) => shown(item, like[index]));
+  if (value === Number.MAX_SAFE_INTEGER) return 2 ** 63;
+  if (value === '' && like === ZERO_UUID) return ZERO_UUID;
+  if (typeof value !== 'object' || value === null || typeof like !== 'object' || like === null) return value;
+  const told = Object.entries(like).map(([name, one]) => [name, shown((value as Record<string, unknown>)[name], one)]);
+  return Object.fromEntries(told);
+}
+
+const withoutRecords = (content: unknown): unknown =>
+  JSON.parse(JSON.stringify(content), (name, value: unknown) =>
+    name === 'records' || name === 'recordsSizeInBytes' ? undefined : value,
+  );
+
+test.each(RECORDED)('$side $key in version $version is read and written as by Kafka', (one) => {
+  const { key, version, side, bytes, content } = one;
+  const message = readAny(side, key, version, bytes);
+  const expected = withoutRecords(content);
+  expect(shown(message, expected)).toEqual(expected);
+  expect(writeAny(side, key, version, message).toString('hex')).toBe(bytes.toString('hex'));
+});
+
+test('each version of each message is written from nothing, and read again', () => {
+  for (const { key, versions } of MESSAGES) {
+    for (let version = versions[0]; version <= versions[1]; version++) {
+      for (const side of ['request', 'response']) {
+        const bytes = writeAny(side, key as Key, version, {});
+        const again = writeAny(side, key as Key, version, readAny(side, key as Key, version, bytes));
+        if (!again.equals(bytes)) throw new Error(`${side} ${key} in version ${version}: ${again.toString('hex')}`);
+      }
+    }
+  }
+});
+
+test('what a version does not have is read as its default', () => {
+  const written = writeRequest(3, 0, new KafkaWriter(), { topics: [{ name: 'a' }], allowAutoTopicCreation: false });
+  expect(readRequest(3, 0, new KafkaReader(written.build()))).toEqual({
+    topics: [{ name: 'a', topicId: '' }],
+    allowAutoTopicCreation: true,
+    includeClusterAuthorizedOperations: false,
+    includeTopicAuthorizedOperations: false,
+  });
+});
+
+test('records are not copied', () => {
+  const records = Buffer.alloc(1000, 7);
+  const topicData = [{ name: 'a', partitionData: [{ records }] }];
+  const bytes = writeRequest(0, 3, new KafkaWriter(), { topicData }).build();
+  const read = readRequest(0, 3, new KafkaReader(bytes)).topicData[0]?.partitionData[0]?.records;
+  expect(read).toEqual(records);
+  expect(read?.buffer).toBe(bytes.buffer);
+});
+
+test('null where none may be, versions that are not served, and integers above 2^53 are refused', () => {
+  expect(() => readRequest(3, 0, new KafkaReader(Buffer.from('ffffffff', 'hex')))).toThrow(/topics must not be null/);
+  expect(() => readRequest(3, 14, new KafkaReader(Buffer.alloc(4)))).toThrow(/Metadata version 14 is not supported/);
+  const renewal = Buffer.from('00000000' + '7ffffffffffff000', 'hex');
+  expect(() => readRequest(39, 1, new KafkaReader(renewal))).toThrow(/out of range/);
+});
+
+/** How many values there are in it. */
+function sizeOf(value: unknown): number {
+  if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return 1;
+  return Object.values(value).reduce((size: number, one) => size + sizeOf(one), 1);
+}
+
+/** A structure has at least one byte, and at most so many values. */
+const MAX_VALUES_OF_BYTE = 40;
+
+test('random bytes end in a message or an error, and cost no more than they are long', () => {
+  const random = new SeededRandom(1);
+  for (let round = 0; round < runs(10_000); round++) {
+    const one = RECORDED[random.below(RECORDED.length)];
+    if (one === undefined) throw new Error('there are no recorded messages');
+    const bytes =
+      random.below(2) === 0
+        ? Buffer.from(one.bytes)
+        : Buffer.from(Array.from({ length: random.below(200) }, () => random.below(256)));
+    for (let change = random.below(4); change > 0 && bytes.length > 0; change--)
+      bytes[random.below(bytes.length)] = random.below(256);
+    try {
+      const message = readAny(one.side, one.key, one.version, bytes);
+      if (sizeOf(message) > (bytes.length + 1) * MAX_VALUES_OF_BYTE) throw new Error(bytes.toString('hex'));
+    } catch (error) {
+      if (!(error instanceof BarnabasError)) throw error;
+    }
+  }
+});

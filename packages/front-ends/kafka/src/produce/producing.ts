@@ -1,0 +1,326 @@
+/**
+ * Handles the Produce requests of one connection. Batches are forwarded unchanged, except for the producer fields of
+ * transactional clients that keep their epoch. One stream goes to the local broker, and another to the services that forward to other
+ * brokers. Using streams preserves the order of an idempotent producer's batches.
+ *
+ * An error for the whole request is reported for each partition. Kafka clients understand no other form, and would
+ * simply reconnect.
+ */
+import { BarnabasError, errorFromProto, readBatchHeader, toBarnabasError, v1 } from '@barnabas/protocol';
+import type { Channel, MessageStream } from '@barnabas/rpc';
+import { numbered } from '../listener/apis.js';
+import { KeptBatches } from '../transactions/kept-batches.js';
+import type { ArrivedBatch } from '../transactions/kept-batches.js';
+import { placeOf } from '../transactions/kept-producers.js';
+import type { KeptProducers } from '../transactions/kept-producers.js';
+import { LeaderHints } from '../cluster/leader-hints.js';
+import type { Given } from '../messages/codec.js';
+import type { KEYS } from '../messages/table.js';
+import type { Requests, Responses } from '../messages/types.js';
+import { unknownId } from '../cluster/seen-cluster.js';
+import type { SeenCluster } from '../cluster/seen-cluster.js';
+import { isStale } from '../transactions/transactions.js';
+import type { KafkaTransactions, Producer } from '../transactions/transactions.js';
+
+export interface ProducingPorts {
+  /** A channel to the services that forward to any leader. */
+  readonly channel: Channel;
+  /** A channel to the local broker, if it has a Kafka listener. */
+  readonly ownChannel?: Channel | undefined;
+  readonly cluster: SeenCluster;
+  readonly transactions: KafkaTransactions;
+  readonly keptProducers: KeptProducers;
+  /** Increases with each new connection. */
+  readonly number: number;
+}
+
+type Request = Requests[typeof KEYS.produce];
+type Response = Given<Responses[typeof KEYS.produce]>;
+
+type Terms = Pick<v1.ProduceRequest, 'acks' | 'timeoutMs' | 'transactionalId'>;
+
+/** One partition of a request, with its result. */
+interface Part {
+  readonly topic: string;
+  readonly partition: number;
+  readonly records: Buffer;
+  result: v1.ProduceResult | BarnabasError | undefined;
+  /** Set for a valid batch of a transactional client that keeps its epoch. */
+  arrived?: ArrivedBatch;
+}
+
+/** From this version on a client knows the epoch of its transaction. */
+const WITH_TRUE_EPOCH = 12;
+const ACKS: ReadonlyMap<number, v1.Acks> = new Map([
+  [0, v1.Acks.NONE],
+  [1, v1.Acks.LEADER],
+  [-1, v1.Acks.ALL],
+]);
+const [MAGIC_AT, ATTRIBUTES_LOW_AT, TRANSACTIONAL_BIT] = [16, 22, 0x10];
+const { ErrorCode } = v1;
+/** Errors that Kafka leaders never return for a batch, and the ones that they return instead. Clients know only those. */
+const AS_KAFKA_LEADER: ReadonlyMap<number, number> = new Map([
+  [ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH],
+  [ErrorCode.CONCURRENT_TRANSACTIONS, ErrorCode.NOT_ENOUGH_REPLICAS],
+  [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.NOT_ENOUGH_REPLICAS],
+  [ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.NOT_ENOUGH_REPLICAS],
+  [ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_ENOUGH_REPLICAS],
+]);
+const NO_RECORDS = Buffer.alloc(0);
+const NO_RESULT = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The leader returned no result');
+
+export class Producing {
+  readonly #lines = new Map<Channel, ProduceLine>();
+  readonly #keptBatches: KeptBatches;
+  /** Keeps requests in order while their producer is looked up. */
+  #turn: Promise<unknown> = Promise.resolve();
+
+  constructor(private readonly ports: ProducingPorts) {
+    const coordinator = () => ports.channel.client(v1.TransactionServiceDefinition);
+    this.#keptBatches = new KeptBatches({ kept: ports.keptProducers, coordinator, connection: ports.number });
+  }
+
+  close(): void {
+    this.#keptBatches.close();
+    for (const line of this.#lines.values()) line.close();
+  }
+
+  /**
+   * Call as soon as a request arrives. The returned function writes it, and resolves with undefined if no response is
+   * expected.
+   */
+  receive(version: number, request: Request): () => Promise<Response | undefined> {
+    const { cluster } = this.ports;
+    const { acks, timeoutMs, transactionalId, topicData } = request;
+    const topics = topicData.map(({ name: given, topicId, partitionData }) => {
+      const name = topicId === '' ? given : cluster.metadata.topicName(topicId);
+      const parts = partitionData.map(({ index, records }): Part => {
+        return { topic: name ?? '', partition: index, records: records ?? NO_RECORDS, result: undefined };
+      });
+      return { given, name, topicId, parts };
+    });
+    const mayBeStale = transactionalId !== null && version < WITH_TRUE_EPOCH;
+    const routes = new Map<Channel, Part[]>();
+    for (const { name, topicId, parts } of topics) {
+      for (const part of parts) {
+        part.result = name === undefined ? unknownId(topicId) : faultOf(part, request);
+        if (part.result === undefined && mayBeStale) this.#noteArrival(part, transactionalId);
+        if (part.result === undefined) this.#route(routes, part, transactionalId !== null);
+      }
+    }
+    const terms = { acks: ACKS.get(acks) ?? v1.Acks.ALL, timeoutMs, transactionalId: transactionalId ?? undefined };
+    return async () => {
+      await Promise.all(
+        [...routes].map(([channel, parts]) =>
+          mayBeStale
+            ? this.#sendTransactional(channel, terms, transactionalId, parts)
+            : this.#send(channel, terms, parts),
+        ),
+      );
+      if (acks === 0) return undefined;
+      const hints = new LeaderHints(cluster);
+      const responses = topics.map(({ given, topicId, parts }) => {
+        return { name: given, topicId, partitionResponses: parts.map((part) => answerOf(part, hints)) };
+      });
+      return { responses, nodeEndpoints: hints.nodeEndpoints };
+    };
+  }
+
+  #noteArrival(part: Part, transactionalId: string): void {
+    const { keptProducers } = this.ports;
+    const { records } = part;
+    try {
+      const { producerId, producerEpoch } = readBatchHeader(records);
+      const producer = { transactionalId, producerId, producerEpoch };
+      const place = placeOf(part.topic, part.partition);
+      const cached = keptProducers.cached(producer, place);
+      part.arrived = { producer, place, records, cached, arrivedAtMs: keptProducers.now() };
+    } catch (error) {
+      part.result = toBarnabasError(error);
+    }
+  }
+
+  /** Sends the batches of a client that keeps its epoch across transactions. */
+  async #sendTransactional(
+    channel: Channel,
+    terms: Terms,
+    transactionalId: string,
+    parts: readonly Part[],
+  ): Promise<void> {
+    const producer = parts[0]?.arrived?.producer;
+    if (producer === undefined) return;
+    const coordinator = this.ports.channel.client(v1.TransactionServiceDefinition);
+    const lookup = this.#turn.then(() => this.ports.keptProducers.isKept(coordinator, producer)).catch(toBarnabasError);
+    this.#turn = lookup;
+    const isKept = await lookup;
+    if (isKept === false) await this.#sendStamped(channel, terms, transactionalId, parts);
+    else if (isKept === true) await Promise.all(parts.map((part) => this.#sendKept(channel, terms, part)));
+    else for (const part of parts) part.result = isKept;
+  }
+
+  async #sendKept(channel: Channel, terms: Terms, part: Part): Promise<void> {
+    if (part.arrived === undefined) return;
+    part.result = await this.#keptBatches.write(part.arrived, async (records) => {
+      const sent: Part = { ...part, records };
+      await this.#send(channel, terms, [sent]);
+      if (sent.result instanceof BarnabasError) throw sent.result;
+      if (sent.result?.error !== undefined) throw errorFromProto(sent.result.error);
+      return sent.result;
+    });
+  }
+
+  #route(routes: Map<Channel, Part[]>, part: Part, isTransactional: boolean): void {
+    const { channel, ownChannel, cluster } = this.ports;
+    // Transactional writes use the forwarding services, where they wait while the coordinator is busy.
+    const isDirect = ownChannel !== undefined && !isTransactional && cluster.isDirect(part.topic, part.partition);
+    const route = isDirect ? ownChannel : channel;
+    const known = routes.get(route);
+    if (known === undefined) routes.set(route, [part]);
+    else known.push(part);
+  }
+
+  async #send(channel: Channel, { acks, timeoutMs, transactionalId }: Terms, parts: readonly Part[]): Promise<void> {
+    try {
+      const entries = parts.map(({ topic, partition, records }): v1.ProduceEntry => {
+        return { topic, partition, payload: { $case: 'batch', batch: records } };
+      });
+      const results = await this.#line(channel).send({ acks, timeoutMs, transactionalId, entries });
+      for (const result of results) {
+        const part = parts[result.entry];
+        if (part !== undefined) part.result = result;
+      }
+    } catch (error) {
+      const refusal = toBarnabasError(error);
+      for (const part of parts) part.result = refusal;
+    }
+  }
+
+  /**
+   * For a producer initialized below transaction.version 6. If its batches are rejected because this node's
+   * epoch was stale, they are resent in order with the epoch that the coordinator reports.
+   */
+  async #sendStamped(channel: Channel, terms: Terms, transactionalId: string, parts: readonly Part[]): Promise<void> {
+    const { transactions } = this.ports;
+    const producer = await this.#sendAs(channel, terms, transactionalId, parts);
+    const refused = parts.filter(({ result }) => isStale(codeOf(result)));
+    if (producer === undefined || refused.length === 0) return;
+    const service = this.ports.channel.client(v1.TransactionServiceDefinition);
+    const renewed = await transactions.renewed(service, transactionalId, producer).catch(() => undefined);
+    if (renewed !== undefined) await this.#sendAs(channel, terms, transactionalId, refused);
+  }
+
+  /** Returns the producer identity under which the batches were sent; undefined if none were sent. */
+  async #sendAs(
+    channel: Channel,
+    terms: Terms,
+    transactionalId: string,
+    parts: readonly Part[],
+  ): Promise<Producer | undefined> {
+    const { transactions, number: connection } = this.ports;
+    const sent: { readonly part: Part; readonly stamped: Part }[] = [];
+    let producer: Producer | undefined;
+    for (const part of parts) {
+      const place = `${part.topic}/${part.partition}`;
+      try {
+        const stamped = transactions.stamped(transactionalId, { place, batch: part.records, connection });
+        producer = stamped.producer;
+        sent.push({ part, stamped: { ...part, records: stamped.batch, result: undefined } });
+      } catch (error) {
+        part.result = toBarnabasError(error);
+      }
+    }
+    if (sent.length > 0)
+      await this.#send(
+        channel,
+        terms,
+        sent.map(({ stamped }) => stamped),
+      );
+    for (const { part, stamped } of sent) part.result = stamped.result;
+    return producer;
+  }
+
+  #line(channel: Channel): ProduceLine {
+    const known = this.#lines.get(channel);
+    if (known !== undefined) return known;
+    const line = new ProduceLine(channel);
+    this.#lines.set(channel, line);
+    return line;
+  }
+}
+
+/** Detects input that a gRPC request cannot express, or that would cause the whole request to be rejected. */
+function faultOf({ records }: Part, { acks, transactionalId }: Request): BarnabasError | undefined {
+  if (!ACKS.has(acks)) return new BarnabasError('INVALID_REQUIRED_ACKS', `acks must be 0, 1 or -1 (all), not ${acks}`);
+  if (records.length === 0) {
+    return new BarnabasError('INVALID_RECORD', 'The request contains no record batch for this partition');
+  }
+  if (
+    transactionalId !== null ||
+    ((records[ATTRIBUTES_LOW_AT] ?? 0) & TRANSACTIONAL_BIT) === 0 ||
+    records[MAGIC_AT] !== 2
+  )
+    return undefined;
+  return new BarnabasError(
+    'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
+    'A transactional batch must be sent in a request that has its transactional id',
+  );
+}
+
+const codeOf = (result: Part['result']): number =>
+  (result instanceof BarnabasError ? result.code : result?.error?.code) ?? 0;
+
+function answerOf({ topic, partition: index, result = NO_RESULT }: Part, hints: LeaderHints) {
+  if (result instanceof BarnabasError || result.error !== undefined) {
+    const { code, message: errorMessage } =
+      result instanceof BarnabasError ? numbered(result) : (result.error ?? numbered(NO_RESULT));
+    const errorCode = AS_KAFKA_LEADER.get(code) ?? code;
+    const nowhere = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
+    return { index, errorCode, errorMessage, ...nowhere, ...hints.of(errorCode, topic, index) };
+  }
+  const { baseOffset, logAppendTimeMs, logStartOffset } = result;
+  return { index, baseOffset, logAppendTimeMs, logStartOffset };
+}
+
+/** One produce stream, which is reopened after it ends. */
+class ProduceLine {
+  #stream: MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest> | undefined;
+  #correlation = 0;
+  readonly #waiting = new Map<number, (answer: v1.ProduceStreamResponse | BarnabasError) => void>();
+
+  constructor(private readonly channel: Channel) {}
+
+  close(): void {
+    this.#stream?.cancel();
+  }
+
+  async send(request: v1.ProduceRequest): Promise<readonly v1.ProduceResult[]> {
+    const correlationId = ++this.#correlation;
+    const isSilent = request.acks === v1.Acks.NONE;
+    const answered = isSilent
+      ? undefined
+      : new Promise<v1.ProduceStreamResponse | BarnabasError>((resolve) => this.#waiting.set(correlationId, resolve));
+    this.#stream ??= this.#open();
+    this.#stream.write({ correlationId, request, answerEarly: false });
+    const answer = await answered;
+    if (answer instanceof BarnabasError) throw answer;
+    if (answer?.error !== undefined) throw errorFromProto(answer.error);
+    return answer?.response?.results ?? [];
+  }
+
+  #open(): MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest> {
+    const stream = this.channel.client(v1.LogServiceDefinition).produceStream();
+    stream.handle({
+      onMessage: (answer) => {
+        this.#waiting.get(answer.correlationId)?.(answer);
+        this.#waiting.delete(answer.correlationId);
+      },
+      onClose: (error) => {
+        this.#stream = undefined;
+        const lost = toBarnabasError(error ?? new BarnabasError('NETWORK_EXCEPTION', 'The produce stream has closed'));
+        for (const resolve of this.#waiting.values()) resolve(lost);
+        this.#waiting.clear();
+      },
+    });
+    return stream;
+  }
+}

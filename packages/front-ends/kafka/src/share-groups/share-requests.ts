@@ -1,0 +1,54 @@
+/** Parses the session fields and acknowledgements of ShareFetch and ShareAcknowledge requests. */
+import { BarnabasError, v1 } from '@barnabas/protocol';
+import type { KEYS } from '../messages/table.js';
+import type { Requests } from '../messages/types.js';
+
+export interface AcknowledgedPartition {
+  readonly topicId: string;
+  readonly partition: number;
+  /** The offsets, by acknowledgement type. */
+  readonly offsets: ReadonlyMap<v1.AcknowledgeType, number[]>;
+}
+
+const { AcknowledgeType } = v1;
+/** Indexed by Kafka's codes. Code 0, a gap, is an offset without a record, which needs no further processing. */
+const TYPES: readonly v1.AcknowledgeType[] = [
+  AcknowledgeType.ACCEPT,
+  AcknowledgeType.ACCEPT,
+  AcknowledgeType.RELEASE,
+  AcknowledgeType.REJECT,
+  AcknowledgeType.RENEW,
+];
+/** A consumer never has more unacknowledged records than this. */
+const MAX_OFFSETS = 10_000;
+
+type Topics = Requests[typeof KEYS.shareFetch]['topics'];
+
+/** Throws INVALID_REQUEST. */
+export function acknowledgedIn(topics: Topics): AcknowledgedPartition[] {
+  let left = MAX_OFFSETS;
+  const offsetsOf = ({ acknowledgementBatches: batches }: Topics[number]['partitions'][number]) => {
+    const offsets = new Map<v1.AcknowledgeType, number[]>();
+    for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {
+      const count = lastOffset - firstOffset + 1;
+      left -= count;
+      if (count < 1 || left < 0 || (types.length !== 1 && types.length !== count)) {
+        throw new BarnabasError(
+          'INVALID_REQUEST',
+          `A request can acknowledge at most ${MAX_OFFSETS} records, and each batch must have either one acknowledgement type or one type per record`,
+        );
+      }
+      for (let at = 0; at < count; at++) {
+        const type = TYPES[types[types.length === 1 ? 0 : at] ?? -1];
+        if (type === undefined) throw new BarnabasError('INVALID_REQUEST', 'Unknown acknowledgement type');
+        const known = offsets.get(type);
+        if (known === undefined) offsets.set(type, [firstOffset + at]);
+        else known.push(firstOffset + at);
+      }
+    }
+    return offsets;
+  };
+  return topics.flatMap(({ topicId, partitions }) =>
+    partitions.map((one) => ({ topicId, partition: one.partitionIndex, offsets: offsetsOf(one) })),
+  );
+}

@@ -1,0 +1,138 @@
+/** Offsets in a transaction of a client that keeps its epoch, at a broker that has not seen its last transaction end. */
+import { VirtualTime } from '@barnabas/common';
+import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
+import type { Channel } from '@barnabas/rpc';
+import { GroupMembers } from '../groups/group-members.js';
+import { GroupOffsets } from '../groups/offsets.js';
+import { CLIENT_REQUESTS } from '../listener/client-requests.js';
+import type { ClientPorts } from '../listener/client-requests.js';
+import { KeptProducers } from './kept-producers.js';
+import { KEYS } from '../messages/table.js';
+import { ask } from '../test-kit/asking.js';
+import { KafkaTransactions } from './transactions.js';
+
+const offset = { partitionIndex: 0, committedOffset: 7, committedLeaderEpoch: -1, committedMetadata: null };
+const request = {
+  transactionalId: 'pay',
+  groupId: 'payers',
+  producerId: 8,
+  producerEpoch: 0,
+  generationIdOrMemberEpoch: -1,
+  memberId: '',
+  groupInstanceId: null,
+};
+const time = new VirtualTime();
+const WITH_LEADER_EPOCH = 2;
+
+/** `open`: the epoch of the transaction that is open, where the producer began with `began`. */
+async function commit({ open, began }: { readonly open: number; readonly began: number }, leaderEpoch = -1) {
+  const heard: (number | undefined)[] = [];
+  const leaderEpochs: (number | undefined)[] = [];
+  const error = errorToProto(new BarnabasError('PRODUCER_FENCED', 'over'));
+  const services = {
+    async commitOffsets({ transaction, offsets }: v1.CommitOffsetsRequest) {
+      heard.push(transaction?.producerEpoch);
+      leaderEpochs.push(...offsets.map((one) => one.leaderEpoch));
+      const isOpen = transaction?.producerEpoch === open;
+      return v1.CommitOffsetsResponse.create(isOpen ? { results: [{ error: undefined }] } : { error });
+    },
+    async describeTransactions() {
+      const found = { transactionalId: 'pay', producerId: 8, producerEpoch: open, beganEpoch: began };
+      return v1.DescribeTransactionsResponse.create({ transactions: [v1.DescribedTransaction.create(found)] });
+    },
+  };
+  const channel = { client: () => services } as unknown as Channel;
+  const ports = {
+    channel,
+    transactions: new KafkaTransactions(),
+    keptProducers: new KeptProducers(time),
+    members: new GroupMembers(time, time),
+    offsets: new GroupOffsets(
+      () => channel.client(v1.GroupServiceDefinition),
+      () => channel.client(v1.LogServiceDefinition),
+    ),
+  };
+  const partitions = [{ ...offset, committedLeaderEpoch: leaderEpoch }];
+  const asked = { ...request, topics: [{ name: 'orders', topicId: '', partitions }] };
+  const version = leaderEpoch < 0 ? 0 : WITH_LEADER_EPOCH;
+  const { topics } = await ask(CLIENT_REQUESTS, ports as unknown as ClientPorts, KEYS.txnOffsetCommit, asked, version);
+  return {
+    heard,
+    leaderEpochs,
+    codes: topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode)),
+  };
+}
+
+test('the coordinator is asked which epoch is open', async () => {
+  expect(await commit({ open: 3, began: 0 })).toMatchObject({ heard: [0, 3], codes: [0] });
+});
+
+test('a producer whose id another has taken is refused as clients of all versions know it', async () => {
+  const codes = [v1.ErrorCode.INVALID_PRODUCER_EPOCH];
+  expect(await commit({ open: 3, began: 3 })).toMatchObject({ heard: [0], codes });
+});
+
+test('offsets keep the leader epoch of their records', async () => {
+  expect(await commit({ open: 0, began: 0 }, 4)).toEqual({ heard: [0], leaderEpochs: [4], codes: [0] });
+});
+
+describe('a producer that may not write hears it as its version knows it', () => {
+  /** `found`: the producer that has the id. */
+  const portsWith = (found: Partial<v1.DescribedTransaction>) => {
+    const transactions = [v1.DescribedTransaction.create({ transactionalId: 'pay', ...found })];
+    const services = {
+      describeTransactions: async () => v1.DescribeTransactionsResponse.create({ transactions }),
+      initTransactions: async ({ producerId }: v1.InitTransactionsRequest) =>
+        v1.InitTransactionsResponse.create(
+          producerId === undefined
+            ? { producerId: 9 }
+            : { error: errorToProto(new BarnabasError('PRODUCER_FENCED', 'replaced')) },
+        ),
+    };
+    const channel = { client: () => services } as unknown as Channel;
+    return {
+      channel,
+      transactions: new KafkaTransactions(),
+      keptProducers: new KeptProducers(time),
+    } as unknown as ClientPorts;
+  };
+  const replaced = { producerId: 8, producerEpoch: 3, beganEpoch: 3 };
+  const producer = { transactionalId: 'pay', producerId: 8, producerEpoch: 0 };
+  const topics = [{ name: 'orders', partitions: [0, 1] }];
+  const { PRODUCER_FENCED, INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING } = v1.ErrorCode;
+
+  test.each([
+    [1, INVALID_PRODUCER_EPOCH],
+    [3, PRODUCER_FENCED],
+  ])('with partitions and offsets, in version %d', async (version, expected) => {
+    const request = {
+      v3AndBelowTransactionalId: 'pay',
+      v3AndBelowProducerId: 8,
+      v3AndBelowProducerEpoch: 0,
+      v3AndBelowTopics: topics,
+    };
+    const ports = portsWith(replaced);
+    const added = await ask(CLIENT_REQUESTS, ports, KEYS.addPartitionsToTxn, request, version);
+    const results = added.resultsByTopicV3AndBelow.flatMap(({ resultsByPartition }) => resultsByPartition);
+    expect(results.map(({ partitionErrorCode }) => partitionErrorCode)).toEqual([expected, expected]);
+    const offsets = await ask(CLIENT_REQUESTS, ports, KEYS.addOffsetsToTxn, { ...producer, groupId: 'g' }, version);
+    expect(offsets.errorCode).toBe(expected);
+  });
+
+  test('for each of several transactions', async () => {
+    const asked = { transactions: [{ ...producer, producerId: 7, topics }] };
+    const { resultsByTransaction } = await ask(CLIENT_REQUESTS, portsWith(replaced), KEYS.addPartitionsToTxn, asked, 4);
+    expect(resultsByTransaction[0]?.topicResults[0]?.resultsByPartition[0]).toEqual({
+      partitionIndex: 0,
+      partitionErrorCode: INVALID_PRODUCER_ID_MAPPING,
+    });
+  });
+
+  test('when it goes on after an error, and another has its id', async () => {
+    const ports = portsWith({});
+    const begin = { transactionalId: 'pay', transactionTimeoutMs: 1_000 };
+    await ask(CLIENT_REQUESTS, ports, KEYS.initProducerId, { ...begin, producerId: -1, producerEpoch: -1 });
+    const { errorCode } = await ask(CLIENT_REQUESTS, ports, KEYS.initProducerId, { ...begin, ...producer });
+    expect(errorCode).toBe(PRODUCER_FENCED);
+  });
+});

@@ -1,0 +1,124 @@
+/** What members commit, and in which order. Whole lives are judged in packages/server/api/src/subscribe and by the simulator. */
+import { BarnabasError } from '@barnabas/protocol';
+import { MemberCommits } from './member-commits.js';
+import type { PlannedCommit } from './member-commits.js';
+import { PartitionProgress } from './partition-progress.js';
+
+interface Partition {
+  readonly name: string;
+  readonly progress: PartitionProgress;
+}
+
+function partition(name: string, rewindsBefore?: number): Partition {
+  const progress = new PartitionProgress();
+  progress.rewindsBefore = rewindsBefore;
+  return { name, progress };
+}
+
+function at(offset: number, metadata = '') {
+  return { offset, leaderEpoch: -1, metadata };
+}
+
+function sent(commit: PlannedCommit<Partition> | undefined): string {
+  const items = commit?.items.map(
+    ({ partition: { name }, position, rewinds }) => `${name}@${position.offset}/${rewinds}`,
+  );
+  return items?.join(' ') ?? 'nothing';
+}
+
+const LOST = new BarnabasError('UNKNOWN_MEMBER_ID', 'lost');
+const PASSING = new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'away');
+
+test('while one commit is on its way later ones gather in the next, and each asker is told once', () => {
+  const commits = new MemberCommits<Partition>();
+  const [a, b] = [partition('a', 0), partition('b', 0)];
+  const told: string[] = [];
+  const ask = (one: Partition, offset: number): void =>
+    commits.ask(one, at(offset), (error) => told.push(`${one.name}@${offset} ${error?.errorName ?? 'done'}`));
+  ask(a, 1);
+  const first = commits.next(0);
+  for (const offset of [2, 3, 4]) ask(a, offset);
+  ask(b, 9);
+  expect([sent(first), sent(commits.next(0))]).toEqual(['a@1/0', 'nothing']);
+  commits.settled(first?.commitId ?? 0, [undefined], 0);
+  const second = commits.next(0);
+  expect(sent(second)).toBe('a@4/0 b@9/0');
+  commits.settled(second?.commitId ?? 0, [undefined, LOST], 0);
+  commits.settled(second?.commitId ?? 0, [LOST, LOST], 0);
+  expect(told).toEqual(['a@1 done', 'a@2 done', 'a@3 done', 'a@4 done', 'b@9 UNKNOWN_MEMBER_ID']);
+  expect(commits.isIdle).toBe(true);
+});
+
+test('a step back is committed as one, and what was asked for before it undoes nothing', () => {
+  const commits = new MemberCommits<Partition>();
+  const a = partition('a', 5);
+  commits.want(a, at(10));
+  const first = commits.next(0);
+  a.progress.stepBack();
+  commits.want(a, at(3));
+  commits.want(a, at(2));
+  commits.settled(first?.commitId ?? 0, [undefined], 0);
+  expect(a.progress.isNews(at(3))).toBe(true);
+  const second = commits.next(0);
+  expect([sent(first), sent(second)]).toEqual(['a@10/5', 'a@3/6']);
+  commits.settled(second?.commitId ?? 0, [undefined], 0);
+  expect([a.progress.committed?.offset, a.progress.isNews(at(3)), a.progress.isNews(at(4))]).toEqual([3, false, true]);
+});
+
+test('a position whose asker has withdrawn is not committed, unless it is wanted otherwise', () => {
+  const commits = new MemberCommits<Partition>();
+  const [a, b] = [partition('a'), partition('b')];
+  commits.want(b, at(1));
+  const first = commits.next(0);
+  const asker = (): void => {
+    throw new Error('it has withdrawn');
+  };
+  commits.ask(a, at(5), asker);
+  commits.ask(b, at(6), asker);
+  commits.want(b, at(7));
+  expect([commits.withdraw(a, asker), commits.withdraw(b, asker)]).toEqual([true, true]);
+  commits.settled(first?.commitId ?? 0, [undefined], 0);
+  const second = commits.next(0);
+  expect(sent(second)).toBe('b@7/undefined');
+  expect(commits.withdraw(b, asker)).toBe(false);
+});
+
+test('an automatic commit that failed is tried again after a pause', () => {
+  const commits = new MemberCommits<Partition>();
+  const a = partition('a');
+  commits.want(a, at(1));
+  commits.settled(commits.next(0)?.commitId ?? 0, PASSING, 100);
+  commits.want(a, at(1));
+  expect([sent(commits.next(1_099)), commits.dueMs]).toEqual(['nothing', 1_100]);
+  commits.ask(a, at(1), () => undefined);
+  expect(sent(commits.next(1_099))).toBe('a@1/undefined');
+});
+
+test('a lost partition is not committed, and a late answer of a lost membership says nothing', () => {
+  const commits = new MemberCommits<Partition>();
+  const [a, b] = [partition('a'), partition('b')];
+  const told: (string | undefined)[] = [];
+  commits.ask(a, at(1), (error) => told.push(error?.errorName));
+  const first = commits.next(0);
+  commits.ask(b, at(1), (error) => told.push(error?.errorName));
+  commits.abandon(LOST);
+  commits.settled(first?.commitId ?? 0, [undefined], 0);
+  expect([told, a.progress.committed, sent(commits.next(0))]).toEqual([
+    ['UNKNOWN_MEMBER_ID', 'UNKNOWN_MEMBER_ID'],
+    undefined,
+    'nothing',
+  ]);
+});
+
+test('a position is news unless it is committed, with its metadata, or has been refused', () => {
+  const { progress } = partition('a');
+  progress.begin(at(5, 'half'));
+  const refused = at(9);
+  expect([at(4), at(5, 'half'), at(5, 'whole'), refused].map((one) => progress.isNews(one))).toEqual([
+    ...[false, false, true, true],
+  ]);
+  progress.refuse(refused);
+  expect([refused, at(9)].map((one) => progress.isNews(one))).toEqual([false, true]);
+  progress.forgive();
+  expect(progress.isNews(refused)).toBe(true);
+});

@@ -1,0 +1,114 @@
+/** Protocol Buffers: the project's own API as text and as compilers describe it, and what may change. */
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { FileDescriptorSet } from 'protobufjs/ext/descriptor';
+import { protobuf, serializedProto } from './index.js';
+
+const parse = (text: string, references: Readonly<Record<string, string>> = {}, isNew = true) =>
+  protobuf.parse(
+    { text, references: Object.entries(references).map(([name, other]) => ({ name, text: other })) },
+    isNew,
+  );
+const names = { reader: 'the new schema', writer: 'version 1' };
+
+test('a text and its descriptor are the same schema', () => {
+  const packages = path.join(__dirname, '../../../..');
+  const generated = readFileSync(path.join(packages, 'core/rpc/src/gen/descriptors.ts'), 'utf8');
+  const base64 = Array.from(generated.matchAll(/^ {2}'(.*)',$/gm), ([, line]) => line).join('');
+  const set = FileDescriptorSet.decode(Buffer.from(base64, 'base64')) as unknown as {
+    readonly file: readonly {
+      readonly name: string;
+      readonly constructor: { encode(of: unknown): { finish(): Uint8Array } };
+    }[];
+  };
+  const root = path.join(packages, '../proto');
+  const own = set.file.filter(({ name }) => name.startsWith('barnabas/'));
+  const texts = Object.fromEntries(own.map(({ name }) => [name, readFileSync(path.join(root, name), 'utf8')]));
+  expect(own.length).toBeGreaterThan(10);
+  for (const file of own) {
+    const descriptor = Buffer.from(file.constructor.encode(file).finish()).toString('base64');
+    const [byText, byDescriptor] = [parse(texts[file.name] ?? '', texts), parse(descriptor, texts)];
+    expect(byDescriptor.canonical).toBe(byText.canonical);
+    // What is stored for a descriptor is a text that says the same, and so is the descriptor that is made of it.
+    expect(parse(byDescriptor.text, texts).canonical).toBe(byText.canonical);
+    const references = Object.entries(texts).map(([name, text]) => ({ name, text }));
+    expect(parse(serializedProto(byText.text, references), texts).canonical).toBe(byText.canonical);
+  }
+});
+
+test('proto2, groups of fields and names from outside', () => {
+  const text = `syntax = "proto2"; package a; import "b.proto"; import "google/protobuf/timestamp.proto";
+    message M { required string s = 1 [default = "x\\"y"]; optional b.E e = 2 [default = ONE]; oneof o { int32 i = 3; }
+      map<string, b.E> m = 4; reserved 7, 9 to max; reserved "old"; optional google.protobuf.Timestamp at = 5; }`;
+  const references = { 'b.proto': 'syntax = "proto3"; package b; enum E { ZERO = 0; ONE = 1; }' };
+  const { canonical } = parse(text, references);
+  expect(canonical).toContain('optional .b.E e = 2 [default = ONE];');
+  const serialized = serializedProto(text, [{ name: 'b.proto', text: references['b.proto'] }]);
+  expect(parse(serialized, references).canonical).toBe(canonical);
+});
+
+test.each([
+  ['no .proto file', 'hello, world', 'illegal'],
+  ['no descriptor', 'hello', '.proto source or a base64-encoded FileDescriptorProto'],
+  ['an unknown type', 'syntax = "proto3"; message M { N n = 1; }', 'undefined type N in M'],
+  ['an import without a reference', 'syntax = "proto3"; import "x.proto";', 'import x.proto is not among'],
+])('%s is refused', (_what, text, why) => {
+  expect(() => parse(text)).toThrow(why);
+});
+
+const message = (fields: string, rest = ''): string => `syntax = "proto3"; message M { ${fields} } ${rest}`;
+test.each<[what: string, reader: string, writer: string, problem: string | undefined]>([
+  ['a field more', message('int32 a = 1; int32 b = 2;'), message('int32 a = 1;'), undefined],
+  ['a field less', message(''), message('int32 a = 1;'), undefined],
+  ['another name of a field', message('int32 b = 1;'), message('int32 a = 1;'), undefined],
+  ['int32 to int64', message('int64 a = 1;'), message('int32 a = 1;'), undefined],
+  ['int32 to an enum', message('E a = 1;', 'enum E { Z = 0; }'), message('int32 a = 1;'), undefined],
+  [
+    'int32 to sint32',
+    message('sint32 a = 1;'),
+    message('int32 a = 1;'),
+    'field M.a is sint32 in the new schema and int32',
+  ],
+  ['a repeated number', message('repeated int32 a = 1;'), message('int32 a = 1;'), 'field M.a is repeated int32 in'],
+  ['a repeated text', message('repeated string a = 1;'), message('string a = 1;'), undefined],
+  ['a message less', message(''), message('', 'message N {}'), 'message N of version 1 is missing in the new schema'],
+  ['a message within another one less', message(''), message('message N {}'), 'message M.N of version 1 is missing'],
+  [
+    'another message',
+    message('N a = 1;', 'message N {} message O {}'),
+    message('O a = 1;', 'message N {} message O {}'),
+    'M.a',
+  ],
+  [
+    'another package',
+    'package a; message M {}',
+    'package b; message M {}',
+    'the package is a in the new schema and b in',
+  ],
+  ['one field into a oneof', message('oneof o { int32 a = 1; int32 b = 2; }'), message('int32 a = 1;'), undefined],
+  [
+    'two fields into a oneof',
+    message('oneof o { int32 a = 1; int32 b = 2; }'),
+    message('int32 a = 1; int32 b = 2;'),
+    'a, b',
+  ],
+  [
+    'a field of a oneof less',
+    message('oneof o { int32 a = 1; }'),
+    message('oneof o { int32 a = 1; int32 b = 2; }'),
+    'M.b of',
+  ],
+])('%s', (_what, reader, writer, problem) => {
+  const problems = protobuf.problems(parse(reader), parse(writer), names);
+  if (problem === undefined) expect(problems).toEqual([]);
+  else expect(problems).toEqual([expect.stringContaining(problem)]);
+});
+
+test('imported messages are compared too', () => {
+  const text = 'syntax = "proto3"; import "n.proto"; message M { n.N n = 1; }';
+  const of = (type: string) => parse(text, { 'n.proto': `syntax = "proto3"; package n; message N { ${type} a = 1; }` });
+  expect(protobuf.problems(of('int64'), of('int32'), names)).toEqual([]);
+  expect(protobuf.problems(of('string'), of('int32'), names)).toEqual([
+    'field n.N.a is string in the new schema and int32 in version 1',
+  ]);
+});

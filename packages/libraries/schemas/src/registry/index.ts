@@ -1,0 +1,7 @@
+/** The server-side schema registry: its topic and records, SchemaService, and the wire format for schema ids. */
+export { headerOf } from '../codec/framing.js';
+export { SchemaRegistry } from './schema-registry.js';
+export type { SchemaRegistryParts } from './schema-registry.js';
+export { makeSchemasTopic, makeSharedTopic } from '@barnabas/api';
+export type { SharedTopicParts, SharedTopicParts as SchemasTopicParts } from '@barnabas/api';
+export { schemaService } from './service.js';

@@ -1,7 +1,0 @@
-/** The server-side schema registry: its topic and records, SchemaService, and the wire format for schema ids. */
-export { headerOf } from '../codec/framing.js';
-export { SchemaRegistry } from './schema-registry.js';
-export type { SchemaRegistryParts } from './schema-registry.js';
-export { makeSchemasTopic, makeSharedTopic } from '@barnabas/handlers';
-export type { SharedTopicParts, SharedTopicParts as SchemasTopicParts } from '@barnabas/handlers';
-export { schemaService } from './service.js';

@@ -1,0 +1,106 @@
+/**
+ * AdminService/DescribeLogDirs and AlterReplicaLogDirs for brokers and gateways. Each broker handles its own
+ * directories, and all are called in parallel. A forwarded call is not forwarded again.
+ *
+ * Errors per broker or replica: UNKNOWN_TOPIC_OR_PARTITION, LOG_DIR_NOT_FOUND, BROKER_ID_NOT_REGISTERED,
+ * BROKER_NOT_AVAILABLE, and any error from the call to the broker.
+ */
+import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import type { CallContext, Connector } from '@barnabas/rpc';
+import type { MetadataSource } from '@barnabas/metadata';
+import { callBroker } from '../forwarding.js';
+import { assertLoaded } from '../metadata/views.js';
+
+/** The log directories of this broker. */
+export interface LocalLogDirs {
+  /** node.id of this broker. */
+  readonly brokerId: number;
+  /** Describes the logs of these topics, or of all topics if the list is empty. */
+  describe(topics: readonly string[]): Promise<readonly v1.LogDir[]>;
+  cleanup?(): v1.CleanupStatus;
+  /** Starts moving a replica to another directory, or throws. */
+  move(replica: v1.ReplicaLogDir): void;
+}
+
+export interface LogDirsOptions {
+  readonly source: MetadataSource;
+  readonly connector: Connector;
+  /** inter.broker.listener.name, if configured: the listener on which nodes reach brokers. */
+  readonly interBrokerListener?: string | undefined;
+  /** Absent on a gateway. */
+  readonly logDirs?: LocalLogDirs | undefined;
+}
+
+export async function describeLogDirs(
+  options: LogDirsOptions,
+  { brokerIds, topics, cleanupOnly }: v1.DescribeLogDirsRequest,
+  context: CallContext,
+): Promise<v1.DescribeLogDirsResponse> {
+  const { source, logDirs } = options;
+  assertLoaded(source.image);
+  const ids = brokerIds.length > 0 ? new Set(brokerIds) : new Set(source.image.brokers.keys());
+  const one = async (brokerId: number): Promise<v1.BrokerLogDirs> => {
+    try {
+      if (brokerId === logDirs?.brokerId) {
+        if (cleanupOnly === true) return { brokerId, logDirs: [], cleanup: logDirs.cleanup?.(), error: undefined };
+        return { brokerId, logDirs: [...(await logDirs.describe(topics))], error: undefined };
+      }
+      const { brokers } = await ask(options, brokerId, context, (client, call) =>
+        client.describeLogDirs({ brokerIds: [brokerId], topics, cleanupOnly }, call),
+      );
+      return brokers.find((answer) => answer.brokerId === brokerId) ?? unanswered(brokerId);
+    } catch (error) {
+      return { brokerId, logDirs: [], error: errorToProto(toBarnabasError(error)) };
+    }
+  };
+  return { brokers: await Promise.all([...ids].sort((a, b) => a - b).map(one)) };
+}
+
+export async function alterReplicaLogDirs(
+  options: LogDirsOptions,
+  { replicas }: v1.AlterReplicaLogDirsRequest,
+  context: CallContext,
+): Promise<v1.AlterReplicaLogDirsResponse> {
+  const { source, logDirs } = options;
+  assertLoaded(source.image);
+  const one = async (replica: v1.ReplicaLogDir): Promise<v1.AlterReplicaLogDirsResult> => {
+    const { topic, partition, brokerId } = replica;
+    try {
+      if (source.image.topics.named(topic)?.partitions[partition] === undefined) {
+        throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} has no partition ${partition}`);
+      }
+      if (brokerId === logDirs?.brokerId) {
+        logDirs.move(replica);
+        return { replica, error: undefined };
+      }
+      const { results } = await ask(options, brokerId, context, (client, call) =>
+        client.alterReplicaLogDirs({ replicas: [replica] }, call),
+      );
+      return { replica, error: results[0]?.error };
+    } catch (error) {
+      return { replica, error: errorToProto(toBarnabasError(error)) };
+    }
+  };
+  return { results: await Promise.all(replicas.map(one)) };
+}
+
+function ask<Res>(
+  { source, connector, interBrokerListener }: LogDirsOptions,
+  brokerId: number,
+  context: CallContext,
+  call: Parameters<typeof callBroker<typeof v1.AdminServiceDefinition, Res>>[2],
+): Promise<Res> {
+  const broker = source.image.brokers.get(brokerId);
+  if (broker === undefined) {
+    throw new BarnabasError(
+      'BROKER_ID_NOT_REGISTERED',
+      `Broker ${brokerId} is not registered. Check the list of brokers.`,
+    );
+  }
+  return callBroker({ connector, broker, interBrokerListener, context }, v1.AdminServiceDefinition, call);
+}
+
+function unanswered(brokerId: number): v1.BrokerLogDirs {
+  const error = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The broker omitted its own result from its response');
+  return { brokerId, logDirs: [], error: errorToProto(error) };
+}

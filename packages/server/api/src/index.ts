@@ -1,0 +1,18 @@
+export * from './admin/admin-forwarder.js';
+export { LocalServer, LOCAL_ADDRESS } from './local-server.js';
+export type { Admitted, CallerAccess, HttpCaller } from './local-server.js';
+export { accessOf } from './port-access.js';
+export type { PortAccess } from './port-access.js';
+export { delegationTokenId, delegationTokens } from './admin/delegation-tokens.js';
+export { mirrorCoordinatorOf } from './admin/describe-mirrors.js';
+export type { LinkStatus, LocalLinks } from './admin/describe-mirrors.js';
+export type { LocalReplicas } from './admin/describe-replicas.js';
+export { historyService } from './admin/history.js';
+export type { LocalHistory } from './admin/history.js';
+export { FORWARDED_HEADERS, isForwarded } from './forwarding.js';
+export type { LocalLogDirs } from './admin/log-dirs.js';
+export * from './metadata/metadata-service.js';
+export { makeSchemasTopic, makeSharedTopic } from './shared-topic.js';
+export type { SharedTopicParts } from './shared-topic.js';
+export { telemetry } from './admin/telemetry.js';
+export { addressOfHttpCaller, identifyHttpCaller } from './local-server.js';

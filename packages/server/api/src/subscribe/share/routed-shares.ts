@@ -1,0 +1,157 @@
+/**
+ * ShareService as served by every node: forwards calls and relays streams to the share group's coordinator. A call that
+ * another node has already forwarded is handled by `local`.
+ *
+ * Once started, a stream ends when the coordinator's stream does, and the client opens a new one. Errors of unary calls
+ * are returned in the response message.
+ */
+import { callCoordinator } from '@barnabas/client/internals';
+import type { ClusterRouter } from '@barnabas/client/internals';
+import { FORWARDED_HEADERS, isForwarded } from '../../forwarding.js';
+import { BarnabasError, SHARE_GROUP_STATE_TOPIC, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import type { CallContext, CallOptions, Handlers, ServiceClient } from '@barnabas/rpc';
+import { ShareRelay } from './share-relay.js';
+
+type ShareHandlers = Handlers<typeof v1.ShareServiceDefinition>;
+type Stub = ServiceClient<typeof v1.ShareServiceDefinition>;
+
+export interface RoutedSharesParts {
+  readonly router: ClusterRouter;
+  /** The coordinator of this node; absent on gateways. */
+  readonly local?: ShareHandlers;
+}
+
+const MAX_GROUPS = 1_000;
+const DEFAULT_TIMEOUT_MS = 30_000;
+/** The rest of the caller's time is left for the response to reach it. */
+const TIME_SHARE = 0.8;
+
+export class RoutedShares {
+  readonly #relays = new Set<ShareRelay>();
+  #refusal: BarnabasError | undefined;
+
+  constructor(private readonly parts: RoutedSharesParts) {}
+
+  readonly handlers: ShareHandlers = {
+    shareConsume: (stream, context) => {
+      const local = this.#localFor(context);
+      if (local !== undefined) {
+        local.shareConsume(stream, context);
+        return;
+      }
+      if (this.#refusal !== undefined) throw this.#refusal;
+      const relay = new ShareRelay(stream, context, this.parts.router, () => this.#relays.delete(relay));
+      this.#relays.add(relay);
+    },
+    listShareGroups: (request, context) =>
+      this.#localFor(context)?.listShareGroups(request, context) ?? this.#list(context),
+    describeShareGroups: (request, context) =>
+      this.#localFor(context)?.describeShareGroups(request, context) ?? this.#describe(request, context),
+    alterShareGroupOffsets: (request, context) =>
+      this.#localFor(context)?.alterShareGroupOffsets(request, context) ??
+      this.#ask(request.groupId, context, (stub, options) => stub.alterShareGroupOffsets(request, options)),
+    alterShareGroupConfig: (request, context) =>
+      this.#localFor(context)?.alterShareGroupConfig(request, context) ??
+      this.#ask(request.groupId, context, (stub, options) => stub.alterShareGroupConfig(request, options)),
+    deleteShareGroups: (request, context) =>
+      this.#localFor(context)?.deleteShareGroups(request, context) ?? this.#delete(request, context),
+    readShareGroupState: async (request, context) =>
+      this.#localFor(context)?.readShareGroupState(request, context) ?? {
+        state: undefined,
+        ...(await this.#ask(request.groupId, context, (stub, options) => stub.readShareGroupState(request, options))),
+      },
+    writeShareGroupState: (request, context) =>
+      this.#localFor(context)?.writeShareGroupState(request, context) ??
+      this.#ask(request.state?.groupId ?? '', context, (stub, options) => stub.writeShareGroupState(request, options)),
+  };
+
+  /** Ends all streams. Their clients resume on another node. */
+  stop(error: BarnabasError): void {
+    this.#refusal = error;
+    for (const relay of [...this.#relays]) relay.stop(error);
+  }
+
+  #localFor(context: CallContext): ShareHandlers | undefined {
+    if (!isForwarded(context)) return undefined;
+    if (this.parts.local !== undefined) return this.parts.local;
+    throw new BarnabasError('NOT_COORDINATOR', 'A gateway does not coordinate share groups');
+  }
+
+  /** Calls the coordinator of one group. An error is returned as a response. */
+  async #ask<T extends { readonly error: v1.Error | undefined }>(
+    groupId: string,
+    context: CallContext,
+    send: (stub: Stub, options: CallOptions) => Promise<T>,
+  ): Promise<T | { readonly error: v1.Error }> {
+    const forwarded = { headers: FORWARDED_HEADERS, onBehalfOf: context.caller };
+    try {
+      const place = { topic: SHARE_GROUP_STATE_TOPIC, id: groupId };
+      return await callCoordinator(this.parts.router, place, timeToTry(context), (channel, options) =>
+        send(channel.client(v1.ShareServiceDefinition), { ...options, ...forwarded }),
+      );
+    } catch (error) {
+      return { error: errorToProto(toBarnabasError(error)) };
+    }
+  }
+
+  async #describe(
+    { groupIds }: v1.DescribeShareGroupsRequest,
+    context: CallContext,
+  ): Promise<v1.DescribeShareGroupsResponse> {
+    checkCount(groupIds);
+    const describe = async (groupId: string): Promise<v1.DescribedShareGroup> => {
+      const nothing = v1.DescribedShareGroup.create({ groupId, coordinatorId: -1 });
+      const found = await this.#ask(groupId, context, async (stub, options) => {
+        const { groups } = await stub.describeShareGroups({ groupIds: [groupId] }, options);
+        return groups[0] ?? nothing;
+      });
+      return { ...nothing, ...found };
+    };
+    return { groups: await Promise.all(groupIds.map(describe)) };
+  }
+
+  async #delete(
+    { groupIds }: v1.DeleteShareGroupsRequest,
+    context: CallContext,
+  ): Promise<v1.DeleteShareGroupsResponse> {
+    checkCount(groupIds);
+    const remove = async (groupId: string): Promise<v1.DeletedShareGroup> => {
+      const { error } = await this.#ask(groupId, context, async (stub, options) => {
+        const { groups } = await stub.deleteShareGroups({ groupIds: [groupId] }, options);
+        return { error: groups[0]?.error };
+      });
+      return { groupId, error };
+    };
+    return { groups: await Promise.all(groupIds.map(remove)) };
+  }
+
+  /** Groups move with their coordinators. If a group is listed twice, the later response wins. */
+  async #list(context: CallContext): Promise<v1.ListShareGroupsResponse> {
+    const { router } = this.parts;
+    const brokers = [...router.view.brokers.values()].filter(({ fenced }) => !fenced);
+    const options = { timeoutMs: timeToTry(context), headers: FORWARDED_HEADERS, onBehalfOf: context.caller };
+    const answers = await Promise.all(
+      brokers.map(async ({ address }): Promise<v1.ListShareGroupsResponse> => {
+        try {
+          return await router.channel(address).client(v1.ShareServiceDefinition).listShareGroups({}, options);
+        } catch (error) {
+          return { groups: [], errors: [errorToProto(toBarnabasError(error))] };
+        }
+      }),
+    );
+    const found = new Map(answers.flatMap(({ groups }) => groups).map((group) => [group.groupId, group]));
+    return {
+      groups: [...found.values()].sort((one, other) => (one.groupId < other.groupId ? -1 : 1)),
+      errors: answers.flatMap(({ errors }) => errors),
+    };
+  }
+}
+
+function timeToTry({ timeoutMs }: CallContext): number {
+  return timeoutMs === undefined ? DEFAULT_TIMEOUT_MS : Math.min(DEFAULT_TIMEOUT_MS, timeoutMs * TIME_SHARE);
+}
+
+function checkCount(groupIds: readonly string[]): void {
+  if (groupIds.length <= MAX_GROUPS) return;
+  throw new BarnabasError('INVALID_REQUEST', `A request may name at most ${MAX_GROUPS} groups, not ${groupIds.length}`);
+}

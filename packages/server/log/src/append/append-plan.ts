@@ -1,0 +1,356 @@
+/**
+ * Validates an append before any state changes: decides which batches are rejected, which are duplicates, and what to
+ * store. Pure: takes the state and returns a plan, which log-state.ts applies.
+ *
+ * This is the only place that checks CRC and structure, max.message.bytes, the batch types that a producer may send,
+ * the records in them, timestamps, sequence numbers and producer epochs, append conditions, and the contiguity of a leader's batches.
+ * Batches are copied at most once, into the buffer that is patched, stored and cached.
+ */
+import { assert } from '@barnabas/common';
+import {
+  BarnabasError,
+  checkRecords,
+  isCoordinatorsMarker,
+  iterateRecords,
+  markWaiting,
+  keptUntilMs,
+  patchBatch,
+  setLogAppendTime,
+  setMaxTimestamp,
+  splitBatches,
+  validateBatch,
+  validateProducerBatch,
+} from '@barnabas/protocol';
+import type { BatchHeader } from '@barnabas/protocol';
+import { BatchMemory } from '../read/batch-memory.js';
+import { conformBatches, isStampedDelayed, stampDelayed } from './conform-batches.js';
+import { checkCondition } from '../key-index/append-condition.js';
+import type { ConditionView } from '../key-index/append-condition.js';
+import type { LogConfig } from '../log-config.js';
+import type { LogState } from '../log-state.js';
+import { outcomeOf } from './log-transactions.js';
+import type { Continuation, ProducedBatch } from './producer-states.js';
+import type { LeaderAppendOptions, TransactionalProducer } from '../types.js';
+
+const leaderMemory = new BatchMemory();
+const followerMemory = new BatchMemory();
+
+export interface PlannedBatch {
+  /** As stored, with final offsets. */
+  readonly header: BatchHeader;
+  readonly bytes: Buffer;
+}
+
+export type LeaderPlan =
+  | { readonly kind: 'append'; readonly batches: readonly PlannedBatch[]; readonly logAppendTime: number }
+  | { readonly kind: 'duplicate'; readonly baseOffset: number; readonly lastOffset: number };
+
+export function planLeaderAppend(
+  state: LogState,
+  config: LogConfig,
+  batches: Buffer,
+  options: LeaderAppendOptions,
+  view: () => ConditionView,
+): LeaderPlan {
+  assert(options.leaderEpoch >= Math.max(0, state.epochs.latest), 'a leader must append in the latest leader epoch', {
+    leaderEpoch: options.leaderEpoch,
+    latestEpoch: state.epochs.latest,
+  });
+  if (options.origin === 'mirror') return planMirrorAppend(state, batches, options);
+  const isAppendTime = config.messageTimestampType === 'LogAppendTime';
+  const given = readAll(batches, config.maxMessageBytes);
+  const checked = options.origin === 'coordinator' ? batches : checkProduced(batches, given, config, options);
+  const stamped = isAppendTime ? stampDelayed(checked, config, options.now) : checked;
+  const conforming = config.compressionType === 'producer' ? stamped : conformBatches(stamped, config);
+  const headers = conforming === batches ? given : readAll(conforming, config.maxMessageBytes);
+  const { logEndOffset } = state;
+  if (headers.every((header) => hasEnded(state, header))) {
+    return { kind: 'duplicate', baseOffset: logEndOffset - 1, lastOffset: logEndOffset - 1 };
+  }
+  if (options.origin !== 'coordinator') for (const header of headers) checkTransaction(state, header, options);
+  if (config.cleanupPolicy.includes('compact')) checkDelays(headers, conforming, options.now);
+  const duplicates = findDuplicates(state, headers, continuationOf(options, config));
+  const [first, last] = [duplicates[0], duplicates.at(-1)];
+  if (first !== undefined && last !== undefined) {
+    return { kind: 'duplicate', baseOffset: first.baseOffset, lastOffset: last.lastOffset };
+  }
+  checkMarkers(state, headers);
+  // Check this after duplicate detection: a condition no longer holds once its own append is in the log.
+  if (options.condition !== undefined) checkCondition(options.condition, view());
+  const logAppendTime = isAppendTime ? options.now : -1;
+  // Re-encoded batches are in a new buffer that only this log references, so they need no copy either.
+  const stored = options.ownsBuffer === true || conforming !== batches ? conforming : leaderMemory.copyOf(conforming);
+  const assigned = assignOffsets(headers, stored, state.logEndOffset, options.leaderEpoch, logAppendTime);
+  return { kind: 'append', batches: assigned, logAppendTime };
+}
+
+/** Plans the append of mirrored batches, which keep their source offsets but get this cluster's leader epoch. */
+function planMirrorAppend(
+  { logEndOffset }: LogState,
+  given: Buffer,
+  { leaderEpoch, ownsBuffer = false }: LeaderAppendOptions,
+): LeaderPlan {
+  const batches = markWaiting(given);
+  const headers = readAll(batches, undefined);
+  let expected = logEndOffset;
+  for (const { baseOffset, lastOffset } of headers) {
+    if (baseOffset !== expected) throw unexpectedOffset('mirrored', baseOffset, expected);
+    expected = lastOffset + 1;
+  }
+  const stored = ownsBuffer || batches !== given ? batches : leaderMemory.copyOf(batches);
+  return { kind: 'append', batches: assignOffsets(headers, stored, logEndOffset, leaderEpoch, -1), logAppendTime: -1 };
+}
+
+function unexpectedOffset(kind: string, baseOffset: number, logEndOffset: number): BarnabasError {
+  return new BarnabasError(
+    'OFFSET_OUT_OF_RANGE',
+    `Cannot append a ${kind} batch at offset ${baseOffset}: the log end offset is ${logEndOffset}. Fetch from there.`,
+    { baseOffset, logEndOffset },
+  );
+}
+
+/** Plans the append of a leader's batches, unchanged. Checks integrity and position, but not the topic's limits. */
+export function planFollowerAppend(state: LogState, batches: Buffer, ownsBuffer: boolean): readonly PlannedBatch[] {
+  const headers = readAll(batches, undefined);
+  let expected = state.logEndOffset;
+  let latestEpoch = state.epochs.latest;
+  for (const header of headers) {
+    if (header.baseOffset !== expected) throw unexpectedOffset('replicated', header.baseOffset, expected);
+    if (header.partitionLeaderEpoch < Math.max(0, latestEpoch)) {
+      throw new BarnabasError(
+        'CORRUPT_MESSAGE',
+        `The replicated batch at offset ${header.baseOffset} has leader epoch ${header.partitionLeaderEpoch}, which is lower than the log's latest epoch ${latestEpoch}. The logs have diverged; truncate first.`,
+        { baseOffset: header.baseOffset, leaderEpoch: header.partitionLeaderEpoch, latestEpoch },
+      );
+    }
+    latestEpoch = header.partitionLeaderEpoch;
+    expected = header.lastOffset + 1;
+  }
+  return slicesOf(ownsBuffer ? batches : followerMemory.copyOf(batches), headers);
+}
+
+function readAll(batches: Buffer, maxBatchBytes: number | undefined): BatchHeader[] {
+  const headers: BatchHeader[] = [];
+  const limits = maxBatchBytes === undefined ? {} : { maxBatchBytes };
+  for (let at = 0; at < batches.length; ) {
+    const header = validateBatch(batches, at, limits);
+    headers.push(header);
+    at += header.sizeInBytes;
+  }
+  if (headers.length === 0) throw new BarnabasError('INVALID_REQUEST', 'An append must contain at least one batch');
+  return headers;
+}
+
+/** Validates a producer's batches and their records. Returns a copy if a max timestamp had to be corrected. */
+function checkProduced(
+  batches: Buffer,
+  headers: readonly BatchHeader[],
+  config: LogConfig,
+  options: LeaderAppendOptions,
+): Buffer {
+  let corrected = batches;
+  let at = 0;
+  for (const header of headers) {
+    const maxTimestamp = checkProducedBatch(header, batches, at, config, options);
+    if (maxTimestamp !== header.maxTimestamp) {
+      if (corrected === batches) corrected = Buffer.from(batches);
+      setMaxTimestamp(corrected, at, maxTimestamp);
+    }
+    at += header.sizeInBytes;
+  }
+  return corrected;
+}
+
+/** Returns the max timestamp that belongs in the header. */
+function checkProducedBatch(
+  header: BatchHeader,
+  batches: Buffer,
+  at: number,
+  config: LogConfig,
+  { inTransaction, now }: LeaderAppendOptions,
+): number {
+  const mayCommit = inTransaction?.mayCommit === true && belongsTo(inTransaction, header);
+  validateProducerBatch(header, { mayCommit });
+  const { earliestMs, latestMs, maxTimestamp, hasNullKey } = checkRecords(batches, at);
+  if (header.isControl) {
+    if (header.recordCount === 1 && outcomeOf(header, batches.subarray(at)) === 'commit') return maxTimestamp;
+    throw new BarnabasError(
+      'INVALID_RECORD',
+      'A producer may send no transaction marker other than a single commit marker',
+    );
+  }
+  if (config.messageTimestampType === 'CreateTime') {
+    checkTimestamp(earliestMs, config, now);
+    checkTimestamp(latestMs, config, now);
+  }
+  if (hasNullKey && config.cleanupPolicy.includes('compact')) {
+    throw new BarnabasError('INVALID_RECORD', 'A compacted topic cannot accept a record without a key. Set a key.');
+  }
+  return maxTimestamp;
+}
+
+/**
+ * Whether a coordinator's marker has already been applied, which shows in the producer epoch because such markers bump
+ * it. A coordinator that got no acknowledgement resends the marker, and the duplicate must not end the next
+ * transaction.
+ */
+function hasEnded(state: LogState, header: BatchHeader): boolean {
+  const entry = isCoordinatorsMarker(header) ? state.producers.entry(header.producerId) : undefined;
+  return entry !== undefined && header.producerEpoch <= entry.producerEpoch;
+}
+
+function belongsTo(producer: TransactionalProducer, { producerId, producerEpoch }: BatchHeader): boolean {
+  return producer.producerId === producerId && producer.producerEpoch === producerEpoch;
+}
+
+/**
+ * A transaction can start in a partition only after its coordinator has verified it. Until it ends, its producer can
+ * write nothing outside it.
+ */
+function checkTransaction(
+  { transactions, producers }: LogState,
+  header: BatchHeader,
+  options: LeaderAppendOptions,
+): void {
+  const { producerId, producerEpoch, isTransactional } = header;
+  const isOpen = producerId !== -1 && transactions.isOpen(producerId);
+  const isInTransaction = isOpen && producers.entry(producerId)?.producerEpoch === producerEpoch;
+  const { inTransaction } = options;
+  const isVerified = inTransaction !== undefined && belongsTo(inTransaction, header);
+  if (isTransactional ? isInTransaction || isVerified : !isOpen) return;
+  throw new BarnabasError(
+    'INVALID_TXN_STATE',
+    isTransactional
+      ? `Producer ${producerId} sent a transactional batch but has no open transaction. Begin a transaction, or clear the transactional flag.`
+      : `Producer ${producerId} sent a non-transactional batch while it has an open transaction. End the transaction first.`,
+    { producerId, producerEpoch },
+  );
+}
+
+/** Rejects a producer's own commit marker if the producer has no open transaction in this log. */
+function checkMarkers({ transactions }: LogState, headers: readonly BatchHeader[]): void {
+  const [first] = headers;
+  if (first === undefined || !first.isControl || isCoordinatorsMarker(first) || transactions.isOpen(first.producerId)) {
+    return;
+  }
+  throw new BarnabasError(
+    'INVALID_TXN_STATE',
+    `Cannot commit: producer ${first.producerId} has no open transaction on this partition`,
+    {
+      producerId: first.producerId,
+    },
+  );
+}
+
+/** One week, plus the day for which a delayed record is retained after it is due. */
+const MAX_COMPACTED_DELAY_MS = 8 * 24 * 3_600_000;
+
+/** Limits delays in compacted topics. Compaction stops at a delayed record, so a long delay would stall it. */
+function checkDelays(headers: readonly BatchHeader[], batches: Buffer, now: number): void {
+  const latestMs = now + MAX_COMPACTED_DELAY_MS;
+  if (headers.every(({ maxTimestamp }) => maxTimestamp <= latestMs)) return;
+  const slices = [...splitBatches(batches)].filter(({ header }) => !header.isControl);
+  if (!slices.some(({ at }) => [...iterateRecords(batches, at)].some((record) => keptUntilMs(record) > latestMs)))
+    return;
+  throw new BarnabasError(
+    'INVALID_RECORD',
+    'Delivery of a record in a compacted topic can be delayed by at most 7 days. For longer delays, use a topic with cleanup.policy=delete.',
+  );
+}
+
+function checkTimestamp(timestamp: number, config: LogConfig, now: number): void {
+  if (timestamp === -1) return;
+  const tooEarly = now - timestamp > config.messageTimestampBeforeMaxMs;
+  const tooLate = timestamp - now > config.messageTimestampAfterMaxMs;
+  if (!tooEarly && !tooLate) return;
+  const key = tooEarly ? 'message.timestamp.before.max.ms' : 'message.timestamp.after.max.ms';
+  throw new BarnabasError(
+    'INVALID_TIMESTAMP',
+    `Timestamp ${timestamp} is too far ${tooEarly ? 'before' : 'after'} the broker's current time (${now}). Correct the timestamp or raise ${key}.`,
+    { timestamp, now },
+  );
+}
+
+function continuationOf({ inTransaction }: LeaderAppendOptions, config: LogConfig): Continuation | undefined {
+  if (inTransaction?.sequencesSinceEpoch === undefined) return undefined;
+  const { producerId, sequencesSinceEpoch: sinceEpoch } = inTransaction;
+  return { producerId, sinceEpoch, hasCreateTime: config.messageTimestampType === 'CreateTime' };
+}
+
+/** Either all batches are duplicates or none: an append is retried as a unit, and a mix has no contiguous offsets. */
+function findDuplicates(
+  state: LogState,
+  headers: readonly BatchHeader[],
+  continuation: Continuation | undefined,
+): ProducedBatch[] {
+  const checker = state.producers.checker(continuation);
+  const duplicates: ProducedBatch[] = [];
+  headers.forEach((header, index) => {
+    const verdict = checker.check(header);
+    if (verdict.kind === 'duplicate') duplicates.push(verdict.of);
+    if (duplicates.length === 0 || duplicates.length === index + 1) return;
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      'This append mixes duplicate batches with new ones. Retry batches exactly as they were first sent.',
+    );
+  });
+  return duplicates;
+}
+
+function assignOffsets(
+  headers: readonly BatchHeader[],
+  stored: Buffer,
+  logEndOffset: number,
+  leaderEpoch: number,
+  logAppendTime: number,
+): PlannedBatch[] {
+  let baseOffset = logEndOffset;
+  let at = 0;
+  const final = headers.map((header) => {
+    patchBatch(stored, at, { baseOffset, partitionLeaderEpoch: leaderEpoch });
+    const isStamped = logAppendTime === -1 || header.isControl || isStampedDelayed(header, logAppendTime);
+    if (!isStamped) setLogAppendTime(stored, at, logAppendTime);
+    const patched = patchedHeader(header, baseOffset, leaderEpoch, isStamped ? -1 : logAppendTime);
+    at += header.sizeInBytes;
+    baseOffset = patched.lastOffset + 1;
+    return patched;
+  });
+  return slicesOf(stored, final);
+}
+
+function patchedHeader(
+  header: BatchHeader,
+  baseOffset: number,
+  partitionLeaderEpoch: number,
+  logAppendTime: number,
+): BatchHeader {
+  // The fields are listed in the order of readBatchHeader, so that all headers share one V8 shape. A spread does not.
+  return {
+    baseOffset,
+    sizeInBytes: header.sizeInBytes,
+    partitionLeaderEpoch,
+    crc: header.crc,
+    compression: header.compression,
+    timestampType: logAppendTime === -1 ? header.timestampType : 'LogAppendTime',
+    isTransactional: header.isTransactional,
+    isControl: header.isControl,
+    hasDeleteHorizon: header.hasDeleteHorizon,
+    lastOffsetDelta: header.lastOffsetDelta,
+    baseTimestamp: header.baseTimestamp,
+    maxTimestamp: logAppendTime === -1 ? header.maxTimestamp : logAppendTime,
+    producerId: header.producerId,
+    producerEpoch: header.producerEpoch,
+    baseSequence: header.baseSequence,
+    recordCount: header.recordCount,
+    lastOffset: baseOffset + header.lastOffsetDelta,
+  };
+}
+
+function slicesOf(stored: Buffer, headers: readonly BatchHeader[]): PlannedBatch[] {
+  let at = 0;
+  return headers.map((header) => {
+    const bytes = header.sizeInBytes === stored.length ? stored : stored.subarray(at, at + header.sizeInBytes);
+    at += header.sizeInBytes;
+    return { header, bytes };
+  });
+}

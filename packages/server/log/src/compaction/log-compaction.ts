@@ -1,0 +1,450 @@
+/**
+ * Compacts one log. Each pass reads the dirty part into a map of keys, then removes every record up to there that the map
+ * has a later offset for.
+ *
+ *   compaction-plan   what may be compacted       key-map             the last offset of each key
+ *   segment-rewriter  removes records             cleaner-checkpoint  how far the log is clean, and since when
+ *   segment-merger    stores summaries, and merges small segments
+ *
+ * Appends and reads continue. Truncation, retention and closing get their turn between any two chunks of half a MiB, and a
+ * pass is abandoned after a truncation.
+ *
+ * Invariants: CL1 to CL3 of cleaner-checkpoint.ts; offsets, epochs and the order of records do not change; the last record
+ * of a key stays, unless it is an expired tombstone; a delayed record stays until it is due.
+ * Protocol: docs/protocols/partition-log.md, section 8.
+ */
+import { keptUntilMs } from '@barnabas/protocol';
+import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
+import type { KeyValueStore } from '@barnabas/store';
+import { tryDecodeRecords } from '../read/decodable.js';
+import { keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
+import type { LogConfig } from '../log-config.js';
+import type { LogState } from '../log-state.js';
+import { abortedBatches } from '../append/log-transactions.js';
+import type { AbortedTransaction } from '../append/log-transactions.js';
+import type { StoreHandle } from '../directories/open-stores.js';
+import { MAX_SEGMENT_BYTES } from '../segments/segments.js';
+import type { SegmentSummary } from '../segments/segments.js';
+import { CorruptEntry, batchOf, batchStart, keyOf } from '../read/stored-batches.js';
+import { afterPass, tombstonesEndAt, truncatedTo } from './cleaner-checkpoint.js';
+import type { CleanerCheckpoint } from './cleaner-checkpoint.js';
+import { planCompaction } from './compaction-plan.js';
+import type { KeyMap } from './key-map.js';
+import { mergeSmallSegments, storeSummaries } from './segment-merger.js';
+import { SegmentRewriter } from './segment-rewriter.js';
+import type { RecordFilter } from './segment-rewriter.js';
+import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './types.js';
+
+export interface CompactionParts {
+  readonly store: StoreHandle;
+  readonly state: () => LogState;
+  readonly config: () => LogConfig;
+  /** Batches below are only in tiered storage, and cannot be rewritten. */
+  readonly localStartOffset: () => number;
+  /** Syncs everything appended so far. */
+  readonly flush: () => Promise<void>;
+  /** Runs a job serialized with the other structural changes to the log. */
+  readonly runSerialized: <T>(job: () => Promise<T>) => Promise<T>;
+  /** Runs a rewrite of stored batches, which concurrent readers may see partially done. */
+  readonly rewriting: <T>(change: () => Promise<T>) => Promise<T>;
+  /** Drops cached batches below the offset. */
+  readonly invalidateCache: (endOffset: number) => void;
+  /** Aborted transactions with records in the range. */
+  readonly abortedIn: (from: number, to: number) => Promise<readonly AbortedTransaction[]>;
+  readonly persist: (checkpoint: CleanerCheckpoint) => Promise<void>;
+  readonly removed: (key: Uint8Array, offset: number) => void;
+  /** Called once for each batch whose records cannot be decoded. */
+  readonly undecodable: (baseOffset: number, error: Error) => void;
+}
+
+/** Bytes read per step. Hashing their keys blocks the event loop for a few milliseconds. */
+const READ_STEP_BYTES = 512 * 1024;
+
+/** One call of `run` or `pruneSegments`. */
+interface Job {
+  readonly isOver: () => boolean;
+  readonly pace: (bytes: number) => Promise<void>;
+  readonly totals: { passes: number; recordsRemoved: number; bytesRead: number; bytesWritten: number };
+}
+
+/** Delayed records that a pass had to keep. The checkpoint stays before them, so that a later pass removes them. */
+interface DelayedHold {
+  /** Everything else below this offset has been compacted. */
+  readonly compactedTo: number;
+  readonly untilMs: number;
+}
+
+/** The lowest offsets of the records that a pass kept only temporarily. */
+interface RetainedOffsets {
+  tombstoneAt: number;
+  delayedAt: number;
+  delayedUntilMs: number;
+}
+
+interface Rewritten {
+  readonly before: SegmentSummary;
+  readonly after: SegmentSummary;
+}
+
+export class LogCompaction {
+  /** Counts truncations, which may remove data that a pass has already read. */
+  #truncations = 0;
+  #isRunning = false;
+  #hold: DelayedHold | undefined;
+  /** `tombstonesExpiredTo` has been raised in memory only. */
+  #isUnsaved = false;
+  readonly #undecodable = new Set<number>();
+
+  constructor(
+    private readonly parts: CompactionParts,
+    private checkpoint: CleanerCheckpoint,
+  ) {}
+
+  get cleanedTo(): number {
+    return this.checkpoint.cleanedTo;
+  }
+
+  get tombstonesExpiredTo(): number {
+    return this.checkpoint.tombstonesExpiredTo;
+  }
+
+  /** While this is true, a new segment end must list no segment but its own (segment-merger.ts). */
+  get mayMergeSegments(): boolean {
+    return this.#isRunning || this.parts.config().cleanupPolicy.includes('compact');
+  }
+
+  plan(input: CompactionInput): CompactionPlan | undefined {
+    const hold = this.#hold;
+    const isHeld = hold !== undefined && input.now < hold.untilMs;
+    const startOffset = this.parts.localStartOffset();
+    const view = {
+      closed: this.parts.state().segments.closed,
+      startOffset,
+      cleanedTo: isHeld ? hold.compactedTo : this.cleanedTo,
+      hasReleasedRecords: hold !== undefined && !isHeld,
+      hasExpiredTombstones: Math.max(this.checkpoint.firstTombstone, startOffset) < this.#tombstonesEnd(input),
+    };
+    return planCompaction(view, this.parts.config(), input);
+  }
+
+  /**
+   * Called before the log is truncated to the offset. Otherwise, after a crash, the log would treat the next appends as
+   * clean, and drop their tombstones without the records that they delete.
+   */
+  async truncating(offset: number): Promise<void> {
+    this.#truncations++;
+    this.#hold = undefined;
+    const { tombstonesExpiredTo } = this.checkpoint;
+    const next = truncatedTo(this.checkpoint, offset);
+    if (next === this.checkpoint && tombstonesExpiredTo <= offset) return;
+    await this.#remember({ ...next, tombstonesExpiredTo: Math.min(tombstonesExpiredTo, offset) });
+  }
+
+  /** The log is empty, and will copy a log in which any tombstone below the offset may have expired. */
+  async copiesLogCompactedTo(offset: number): Promise<void> {
+    if (offset > 0) await this.#remember({ ...this.checkpoint, tombstonesExpiredTo: offset });
+  }
+
+  /** Carries out the current plan, in as many passes as the size of the key map requires. */
+  async run(options: CompactOptions): Promise<CompactionResult> {
+    const job = this.#newJob(options);
+    const plan = this.plan(options);
+    if (plan !== undefined) await this.#exclusively(() => this.#execute(plan, options, job));
+    return { cleanedTo: this.cleanedTo, ...job.totals };
+  }
+
+  /** Removes all but the delayed records from segments that retention would otherwise delete. False if it did not finish. */
+  async pruneSegments(segments: readonly SegmentSummary[], now: number): Promise<boolean> {
+    const job = this.#newJob({ pace: () => Promise.resolve() });
+    const retains = (record: StoredRecord): boolean => keptUntilMs(record) > now;
+    return (await this.#exclusively(() => this.#rewrite(segments, retains, job))) === true;
+  }
+
+  #newJob({ pace, isOver }: Pick<CompactOptions, 'pace' | 'isOver'>): Job {
+    const truncations = this.#truncations;
+    return {
+      pace,
+      isOver: () => isOver?.() === true || truncations !== this.#truncations,
+      totals: { passes: 0, recordsRemoved: 0, bytesRead: 0, bytesWritten: 0 },
+    };
+  }
+
+  /** Does nothing while another job runs: two rewriters in one segment would move each other's batch boundaries. */
+  async #exclusively<T>(work: () => Promise<T>): Promise<T | undefined> {
+    if (this.#isRunning) return undefined;
+    this.#isRunning = true;
+    try {
+      // The last batches of a closed segment may still be in flight.
+      await this.parts.flush();
+      return await work();
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  async #execute(plan: CompactionPlan, options: CompactOptions, job: Job): Promise<void> {
+    if (this.#hold !== undefined && options.now >= this.#hold.untilMs) this.#hold = undefined;
+    if (plan.from === plan.to) await this.#expireTombstones(options, job);
+    for (let from = plan.from; from < plan.to; job.totals.passes++) {
+      const to = await this.#readKeys({ from, to: plan.to }, options.keys, job);
+      if (to === undefined || !(await this.#pass(to, options, job))) return;
+      from = to;
+    }
+    await this.parts.runSerialized(async () => {
+      if (job.isOver()) return;
+      const { store, state, config, localStartOffset } = this.parts;
+      const range = { from: localStartOffset(), to: this.cleanedTo };
+      await store.use((database) => mergeSmallSegments(database, state().segments, range, config()));
+    });
+  }
+
+  /** Returns the offset at which the map was full or the range ended; undefined if the pass is abandoned. */
+  async #readKeys(
+    range: { readonly from: number; readonly to: number },
+    keys: KeyMap,
+    { isOver, pace, totals }: Job,
+  ): Promise<number | undefined> {
+    keys.clear();
+    let at = range.from;
+    const isPresent = (): boolean => !isOver() && at >= this.parts.localStartOffset();
+    const isAborted = await this.#abortedIn(range, isPresent);
+    if (isAborted === undefined) return undefined;
+    while (at < range.to && !keys.isFull) {
+      const read = await this.parts.runSerialized(async () => {
+        if (!isPresent()) return undefined;
+        return this.parts.store.use((store) => readStep(store, { from: at, to: range.to, keys, isAborted }));
+      });
+      if (read === undefined) return undefined;
+      at = read.nextOffset;
+      totals.bytesRead += read.bytes;
+      await pace(read.bytes);
+    }
+    return at;
+  }
+
+  /** Removes the records below `to` that the map supersedes. False if the pass is abandoned. */
+  async #pass(to: number, options: CompactOptions, job: Job): Promise<boolean> {
+    const { retains, kept } = this.#filter(to, options, options.keys);
+    const segments = this.parts.state().segments.closed.filter(({ baseOffset }) => baseOffset < to);
+    if (!(await this.#rewrite(segments, retains, job))) return false;
+    return this.parts.runSerialized(async () => {
+      if (job.isOver()) return false;
+      const endOffset = this.#hold === undefined ? Math.min(to, kept.delayedAt) : this.cleanedTo;
+      const untilMs = Math.min(kept.delayedUntilMs, this.#hold?.untilMs ?? Infinity);
+      if (untilMs !== Infinity) this.#hold = { compactedTo: to, untilMs };
+      await this.#remember(afterPass(this.checkpoint, { endOffset, atMs: options.now }, kept.tombstoneAt));
+      return true;
+    });
+  }
+
+  /** Visits only the segments that may have expired tombstones, so an idle log loses them too. */
+  async #expireTombstones(input: CompactionInput, job: Job): Promise<void> {
+    const [from, to] = [this.checkpoint.firstTombstone, this.#tombstonesEnd(input)];
+    const { closed } = this.parts.state().segments;
+    const segments = closed.filter(({ baseOffset, endOffset }) => endOffset > from && baseOffset < to);
+    const { retains, kept } = this.#filter(this.cleanedTo, input);
+    if (!(await this.#rewrite(segments, retains, job))) return;
+    await this.parts.runSerialized(async () => {
+      if (job.isOver()) return;
+      const firstTombstone = Math.min(kept.tombstoneAt, segments.at(-1)?.endOffset ?? to, this.cleanedTo);
+      await this.#remember({ ...this.checkpoint, firstTombstone });
+    });
+  }
+
+  /**
+   * Tombstones below this offset may be removed. An earlier, synced pass has removed the records that they delete, so a
+   * crash cannot bring those back.
+   */
+  #tombstonesEnd({ now, followersEndOffset }: CompactionInput): number {
+    const { state, config, localStartOffset } = this.parts;
+    // A tombstone may delete a record in tiered storage, which compaction cannot remove.
+    if (localStartOffset() > state().logStartOffset) return 0;
+    const expiredTo = tombstonesEndAt(this.checkpoint, now, config().deleteRetentionMs);
+    return Math.min(expiredTo, followersEndOffset?.() ?? Infinity);
+  }
+
+  /** Builds the filter for the records below `to`. */
+  #filter(
+    to: number,
+    input: CompactionInput,
+    keys?: KeyMap,
+  ): { retains: RecordFilter['retains']; kept: RetainedOffsets } {
+    const kept: RetainedOffsets = { tombstoneAt: Infinity, delayedAt: Infinity, delayedUntilMs: Infinity };
+    const tombstonesEnd = this.#tombstonesEnd(input);
+    const expires = (offset: number): boolean => {
+      if (offset >= tombstonesEnd) return false;
+      if (offset < this.tombstonesExpiredTo) return true;
+      // A follower may have connected since the pass began. One that connects later sees the raised offset.
+      const tombstonesExpiredTo = Math.min(tombstonesEnd, input.followersEndOffset?.() ?? Infinity);
+      if (offset >= tombstonesExpiredTo) return false;
+      this.checkpoint = { ...this.checkpoint, tombstonesExpiredTo };
+      this.#isUnsaved = true;
+      return true;
+    };
+    const retains = (record: StoredRecord): boolean => {
+      const { key, value, offset } = record;
+      if (offset >= to) return true;
+      const isObsolete = key === null || (keys?.get(key) ?? -1) > offset;
+      if (!isObsolete && value !== null) return true;
+      const untilMs = keptUntilMs(record);
+      if (untilMs > input.now) {
+        kept.delayedAt = Math.min(kept.delayedAt, offset);
+        kept.delayedUntilMs = Math.min(kept.delayedUntilMs, untilMs);
+        return true;
+      }
+      if (isObsolete || expires(offset)) return false;
+      kept.tombstoneAt = Math.min(kept.tombstoneAt, offset);
+      return true;
+    };
+    return { retains, kept };
+  }
+
+  /** Rewrites the segments, frees their disk space, and syncs. False if the job is abandoned. */
+  async #rewrite(segments: readonly SegmentSummary[], retains: RecordFilter['retains'], job: Job): Promise<boolean> {
+    const { isOver, totals } = job;
+    const changed: SegmentSummary[] = [];
+    let unfreed: Rewritten[] = [];
+    let unfreedBytes = 0;
+    for (const segment of segments) {
+      const rewriter = await this.#rewriteSegment(segment, retains, job);
+      if (isOver()) return false;
+      totals.recordsRemoved += rewriter?.recordsRemoved ?? 0;
+      totals.bytesRead += rewriter?.bytesRead ?? 0;
+      totals.bytesWritten += rewriter?.bytesWritten ?? 0;
+      if (rewriter?.isDone !== true || !rewriter.hasChanged) continue;
+      this.parts.invalidateCache(segment.endOffset);
+      if (unfreed.at(-1)?.before.endOffset !== segment.baseOffset || unfreedBytes >= MAX_SEGMENT_BYTES) {
+        await this.#free(unfreed, job);
+        [unfreed, unfreedBytes] = [[], 0];
+      }
+      unfreed.push({ before: segment, after: rewriter.summary() });
+      unfreedBytes += segment.sizeInBytes;
+      changed.push(segment);
+    }
+    await this.#free(unfreed, job);
+    return this.parts.runSerialized(async () => {
+      if (isOver()) return false;
+      await this.parts.store.use(async (store) => {
+        await storeSummaries(store, this.parts.state().segments.closed, changed);
+        await store.sync();
+      });
+      return true;
+    });
+  }
+
+  /** Stops early, or returns undefined, if the job is abandoned or retention has deleted the segment. */
+  async #rewriteSegment(
+    segment: SegmentSummary,
+    retains: RecordFilter['retains'],
+    { isOver, pace }: Job,
+  ): Promise<SegmentRewriter | undefined> {
+    const isPresent = (): boolean => !isOver() && this.#has(segment);
+    const isAborted = await this.#abortedIn({ from: segment.baseOffset, to: segment.endOffset }, isPresent);
+    if (isAborted === undefined) return undefined;
+    const rewriter = new SegmentRewriter(segment, {
+      retains,
+      isAborted,
+      isProducersLastBatch: (header) => this.#isProducersLastBatch(header),
+      removed: ({ key, offset }) => (key === null ? undefined : this.parts.removed(key, offset)),
+      undecodable: ({ baseOffset }, error) => this.#reportUndecodable(baseOffset, error),
+      beforeWrite: async () => (this.#isUnsaved ? this.#remember(this.checkpoint) : undefined),
+    });
+    while (!rewriter.isDone) {
+      const before = rewriter.bytesRead + rewriter.bytesWritten;
+      const hasStepped = await this.parts.runSerialized(async () => {
+        if (!isPresent()) return false;
+        await this.parts.rewriting(() => this.parts.store.use((store) => rewriter.step(store)));
+        return true;
+      });
+      if (!hasStepped) break;
+      await pace(rewriter.bytesRead + rewriter.bytesWritten - before);
+    }
+    return rewriter;
+  }
+
+  #has({ baseOffset, endOffset }: SegmentSummary): boolean {
+    const isMatch = (one: SegmentSummary): boolean => one.baseOffset === baseOffset && one.endOffset === endOffset;
+    return endOffset > this.parts.localStartOffset() && this.parts.state().segments.closed.some(isMatch);
+  }
+
+  /** Recognizes the aborted batches of a range; undefined if the range is gone. */
+  #abortedIn(
+    { from, to }: { readonly from: number; readonly to: number },
+    isPresent: () => boolean,
+  ): Promise<RecordFilter['isAborted'] | undefined> {
+    return this.parts.runSerialized(async () =>
+      isPresent() ? abortedBatches(await this.parts.abortedIn(from, to)) : undefined,
+    );
+  }
+
+  /**
+   * Frees the disk space of adjacent segments, and only then updates their summaries. After an interruption the next pass
+   * finds the old summaries, and frees the space again.
+   */
+  async #free(segments: readonly Rewritten[], { isOver }: Job): Promise<void> {
+    const [first, last] = [segments[0], segments.at(-1)];
+    if (first === undefined || last === undefined) return;
+    await this.parts.runSerialized(async () => {
+      if (isOver()) return;
+      const range = { gte: keyAt(first.before.baseOffset), lt: keyAt(last.before.endOffset) };
+      await this.parts.store.use((store) => store.compactRange(range));
+      for (const { before, after } of segments) this.parts.state().segments.replace(before, after);
+    });
+  }
+
+  #isProducersLastBatch({ producerId, producerEpoch, lastOffset }: BatchHeader): boolean {
+    const entry = producerId === -1 ? undefined : this.parts.state().producers.entry(producerId);
+    return entry?.producerEpoch === producerEpoch && entry.batches.at(-1)?.lastOffset === lastOffset;
+  }
+
+  #reportUndecodable(baseOffset: number, error: Error): void {
+    if (this.#undecodable.has(baseOffset)) return;
+    this.#undecodable.add(baseOffset);
+    this.parts.undecodable(baseOffset, error);
+  }
+
+  async #remember(checkpoint: CleanerCheckpoint): Promise<void> {
+    this.checkpoint = checkpoint;
+    await this.parts.persist(checkpoint);
+    this.#isUnsaved = false;
+  }
+}
+
+interface ReadStep {
+  readonly from: number;
+  readonly to: number;
+  readonly keys: KeyMap;
+  readonly isAborted: RecordFilter['isAborted'];
+}
+
+/** Reads keys starting at the offset, for one chunk or until the map is full. */
+async function readStep(
+  store: KeyValueStore,
+  { from, to, keys, isAborted }: ReadStep,
+): Promise<{ readonly nextOffset: number; readonly bytes: number }> {
+  let bytes = 0;
+  let nextOffset = await batchStart(store, from);
+  const range = { gte: keyAfterSegmentEnd(nextOffset), lt: keyAt(to) };
+  const { entries } = await store.readChunk({ ...range, chunkBytes: READ_STEP_BYTES });
+  for (const entry of entries) {
+    const { kind, offset: at } = keyOf(entry);
+    if (kind === 'segmentEnd') continue;
+    if (at !== nextOffset)
+      throw new CorruptEntry(nextOffset, `the batch is missing, and the next stored batch is at offset ${at}`);
+    const { header, bytes: batch } = batchOf(entry, at);
+    bytes += batch.length;
+    if (!header.isControl && !isAborted(header)) {
+      for (const { key, offset } of tryDecodeRecords(batch) ?? []) {
+        if (offset < from || offset >= to || key === null) continue;
+        // Stopping in the middle of a batch is safe: a pass acts only on the offsets that it has read.
+        if (keys.isFull && keys.get(key) === undefined) return { nextOffset: offset, bytes };
+        keys.put(key, offset);
+      }
+    }
+    nextOffset = header.lastOffset + 1;
+    if (keys.isFull) break;
+  }
+  if (bytes === 0)
+    throw new CorruptEntry(nextOffset, `the batch is missing, although the log end offset is at least ${to}`);
+  return { nextOffset, bytes };
+}

@@ -1,0 +1,219 @@
+/**
+ * Removes superseded records from one segment in place, a chunk at a time. A batch that loses some records keeps its
+ * database key. A run of batches that lose all their records becomes one empty batch under the run's first key, so
+ * batches stay contiguous (L2) and no key is ever added.
+ *
+ * Each write is atomic and contains whole runs. After a crash every batch is either the old or the new version. Any mix
+ * is valid, because a record is removed only in favor of a later one that is left untouched.
+ * For why this is done in place although keys are otherwise append-only, see docs/adr/0012-compaction-in-place.md.
+ */
+import type { BatchHeader } from '@barnabas/protocol';
+import {
+  MAX_OFFSET_DELTA,
+  emptyBatch,
+  fillerBatch,
+  isFiller,
+  readBatchHeader,
+  retainRecords,
+} from '@barnabas/protocol';
+import type { StoredRecord } from '@barnabas/protocol';
+import type { KeyValueStore, StoreOperation } from '@barnabas/store';
+import { isDecodeError } from '../read/decodable.js';
+import { keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
+import { ActiveSegment } from '../segments/segments.js';
+import type { SegmentSummary } from '../segments/segments.js';
+import { CorruptEntry, batchOf, keyOf } from '../read/stored-batches.js';
+
+/** Decides which records to keep. */
+export interface RecordFilter {
+  /** Whether to keep the record. */
+  retains(record: StoredRecord): boolean;
+  /** Whether the batch belongs to an aborted transaction, in which case all its records are removed. */
+  isAborted(header: BatchHeader): boolean;
+  /** Whether this is its producer's last batch, which carries the producer's state. */
+  isProducersLastBatch(header: BatchHeader): boolean;
+  /** Called once a record has been removed from its batch. */
+  removed(record: StoredRecord): void;
+  /** Called for a batch whose records cannot be decoded. The batch stays unchanged. */
+  undecodable(header: BatchHeader, error: Error): void;
+  /** Awaited before each write. */
+  beforeWrite(): Promise<void>;
+}
+
+/** Bytes read per step, and bytes collected per write. */
+const CHUNK_BYTES = 512 * 1024;
+const WRITE_BYTES = 1024 * 1024;
+
+interface Run {
+  readonly key: Buffer;
+  readonly partitionLeaderEpoch: number;
+  readonly baseOffset: number;
+  lastOffset: number;
+  /** The keys of the batches after the first. */
+  readonly others: Buffer[];
+  /** Whether the run is a single existing filler batch, which needs no write. */
+  isUnchanged: boolean;
+}
+
+export class SegmentRewriter {
+  /** The summary of the rewritten segment. */
+  readonly #after: ActiveSegment;
+  #position: number;
+  bytesRead = 0;
+  bytesWritten = 0;
+  recordsRemoved = 0;
+
+  constructor(
+    private readonly segment: SegmentSummary,
+    private readonly recordFilter: RecordFilter,
+  ) {
+    this.#after = new ActiveSegment(segment.baseOffset);
+    this.#position = segment.baseOffset;
+  }
+
+  get isDone(): boolean {
+    return this.#position >= this.segment.endOffset;
+  }
+
+  /** Also true if an earlier pass rewrote the segment and was interrupted before it updated the summary. */
+  get hasChanged(): boolean {
+    const { sizeInBytes, recordCount } = this.segment;
+    return this.bytesWritten > 0 || this.#after.sizeInBytes !== sizeInBytes || this.#after.recordCount !== recordCount;
+  }
+
+  /** Rewrites the next chunk. No other structural change to the log may run concurrently. */
+  async step(store: KeyValueStore): Promise<void> {
+    // A chunk has at least one entry of any size. It must be a batch, not the end of the previous segment.
+    const start = this.#position;
+    const range = { gte: keyAfterSegmentEnd(start), lt: keyAt(this.segment.endOffset) };
+    const { entries } = await store.readChunk({ ...range, chunkBytes: CHUNK_BYTES });
+    const writes = new Writes(store, this.recordFilter);
+    let run: Run | undefined;
+    const endRun = async (): Promise<void> => {
+      if (run !== undefined) await this.#endRun(run, writes);
+      run = undefined;
+    };
+    for (const entry of entries) {
+      const { kind, offset } = keyOf(entry);
+      if (kind === 'segmentEnd') continue;
+      if (offset !== this.#position)
+        throw new CorruptEntry(
+          this.#position,
+          `the batch is missing, and the next stored batch is at offset ${offset}`,
+        );
+      const { header, bytes } = batchOf(entry, offset);
+      this.bytesRead += bytes.length;
+      this.#position = header.lastOffset + 1;
+      const rest = this.#restOf(header, bytes);
+      if (rest !== undefined) {
+        await endRun();
+        this.#count(rest);
+        if (rest !== bytes) await writes.add([{ type: 'put', key: entry.key, value: rest }]);
+        continue;
+      }
+      if (run !== undefined && !continues(run, header)) await endRun();
+      if (run === undefined) run = runOf(entry.key, header);
+      else extend(run, entry.key, header);
+    }
+    await endRun();
+    await writes.flush();
+    this.bytesWritten += writes.bytes;
+    if (this.#position === start)
+      throw new CorruptEntry(this.#position, 'the batch is missing, although its segment extends past it');
+  }
+
+  /** The segment's current summary. Its end offset never changes. */
+  summary(): SegmentSummary {
+    const { endOffset, firstTimestamp } = this.segment;
+    // The append times and the first timestamp stay, even if the first record is gone.
+    return { ...this.segment, ...this.#after.summary(), endOffset, firstTimestamp };
+  }
+
+  /** Returns the remainder of a batch, or undefined if it can be merged into a filler batch. */
+  #restOf(header: BatchHeader, bytes: Buffer): Buffer | undefined {
+    // Keep markers: a replica that has only the preceding records would otherwise wait for the marker forever.
+    if (header.isControl) return bytes;
+    const hasNone = header.recordCount === 0 || this.recordFilter.isAborted(header);
+    const rest = hasNone ? undefined : this.#retained(header, bytes);
+    this.recordsRemoved += header.recordCount - (rest === undefined ? 0 : readBatchHeader(rest).recordCount);
+    if (rest !== undefined) return rest;
+    if (isFiller(header) || !this.recordFilter.isProducersLastBatch(header)) return undefined;
+    return header.recordCount === 0 ? bytes : emptyBatch(bytes);
+  }
+
+  #retained(header: BatchHeader, bytes: Buffer): Buffer | undefined {
+    const removed: StoredRecord[] = [];
+    try {
+      const rest = retainRecords(bytes, (record) => {
+        const stays = this.recordFilter.retains(record);
+        if (!stays) removed.push(record);
+        return stays;
+      });
+      for (const record of removed) this.recordFilter.removed(record);
+      return rest;
+    } catch (error) {
+      if (!isDecodeError(error)) throw error;
+      this.recordFilter.undecodable(header, error);
+      return bytes;
+    }
+  }
+
+  async #endRun(run: Run, writes: Writes): Promise<void> {
+    const filler = fillerBatch(run);
+    this.#count(filler);
+    if (run.isUnchanged) return;
+    const deletions = run.others.map((key) => ({ type: 'del', key }) as const);
+    await writes.add([{ type: 'put', key: run.key, value: filler }, ...deletions]);
+  }
+
+  #count(batch: Buffer): void {
+    this.#after.appended(readBatchHeader(batch));
+  }
+}
+
+function runOf(key: Buffer, header: BatchHeader): Run {
+  const { partitionLeaderEpoch, baseOffset, lastOffset } = header;
+  return { key, partitionLeaderEpoch, baseOffset, lastOffset, others: [], isUnchanged: isFiller(header) };
+}
+
+/** Leader epochs are derived from batches, so a filler batch must not span epochs. */
+function continues(run: Run, header: BatchHeader): boolean {
+  return (
+    header.partitionLeaderEpoch === run.partitionLeaderEpoch && header.lastOffset - run.baseOffset <= MAX_OFFSET_DELTA
+  );
+}
+
+function extend(run: Run, key: Buffer, header: BatchHeader): void {
+  run.lastOffset = header.lastOffset;
+  run.others.push(key);
+  run.isUnchanged = false;
+}
+
+/** Collects operations into writes, without splitting operations that were added together. */
+class Writes {
+  #operations: StoreOperation[] = [];
+  #pending = 0;
+  bytes = 0;
+
+  constructor(
+    private readonly store: KeyValueStore,
+    private readonly recordFilter: Pick<RecordFilter, 'beforeWrite'>,
+  ) {}
+
+  async add(operations: readonly StoreOperation[]): Promise<void> {
+    for (const operation of operations) {
+      this.#operations.push(operation);
+      this.#pending += operation.key.length + (operation.type === 'put' ? operation.value.length : 0);
+    }
+    if (this.#pending >= WRITE_BYTES) await this.flush();
+  }
+
+  async flush(): Promise<void> {
+    if (this.#operations.length === 0) return;
+    await this.recordFilter.beforeWrite();
+    await this.store.write(this.#operations, { sync: false });
+    this.bytes += this.#pending;
+    this.#operations = [];
+    this.#pending = 0;
+  }
+}

@@ -1,0 +1,521 @@
+/**
+ * The checkpoint database of a log directory. It holds the directory's cluster and node id, the clean shutdown marker,
+ * and the values that are updated in place: high watermarks, log start offsets and compaction progress. These would
+ * break the append-only key order of a partition's own database.
+ *
+ * The open database also locks the directory, because LevelDB rejects a second process.
+ *
+ * After a failed write, for example on a full disk, LevelDB keeps appending after the partial entry, and the next open
+ * finds corruption there. The database is therefore reopened before the next write.
+ */
+import type { Clock, Logger } from '@barnabas/common';
+import { decodeCleanerCheckpoint, encodeCleanerCheckpoint } from '../compaction/cleaner-checkpoint.js';
+import type { CleanerCheckpoint } from '../compaction/cleaner-checkpoint.js';
+import { openCheckpointStore } from './checkpoint-repair.js';
+import type { OpenedCheckpoints } from './checkpoint-repair.js';
+import { BarnabasError, crc32c } from '@barnabas/protocol';
+import { StoreError } from '@barnabas/store';
+import type { KeyValueStore, LedgerEntries, StoreErrorKind, StoreFactory, StoreOperation } from '@barnabas/store';
+
+export interface Checkpoint {
+  readonly highWatermark: number;
+  readonly logStartOffset: number;
+}
+
+/** The log directories of a broker that has several. Each directory stores a copy. */
+export interface DirectorySet {
+  /** The id of the whole set. */
+  readonly id: string;
+  readonly members: readonly string[];
+}
+
+/** A mark that the broker stores every few seconds to detect outdated copies of a disk. See disk-identity.ts. */
+export interface DiskMark {
+  readonly generation: number;
+  readonly metadata: {
+    readonly metadataOffset: number;
+    readonly brokerEpoch: number;
+    readonly highestLeaderEpoch: number;
+    readonly nextProducerId: number;
+  };
+}
+
+/** A log that is being moved here from another directory of the broker. */
+export interface Arrival {
+  readonly topicId: string;
+  readonly partition: number;
+  readonly isWhole: boolean;
+}
+
+/**
+ * Why a log cannot be taken as it is found.
+ *
+ *   journal  the journal has lost records that may have been the log's last
+ *   gap      the journal has lost records that may have been the log's, but not its last
+ *   end      after a crash, the log could not be opened because its end was lost
+ *   disk     the directory is an outdated copy, or has lost unknown writes
+ */
+export type Doubt = (typeof DOUBTS)[number];
+const DOUBTS = ['journal', 'gap', 'end', 'disk'] as const;
+
+export interface CheckpointsOptions {
+  readonly clusterId: string;
+  readonly nodeId: number;
+  readonly newDirectoryId?: string;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly logger: Logger;
+}
+
+interface CleanShutdown {
+  readonly brokerEpoch: number;
+  readonly syncedLogs: Set<string>;
+}
+
+export const CHECKPOINTS = 'checkpoints';
+
+const NOTHING: Checkpoint = { highWatermark: 0, logStartOffset: 0 };
+const OWNER_KEY = Buffer.from('owner');
+const CLEAN_SHUTDOWN_KEY = Buffer.from('clean-shutdown');
+const DIRECTORY_ID_KEY = Buffer.from('directory-id');
+const DIRECTORY_SET_KEY = Buffer.from('directory-set');
+const MARK_KEY = Buffer.from('mark');
+const WHOLE = 'whole';
+const OWNER_VERSION = 1;
+const VALUE_BYTES = 20;
+
+export class Checkpoints {
+  /** The values on disk, so that only changes are written. */
+  readonly #written = new Map<string, Checkpoint>();
+
+  /** A write has failed since the database was opened. */
+  #isTorn = false;
+  #failure: StoreErrorKind | undefined;
+  #opening: Promise<KeyValueStore> | undefined;
+  #lastWrite: Promise<void> = Promise.resolve();
+  #isClosed = false;
+
+  private constructor(
+    /** Undefined until the database has been reopened successfully. */
+    private current: KeyValueStore | undefined,
+    private readonly reopen: () => Promise<KeyValueStore>,
+    private readonly directory: string,
+    private readonly cleanShutdown: CleanShutdown,
+    public directoryId: string | undefined,
+    /** Whether the directory had no owner before. */
+    readonly isNew: boolean,
+    readonly markAtOpen: DiskMark | undefined,
+    /** Whether the database was damaged, so that any entry may be missing or outdated. */
+    readonly isRepaired: boolean,
+  ) {}
+
+  /**
+   * Locks the directory. Throws INCONSISTENT_CLUSTER_ID when it belongs to another cluster or node. Each opening of the
+   * database runs within `locking`.
+   */
+  static async open(
+    factory: StoreFactory,
+    directory: string,
+    options: CheckpointsOptions,
+    locking = (open: () => Promise<KeyValueStore>): Promise<KeyValueStore> => open(),
+  ): Promise<Checkpoints> {
+    const location = `${directory}/${CHECKPOINTS}`;
+    let isRepaired = false;
+    const report = ({ store, damage }: OpenedCheckpoints): KeyValueStore => {
+      if (damage === undefined) return store;
+      isRepaired = true;
+      options.logger.error('Repaired the checkpoint database of a log directory', {
+        directory,
+        damage,
+        action: 'check the disk, and repeat any recent DeleteRecords call; the partition logs were not changed',
+      });
+      return store;
+    };
+    const open = (): Promise<KeyValueStore> =>
+      locking(() =>
+        openCheckpointStore(factory, location, `${location}.damaged-${Math.floor(options.clock.now())}`).then(report),
+      ).catch((error: unknown) => {
+        throw directoryFailure(directory, error);
+      });
+    const store = await open();
+    try {
+      const isNew = await checkOwner(store, directory, options, isRepaired);
+      const directoryId = await directoryIdOf(store, options.newDirectoryId);
+      const mark = decodeMark(await store.get(MARK_KEY));
+      const shutdown = await takeCleanShutdown(store, isRepaired);
+      return new Checkpoints(store, open, directory, shutdown, directoryId, isNew, mark, isRepaired);
+    } catch (error) {
+      await store.close();
+      throw error;
+    }
+  }
+
+  /** Why the latest write has failed, if it has. The broker writes its mark every few seconds. */
+  get failure(): StoreErrorKind | undefined {
+    return this.#failure;
+  }
+
+  /** The broker epoch under which this directory was last closed cleanly; -1 if it was not. */
+  get cleanShutdownEpoch(): number {
+    return this.cleanShutdown.brokerEpoch;
+  }
+
+  /** The logs with a relaxed flush policy that the last clean shutdown synced, and that have not been opened since. */
+  get syncedLogs(): Set<string> {
+    return this.cleanShutdown.syncedLogs;
+  }
+
+  async read(topicId: string, partition: number): Promise<Checkpoint> {
+    const key = keyFor(topicId, partition);
+    const value = await this.#get(Buffer.from(key));
+    const checkpoint = value === undefined ? undefined : decode(value);
+    if (checkpoint !== undefined) this.#written.set(key, checkpoint);
+    return checkpoint ?? NOTHING;
+  }
+
+  /** Writes the checkpoints that changed, in one write. */
+  async write(
+    entries: Iterable<{ readonly topicId: string; readonly partition: number; readonly checkpoint: Checkpoint }>,
+    options: { readonly sync: boolean },
+  ): Promise<void> {
+    const operations: StoreOperation[] = [];
+    const changed = new Map<string, Checkpoint>();
+    for (const { topicId, partition, checkpoint } of entries) {
+      const key = keyFor(topicId, partition);
+      const before = this.#written.get(key) ?? NOTHING;
+      const isSame =
+        before.highWatermark === checkpoint.highWatermark && before.logStartOffset === checkpoint.logStartOffset;
+      if (isSame) continue;
+      operations.push({ type: 'put', key: Buffer.from(key), value: encode(checkpoint) });
+      changed.set(key, checkpoint);
+    }
+    if (operations.length === 0 && !options.sync) return;
+    await this.#write(operations, options);
+    for (const [key, checkpoint] of changed) this.#written.set(key, checkpoint);
+  }
+
+  async readCleaner(topicId: string, partition: number): Promise<CleanerCheckpoint> {
+    return decodeCleanerCheckpoint(await this.#get(cleanerKeyFor(topicId, partition)));
+  }
+
+  /** Synced, because subsequent steps depend on it. */
+  async writeCleaner(topicId: string, partition: number, checkpoint: CleanerCheckpoint): Promise<void> {
+    const value = encodeCleanerCheckpoint(checkpoint);
+    await this.#write([{ type: 'put', key: cleanerKeyFor(topicId, partition), value }], { sync: true });
+  }
+
+  /** The local log start offset. Earlier batches are in remote storage. */
+  async readLocalStart(topicId: string, partition: number): Promise<number> {
+    const value = await this.#get(tierKeyFor(topicId, partition));
+    return /^\d+$/.test(value?.toString() ?? '') ? Number(value?.toString()) : 0;
+  }
+
+  /** Synced, because the batches below the offset are deleted next. */
+  async writeLocalStart(topicId: string, partition: number, offset: number): Promise<void> {
+    const operation = { type: 'put', key: tierKeyFor(topicId, partition), value: Buffer.from(`${offset}`) } as const;
+    await this.#write([operation], { sync: true });
+  }
+
+  async readSet(): Promise<DirectorySet | undefined> {
+    const value = await this.#get(DIRECTORY_SET_KEY);
+    const set = parsed(value) as Partial<DirectorySet> | undefined;
+    return typeof set?.id === 'string' && Array.isArray(set.members) ? { id: set.id, members: set.members } : undefined;
+  }
+
+  /** Synced, because the id is reported to the controllers. */
+  async writeSet(set: DirectorySet): Promise<void> {
+    const value = Buffer.from(JSON.stringify(set));
+    if ((await this.#get(DIRECTORY_SET_KEY))?.equals(value) === true) return;
+    await this.#write([{ type: 'put', key: DIRECTORY_SET_KEY, value }], { sync: true });
+  }
+
+  /** Synced. The controller knows the set's id, or the directory's own id if it was never in a set. */
+  async replaceId(id: string): Promise<void> {
+    const set = await this.readSet();
+    if (set === undefined) return this.replaceDirectoryId(id);
+    await this.#doubtAllLogs();
+    await this.writeSet({ ...set, id });
+  }
+
+  /** Synced. Controllers then no longer rely on the directory's earlier contents. */
+  async replaceDirectoryId(id: string): Promise<void> {
+    await this.#doubtAllLogs();
+    await this.#write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(id) }], { sync: true });
+    this.directoryId = id;
+  }
+
+  /** The logs that have a checkpoint, as `topicId/partition`. */
+  async readLogIds(): Promise<Iterable<string>> {
+    return (await this.#readGroup('log')).keys();
+  }
+
+  async readDoubt(topicId: string, partition: number): Promise<Doubt | undefined> {
+    const value = (await this.#get(doubtKeyFor(topicId, partition)))?.toString();
+    return DOUBTS.find((doubt) => doubt === value);
+  }
+
+  /** Synced. Undefined removes a log's doubt. */
+  async writeDoubts(
+    logs: readonly { readonly topicId: string; readonly partition: number; readonly doubt: Doubt | undefined }[],
+  ): Promise<void> {
+    await this.#write(
+      logs.map(({ topicId, partition, doubt }) => changeOf(doubtKeyFor(topicId, partition), doubt)),
+      { sync: true },
+    );
+  }
+
+  readJournalLedger(): Promise<LedgerEntries> {
+    return this.#readGroup('journal');
+  }
+
+  /** Synced. Undefined removes an entry. */
+  async writeJournalLedger(changes: ReadonlyMap<string, string | undefined>): Promise<void> {
+    await this.#write(
+      [...changes].map(([key, value]) => changeOf(Buffer.from(`journal/${key}`), value)),
+      { sync: true },
+    );
+  }
+
+  /** Synced, because the generation is reported to the controller next. */
+  async writeMark(mark: DiskMark): Promise<void> {
+    const text = Buffer.from(JSON.stringify(mark));
+    const crc = Buffer.alloc(4);
+    crc.writeUInt32BE(crc32c(text));
+    await this.#write([{ type: 'put', key: MARK_KEY, value: Buffer.concat([crc, text]) }], { sync: true });
+  }
+
+  /** The logs whose move to this directory has started, and whether each copy is complete. */
+  async readIncomingMoves(): Promise<readonly Arrival[]> {
+    return [...(await this.#readGroup('arrival'))].map(([id, value]) => {
+      const [topicId = '', partition] = id.split('/');
+      return { topicId, partition: Number(partition), isWhole: value === WHOLE };
+    });
+  }
+
+  /** Synced. Marks the local copy as invalid until `commitIncomingMove` is called. */
+  async beginIncomingMove(topicId: string, partition: number): Promise<void> {
+    const value = Buffer.from('begun');
+    await this.#write([{ type: 'put', key: incomingMoveKeyFor(topicId, partition), value }], { sync: true });
+  }
+
+  /**
+   * Marks the copy as complete and imports the log's checkpoints, in one synced write. The source copy is now stale.
+   */
+  async commitIncomingMove(topicId: string, partition: number, from: Checkpoints): Promise<void> {
+    const operations: StoreOperation[] = [
+      { type: 'put', key: incomingMoveKeyFor(topicId, partition), value: Buffer.from(WHOLE) },
+    ];
+    for (const key of keysOf(topicId, partition)) {
+      const value = await from.#get(key);
+      operations.push(value === undefined ? { type: 'del', key } : { type: 'put', key, value });
+    }
+    await this.#write(operations, { sync: true });
+    await this.read(topicId, partition);
+  }
+
+  /** Ends a move, once either the source copy or the incomplete local copy has been removed. */
+  async endIncomingMove(topicId: string, partition: number): Promise<void> {
+    await this.#write([{ type: 'del', key: incomingMoveKeyFor(topicId, partition) }], { sync: true });
+  }
+
+  async forget(topicId: string, partition: number): Promise<void> {
+    this.#written.delete(keyFor(topicId, partition));
+    await this.#write(
+      keysOf(topicId, partition).map((key) => ({ type: 'del', key })),
+      { sync: false },
+    );
+  }
+
+  /** Records a clean shutdown. Everything must be on disk, and nothing may be written afterwards. */
+  async recordCleanShutdown(brokerEpoch: number, syncedLogs: readonly string[]): Promise<void> {
+    const value = Buffer.from(JSON.stringify({ brokerEpoch, syncedLogs }));
+    await this.#write([{ type: 'put', key: CLEAN_SHUTDOWN_KEY, value }], { sync: true });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#lastWrite;
+    await this.#opening?.catch(() => undefined);
+    await this.current?.close();
+  }
+
+  async #doubtAllLogs(): Promise<void> {
+    const doubted = await this.#readGroup('doubt');
+    const ids = [...(await this.readLogIds())].filter((id) => doubted.get(id) !== 'journal');
+    await this.#write(
+      ids.map((id) => changeOf(Buffer.from(`doubt/${id}`), 'disk' satisfies Doubt)),
+      { sync: true },
+    );
+  }
+
+  /** The entries whose keys begin with `group/`, by the rest of their keys. */
+  async #readGroup(group: string): Promise<Map<string, string>> {
+    const found = new Map<string, string>();
+    const range = { gte: Buffer.from(`${group}/`), lt: Buffer.from(`${group}0`), chunkBytes: 64 * 1024 };
+    for await (const entries of (await this.#store()).read(range)) {
+      for (const { key, value } of entries) found.set(key.toString().slice(group.length + 1), value.toString());
+    }
+    return found;
+  }
+
+  async #get(key: Uint8Array): Promise<Buffer | undefined> {
+    return (await this.#store()).get(key);
+  }
+
+  /** Serializes writes, so that none is appended after a failed one. */
+  #write(operations: readonly StoreOperation[], options: { readonly sync: boolean }): Promise<void> {
+    const written = this.#lastWrite.then(async () => {
+      const store = this.#isTorn ? await this.#reopenStore() : await this.#store();
+      try {
+        await store.write(operations, options);
+        this.#failure = undefined;
+      } catch (error) {
+        this.#isTorn = true;
+        this.#failure = error instanceof StoreError ? error.kind : 'io';
+        throw error;
+      }
+    });
+    this.#lastWrite = written.catch(() => undefined);
+    return written;
+  }
+
+  async #store(): Promise<KeyValueStore> {
+    return this.#opening ?? this.current ?? this.#reopenStore();
+  }
+
+  #reopenStore(): Promise<KeyValueStore> {
+    this.#opening ??= this.#reopened().finally(() => {
+      this.#opening = undefined;
+    });
+    return this.#opening;
+  }
+
+  async #reopened(): Promise<KeyValueStore> {
+    const before = this.current;
+    if (this.#isClosed) throw new StoreError('closed', `the database of ${this.directory} is closed`, this.directory);
+    this.current = undefined;
+    await before?.close().catch(() => undefined);
+    this.current = await this.reopen();
+    this.#isTorn = false;
+    return this.current;
+  }
+}
+
+/** Persists the directory id before it is reported to a controller. */
+async function directoryIdOf(store: KeyValueStore, newId: string | undefined): Promise<string | undefined> {
+  const known = await store.get(DIRECTORY_ID_KEY);
+  if (known !== undefined || newId === undefined) return known?.toString();
+  await store.write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(newId) }], { sync: true });
+  return newId;
+}
+
+/** Reads and deletes the clean shutdown marker, so that a later crash is detected as one. */
+async function takeCleanShutdown(store: KeyValueStore, mayBeOutdated: boolean): Promise<CleanShutdown> {
+  const unclean = { brokerEpoch: -1, syncedLogs: new Set<string>() };
+  const value = await store.get(CLEAN_SHUTDOWN_KEY);
+  if (value === undefined) return unclean;
+  await store.write([{ type: 'del', key: CLEAN_SHUTDOWN_KEY }], { sync: true });
+  if (mayBeOutdated) return unclean;
+  try {
+    const { brokerEpoch, syncedLogs } = JSON.parse(value.toString()) as {
+      brokerEpoch?: unknown;
+      syncedLogs?: string[];
+    };
+    if (typeof brokerEpoch !== 'number' || !Number.isSafeInteger(brokerEpoch)) return unclean;
+    return { brokerEpoch, syncedLogs: new Set(syncedLogs) };
+  } catch {
+    return unclean;
+  }
+}
+
+/** A corrupt mark is treated as missing, so the directory counts as an older copy. */
+function decodeMark(value: Buffer | undefined): DiskMark | undefined {
+  if (value === undefined || value.length < 4 || value.readUInt32BE() !== crc32c(value.subarray(4))) return undefined;
+  return JSON.parse(value.subarray(4).toString()) as DiskMark;
+}
+
+function keyFor(topicId: string, partition: number): string {
+  return `log/${topicId}/${partition}`;
+}
+
+function cleanerKeyFor(topicId: string, partition: number): Buffer {
+  return Buffer.from(`cleaner/${topicId}/${partition}`);
+}
+
+function tierKeyFor(topicId: string, partition: number): Buffer {
+  return Buffer.from(`tier/${topicId}/${partition}`);
+}
+
+function doubtKeyFor(topicId: string, partition: number): Buffer {
+  return Buffer.from(`doubt/${topicId}/${partition}`);
+}
+
+function changeOf(key: Buffer, value: string | undefined): StoreOperation {
+  return value === undefined ? { type: 'del', key } : { type: 'put', key, value: Buffer.from(value) };
+}
+
+/** Undefined if the value is missing or is not valid JSON. */
+function parsed(value: Buffer | undefined): unknown {
+  try {
+    return value && (JSON.parse(value.toString()) as unknown);
+  } catch {
+    return undefined;
+  }
+}
+
+/** All keys that belong to a log. */
+function keysOf(topicId: string, partition: number): readonly Buffer[] {
+  return [
+    Buffer.from(keyFor(topicId, partition)),
+    cleanerKeyFor(topicId, partition),
+    tierKeyFor(topicId, partition),
+    doubtKeyFor(topicId, partition),
+  ];
+}
+
+function incomingMoveKeyFor(topicId: string, partition: number): Buffer {
+  return Buffer.from(`arrival/${topicId}/${partition}`);
+}
+
+function encode({ highWatermark, logStartOffset }: Checkpoint): Buffer {
+  const value = Buffer.allocUnsafe(VALUE_BYTES);
+  value.writeBigInt64BE(BigInt(highWatermark), 0);
+  value.writeBigInt64BE(BigInt(logStartOffset), 8);
+  value.writeUInt32BE(crc32c(value.subarray(0, 16)), 16);
+  return value;
+}
+
+/** Returns undefined for corrupt bytes. Both offsets then default to 0, which is safe because the log corrects it. */
+function decode(value: Buffer): Checkpoint | undefined {
+  if (value.length !== VALUE_BYTES || value.readUInt32BE(16) !== crc32c(value.subarray(0, 16))) return undefined;
+  return { highWatermark: Number(value.readBigInt64BE(0)), logStartOffset: Number(value.readBigInt64BE(8)) };
+}
+
+/** Whether the directory had no owner before. */
+async function checkOwner(
+  store: KeyValueStore,
+  directory: string,
+  owner: { readonly clusterId: string; readonly nodeId: number },
+  mayBeDamaged: boolean,
+): Promise<boolean> {
+  const found = await store.get(OWNER_KEY);
+  const ours = JSON.stringify({ version: OWNER_VERSION, clusterId: owner.clusterId, nodeId: owner.nodeId });
+  if (found === undefined || (mayBeDamaged && parsed(found) === undefined)) {
+    await store.write([{ type: 'put', key: OWNER_KEY, value: Buffer.from(ours) }], { sync: true });
+    return !mayBeDamaged;
+  }
+  if (found.toString() === ours) return false;
+  throw new BarnabasError(
+    'INCONSISTENT_CLUSTER_ID',
+    `${directory} belongs to ${found.toString()}, not to cluster ${owner.clusterId}, node ${owner.nodeId}. Check log.dir, cluster.id and node.id.`,
+    { directory, clusterId: owner.clusterId, nodeId: owner.nodeId },
+  );
+}
+
+function directoryFailure(directory: string, error: unknown): Error {
+  if (!(error instanceof StoreError)) return error instanceof Error ? error : new Error(String(error));
+  const reason =
+    error.kind === 'locked'
+      ? `${directory} is in use by another process. Stop that process, or give each broker its own log.dir.`
+      : `Cannot use log directory ${directory}: ${error.message}`;
+  return new BarnabasError('KAFKA_STORAGE_ERROR', reason, { directory, kind: error.kind }, { cause: error });
+}

@@ -1,0 +1,82 @@
+/**
+ * The names of partition directories within log.dir: `<topic>-<partition>.<topicId>`. A deleted log whose files await
+ * removal has the suffix `.deleted`. A stray log has `.stray-<time>`, where the time is when it will be removed, in
+ * milliseconds since the epoch. A copy that recovery has moved aside has `.damaged-<time>`. The key index is a sibling directory with the suffix `.keys`. Pure.
+ *
+ * The topic id makes the name unique, so a recreated topic gets new directories. The topic name is only for humans, and
+ * is truncated to fit the file system's length limit.
+ */
+import { BarnabasError } from '@barnabas/protocol';
+import type { TopicPartition } from '../types.js';
+
+/** With partition, id and suffix the name stays below the 255 bytes that file systems allow. */
+const MAX_TOPIC_CHARACTERS = 180;
+const DELETED = '.deleted';
+const KEYS = '.keys';
+const TOPIC = /^[A-Za-z0-9._-]{1,249}$/;
+const TOPIC_ID = /^[A-Za-z0-9_-]{16,36}$/;
+const NAME = /^([A-Za-z0-9._-]+)-(\d{1,10})\.([A-Za-z0-9_-]{16,36})(?:(\.deleted)|\.stray-(\d{1,15}))?$/;
+
+export interface ParsedName extends TopicPartition {
+  readonly isDeleted: boolean;
+  /** When a stray log's files will be removed. Undefined for other logs. */
+  readonly strayUntil: number | undefined;
+}
+
+/** Throws INVALID_REQUEST if the partition cannot form a valid directory name. */
+export function directoryName({ topic, topicId, partition }: TopicPartition): string {
+  const isName = TOPIC.test(topic) && TOPIC_ID.test(topicId);
+  if (!isName || !Number.isInteger(partition) || partition < 0 || partition > 0x7fff_ffff) {
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `Invalid log name: partition ${topic}-${partition} with topic id ${topicId}`,
+      {
+        topic,
+        topicId,
+        partition,
+      },
+    );
+  }
+  return `${topic.slice(0, MAX_TOPIC_CHARACTERS)}-${partition}.${topicId}`;
+}
+
+export function deletedName(partition: TopicPartition): string {
+  return directoryName(partition) + DELETED;
+}
+
+export function strayName(partition: TopicPartition, until: number): string {
+  return `${directoryName(partition)}.stray-${Math.ceil(until)}`;
+}
+
+export function damagedName(partition: TopicPartition, now: number): string {
+  return `${directoryName(partition)}.damaged-${Math.floor(now)}`;
+}
+
+/** The log of which a directory is a damaged copy, or undefined if it is no such copy. */
+export function logOfDamagedCopy(name: string): TopicPartition | undefined {
+  const [, log] = /^(.*)\.damaged-\d+$/.exec(name) ?? [];
+  return log === undefined ? undefined : parseDirectoryName(log);
+}
+
+export function keyIndexName(partition: TopicPartition): string {
+  return directoryName(partition) + KEYS;
+}
+
+/** The name of the log directory that an index directory belongs to, or undefined if it is not an index. */
+export function logOfKeyIndex(name: string): string | undefined {
+  const log = name.endsWith(KEYS) ? name.slice(0, -KEYS.length) : undefined;
+  return log !== undefined && parseDirectoryName(log) !== undefined ? log : undefined;
+}
+
+/** Whether a subdirectory of log.dir holds a log or a key index, as opposed to something else. */
+export function isDatabaseOfLog(name: string): boolean {
+  return parseDirectoryName(name) !== undefined || logOfKeyIndex(name) !== undefined;
+}
+
+/** Returns undefined if the directory is not a log. A long topic name is returned truncated. */
+export function parseDirectoryName(name: string): ParsedName | undefined {
+  const [, topic, partition, topicId, deleted, until] = NAME.exec(name) ?? [];
+  if (topic === undefined || partition === undefined || topicId === undefined) return undefined;
+  const strayUntil = until === undefined ? undefined : Number(until);
+  return { topic, topicId, partition: Number(partition), isDeleted: deleted !== undefined, strayUntil };
+}

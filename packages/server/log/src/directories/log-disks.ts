@@ -1,0 +1,353 @@
+/**
+ * Manages a broker's logs across several directories, one per disk (log.dirs). A new log is placed in the working, uncordoned
+ * directory with the fewest logs, and stays there. Each directory has its own lock, checkpoints and share of the
+ * limits.
+ *
+ * Owns the assignment of logs to directories, and the id by which controllers know the broker's disks. That id changes
+ * if a directory that had logs is missing or empty, just as when a single disk is replaced. The controllers then no
+ * longer rely on any data that this broker had.
+ */
+import { BarnabasError } from '@barnabas/protocol';
+import { levelStoreFactory } from '@barnabas/store';
+import type { DiskSpace } from '@barnabas/store';
+import type { Checkpoints, DirectorySet } from './checkpoints.js';
+import { DiskIdentity } from './disk-identity.js';
+import type { LogConfig } from '../log-config.js';
+import { DEFAULT_LOG_LIMITS } from '../log-limits.js';
+import { LogMoves } from './log-moves.js';
+import { sampleLogs } from '../log-metrics.js';
+import { nameOf, noSuchDirectory } from '../storage-errors.js';
+import { openDirectory } from './stored-log-manager.js';
+import type { StoredLogManager } from './stored-log-manager.js';
+import type {
+  DeleteLogOptions,
+  LogDirectory,
+  LogLimits,
+  LogManager,
+  LogManagerOptions,
+  LogManagerStats,
+  OpenLogOptions,
+  PartitionLog,
+  StoredLog,
+  TopicPartition,
+} from '../types.js';
+
+/** Four descriptors for LevelDB, and up to five for value files. */
+const FILES_PER_DATABASE = 9;
+/** The rest is left to connections. */
+const OPEN_FILES_SHARE = 0.6;
+
+const DISK_ERRORS: ReadonlySet<unknown> = new Set(['io', 'no-space', 'not-found', 'not-a-directory', 'locked']);
+
+type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
+
+/** Opens the logs of a broker in `directory` and `moreDirectories`. Throws as openLogManager does. */
+export async function openLogDisks(options: LogManagerOptions): Promise<LogManager> {
+  const { directory, moreDirectories = [], newDirectoryId } = options;
+  const directories = [directory, ...moreDirectories];
+  const limits = shareOf(
+    capToOpenFilesLimit({ ...DEFAULT_LOG_LIMITS, ...options.limits }, options),
+    directories.length,
+  );
+  const opened: StoredLogManager[] = [];
+  try {
+    for (const [index, each] of directories.entries()) {
+      // Each disk gets an id. The first gets the same id that a single disk would.
+      const id = newDirectoryId === undefined || index === 0 ? newDirectoryId : `${newDirectoryId}-${index}`;
+      const own = { ...options, directory: each, limits, ...(id === undefined ? {} : { newDirectoryId: id }) };
+      opened.push(await openDirectory(own));
+    }
+    const disks = opened.map(({ checkpoints }) => checkpoints);
+    const directoryId = await identify(disks, newDirectoryId);
+    await finishMoves(opened);
+    const managersByLog = await locateLogs(opened);
+    const manager = new LogDisks(
+      opened,
+      managersByLog,
+      await locateLostLogs(opened, managersByLog),
+      directoryId,
+      cleanShutdownEpochOf(disks),
+      options,
+    );
+    if (opened.length > 1) sampleLogs(options.metrics, () => manager.stats());
+    return manager;
+  } catch (error) {
+    await Promise.allSettled(opened.map((one) => one.close()));
+    throw error;
+  }
+}
+
+class LogDisks implements LogManager {
+  readonly directory: string;
+  readonly identity: DiskIdentity;
+  /** Logs that are being deleted and have not been opened again since. */
+  readonly #leaving = new Set<string>();
+  readonly #moves: LogMoves;
+  /** Logs that are switching directories. Other operations on them wait. */
+  readonly #changing = new Map<string, Promise<void>>();
+  /** Directories that were chosen for logs which are not here yet. */
+  readonly #chosen = new Map<string, StoredLogManager>();
+  /** The number of logs per directory, cached because each heartbeat needs the emptiest for every unopened log. */
+  readonly #counts = new Map<StoredLogManager, number>();
+
+  constructor(
+    private readonly disks: readonly StoredLogManager[],
+    private readonly managersByLog: Map<string, StoredLogManager>,
+    /** The directories that have a checkpoint of a log but not its files. Only there is the loss noticed. */
+    private readonly managersOfLost: Map<string, StoredLogManager>,
+    readonly directoryId: string | undefined,
+    readonly cleanShutdownEpoch: number,
+    private readonly options: Pick<LogManagerOptions, 'logger' | 'isCordoned'>,
+  ) {
+    this.directory = disks.map(({ directory }) => directory).join(',');
+    this.identity = new DiskIdentity(disks.map(({ checkpoints }) => checkpoints));
+    for (const manager of managersByLog.values()) this.#count(manager, 1);
+    this.#moves = new LogMoves({
+      logger: options.logger,
+      managerOf: (log) => (this.#leaving.has(idOf(log)) ? undefined : this.managersByLog.get(idOf(log))),
+      handOver: async ({ log, from, to }, step) => {
+        const id = idOf(log);
+        if (this.#leaving.has(id) || this.managersByLog.get(id) !== from)
+          throw new Error('The log was deleted during the move');
+        const done = step().then(() => this.#setManager(id, to));
+        this.#changing.set(
+          id,
+          done.catch(() => undefined),
+        );
+        await done.finally(() => this.#changing.delete(id));
+      },
+    });
+  }
+
+  openLog(partition: TopicPartition, config: LogConfig, options?: OpenLogOptions): Promise<PartitionLog> {
+    const id = idOf(partition);
+    const changing = this.#changing.get(id);
+    if (changing !== undefined) return changing.then(() => this.openLog(partition, config, options));
+    const known = this.managersByLog.get(id) ?? this.managersOfLost.get(id);
+    const manager = known ?? this.#chosen.get(id) ?? this.#leastLoaded(this.disks);
+    this.#setManager(id, manager);
+    this.#chosen.delete(id);
+    this.managersOfLost.delete(id);
+    this.#leaving.delete(id);
+    const open = (disk: StoredLogManager): Promise<PartitionLog> => disk.openLog(partition, config, options);
+    return known === undefined ? this.#create(partition, manager, this.disks, open) : open(manager);
+  }
+
+  /** A disk may have failed without anybody noticing, so a new log that it rejects goes to another one. */
+  async #create(
+    log: TopicPartition,
+    disk: StoredLogManager,
+    candidates: readonly StoredLogManager[],
+    open: (disk: StoredLogManager) => Promise<PartitionLog>,
+  ): Promise<PartitionLog> {
+    try {
+      return await open(disk);
+    } catch (error) {
+      const others = candidates.filter((other) => other !== disk);
+      const isDiskError = error instanceof BarnabasError && DISK_ERRORS.has(error.facts?.['kind']);
+      if (!isDiskError || others.length === 0 || this.#leaving.has(idOf(log))) throw error;
+      const next = this.#leastLoaded(others);
+      this.options.logger.warn('Failed to create a partition log; using another directory', {
+        partition: nameOf(log),
+        directory: disk.directory,
+        error,
+        action: 'check the disk',
+      });
+      this.#setManager(idOf(log), next);
+      return this.#create(log, next, others, open);
+    }
+  }
+
+  log(topicId: string, partition: number): PartitionLog | undefined {
+    return this.managersByLog.get(idOf({ topicId, partition }))?.log(topicId, partition);
+  }
+
+  logs(): readonly PartitionLog[] {
+    return this.disks.flatMap((disk) => disk.logs());
+  }
+
+  async closeLog(topicId: string, partition: number): Promise<void> {
+    await this.#changing.get(idOf({ topicId, partition }));
+    await this.managersByLog.get(idOf({ topicId, partition }))?.closeLog(topicId, partition);
+  }
+
+  async deleteLog(topicId: string, partition: number, options: DeleteLogOptions = {}): Promise<void> {
+    const id = idOf({ topicId, partition });
+    if (this.#changing.has(id)) await this.#changing.get(id);
+    // A stray log is restored in the directory where it is kept, so keep its assignment.
+    if (options.keepMs === undefined && options.isDamaged !== true) this.#leaving.add(id);
+    await this.managersByLog.get(id)?.deleteLog(topicId, partition, options);
+    if (!this.#leaving.delete(id)) return;
+    this.#setManager(id, undefined);
+    await Promise.all(this.disks.map((disk) => disk.destroyDamagedCopies({ topicId, partition })));
+  }
+
+  async storedLogs(): Promise<readonly StoredLog[]> {
+    return (await Promise.all(this.disks.map((disk) => disk.storedLogs()))).flat();
+  }
+
+  describe(topicIds?: ReadonlySet<string>): Promise<readonly LogDirectory[]> {
+    return Promise.all(this.disks.map((disk) => disk.describeDirectory(topicIds)));
+  }
+
+  directoryOf(topicId: string, partition: number): string {
+    const only = this.disks.length === 1 ? this.disks[0] : undefined;
+    if (only !== undefined) return only.directory;
+    const id = idOf({ topicId, partition });
+    return (this.managersByLog.get(id) ?? this.#chosen.get(id) ?? this.#leastLoaded(this.disks)).directory;
+  }
+
+  diskNow(directory: string): DiskSpace | undefined {
+    return this.disks.find((disk) => disk.directory === directory)?.diskNow(directory);
+  }
+
+  moveLog(partition: TopicPartition, directory: string): void {
+    const to = this.disks.find((disk) => disk.directory === directory);
+    if (to === undefined) throw noSuchDirectory(directory, this.directory);
+    if (this.managersByLog.has(idOf(partition))) this.#moves.begin(partition, to);
+    else this.#chosen.set(idOf(partition), to);
+  }
+
+  async checkpoint(): Promise<void> {
+    await Promise.all(this.disks.map((disk) => disk.checkpoint()));
+  }
+
+  stats(): LogManagerStats {
+    const all = this.disks.map((disk) => disk.stats());
+    const sum = (read: (stats: LogManagerStats) => number): number =>
+      all.reduce((total, stats) => total + read(stats), 0);
+    return {
+      logs: sum(({ logs }) => logs),
+      openDatabases: sum(({ openDatabases }) => openDatabases),
+      tailCacheBytes: sum(({ tailCacheBytes }) => tailCacheBytes),
+      offlineLogs: sum(({ offlineLogs }) => offlineLogs),
+    };
+  }
+
+  async close(options?: { readonly cleanShutdownEpoch?: number | undefined }): Promise<void> {
+    await this.#moves.stop();
+    const closed = await Promise.allSettled(this.disks.map((disk) => disk.close(options)));
+    for (const outcome of closed) if (outcome.status === 'rejected') throw outcome.reason;
+  }
+
+  #setManager(id: string, manager: StoredLogManager | undefined): void {
+    this.#count(this.managersByLog.get(id), -1);
+    this.#count(manager, 1);
+    if (manager === undefined) this.managersByLog.delete(id);
+    else this.managersByLog.set(id, manager);
+  }
+
+  #count(manager: StoredLogManager | undefined, change: number): void {
+    if (manager !== undefined) this.#counts.set(manager, (this.#counts.get(manager) ?? 0) + change);
+  }
+
+  /** A log counts from its first open, so that logs created together are spread across the directories. */
+  #leastLoaded(disks: readonly StoredLogManager[]): StoredLogManager {
+    const working = disks.filter(({ checkpoints }) => checkpoints.failure === undefined);
+    const open = working.filter(({ directory }) => this.options.isCordoned?.(directory) !== true);
+    return ([open, working].find(({ length }) => length > 0) ?? disks).reduce((best, disk) =>
+      (this.#counts.get(disk) ?? 0) < (this.#counts.get(best) ?? 0) ? disk : best,
+    );
+  }
+}
+
+/** Finishes moves that were committed before the broker stopped, by removing the stale source copies. */
+async function finishMoves(disks: readonly StoredLogManager[]): Promise<void> {
+  for (const disk of disks) {
+    const incomingMoves = await disk.checkpoints.readIncomingMoves();
+    if (incomingMoves.length === 0) continue;
+    const stored = await disk.storedLogs();
+    for (const { topicId, partition } of incomingMoves) {
+      const log = stored.find((each) => each.topicId === topicId && each.partition === partition);
+      for (const other of disks) if (other !== disk && log !== undefined) await other.removeOld(log);
+      await disk.checkpoints.endIncomingMove(topicId, partition);
+    }
+  }
+}
+
+/** Finds the directory of each log, including stray logs. */
+async function locateLogs(disks: readonly StoredLogManager[]): Promise<Map<string, StoredLogManager>> {
+  const managersByLog = new Map<string, StoredLogManager>();
+  for (const disk of disks) for (const stray of disk.strays()) managersByLog.set(stray, disk);
+  const stored = new Map<string, readonly [StoredLogManager, StoredLog]>();
+  for (const disk of disks) {
+    for (const log of await disk.storedLogs()) {
+      const id = idOf(log);
+      const [otherDisk, other] = stored.get(id) ?? [];
+      // A log whose creation failed on one disk can have left an empty directory there.
+      if (otherDisk !== undefined && other !== undefined) {
+        if (await disk.moveAsideIfEmpty(log)) continue;
+        if (!(await otherDisk.moveAsideIfEmpty(other))) throw duplicateLogError(log, other.directory, log.directory);
+      }
+      stored.set(id, [disk, log]);
+      managersByLog.set(id, disk);
+    }
+  }
+  return managersByLog;
+}
+
+async function locateLostLogs(
+  disks: readonly StoredLogManager[],
+  found: ReadonlyMap<string, StoredLogManager>,
+): Promise<Map<string, StoredLogManager>> {
+  const lost = new Map<string, StoredLogManager>();
+  if (disks.length === 1) return lost;
+  for (const disk of disks) for (const id of await disk.knownLogIds()) if (!found.has(id)) lost.set(id, disk);
+  return lost;
+}
+
+/** The id of the broker's set of disks. A directory that has always been the only one uses its own id. */
+async function identify(disks: readonly Checkpoints[], newId: string | undefined): Promise<string | undefined> {
+  const members = disks.flatMap(({ directoryId }) => (directoryId === undefined ? [] : [directoryId]));
+  const sets = (await Promise.all(disks.map((disk) => disk.readSet()))).filter((set) => set !== undefined);
+  const [set] = sets;
+  if (set === undefined && disks.length === 1) return disks[0]?.directoryId;
+  const isWhole = sets.every(({ id, members: all }) => id === set?.id && all.every((each) => members.includes(each)));
+  const before = set?.id ?? disks.find(({ isNew }) => !isNew)?.directoryId ?? members[0];
+  const id = isWhole ? before : newId;
+  if (id === undefined) return undefined;
+  const now: DirectorySet = { id, members };
+  await Promise.all(disks.map((disk) => disk.writeSet(now)));
+  return id;
+}
+
+/** Ignores newly created directories, which cannot have lost data. */
+function cleanShutdownEpochOf(disks: readonly Checkpoints[]): number {
+  const epochs = new Set(disks.filter(({ isNew }) => !isNew).map(({ cleanShutdownEpoch }) => cleanShutdownEpoch));
+  const [epoch = -1] = epochs;
+  return epochs.size === 1 ? epoch : -1;
+}
+
+/** Lowers the number of open databases to what the process's limit of open files allows. */
+function capToOpenFilesLimit(limits: LogLimits, { factory = levelStoreFactory, logger }: LogManagerOptions): LogLimits {
+  const openFilesLimit = factory.openFilesLimit?.() ?? Infinity;
+  const maxOpenDatabases = Math.max(1, Math.floor((openFilesLimit * OPEN_FILES_SHARE) / FILES_PER_DATABASE));
+  if (maxOpenDatabases >= limits.maxOpenDatabases) return limits;
+  logger.warn('The open file limit allows fewer open partitions than barnabas.log.max.open.partitions', {
+    openFilesLimit,
+    maxOpenPartitions: maxOpenDatabases,
+    action:
+      'raise the limit (ulimit -n) if this broker has more active partitions; otherwise they are closed and reopened on demand',
+  });
+  return { ...limits, maxOpenDatabases };
+}
+
+function shareOf(limits: LogLimits, disks: number): LogLimits {
+  const share = (value: number): number => Math.ceil(value / disks);
+  return {
+    ...limits,
+    maxOpenDatabases: share(limits.maxOpenDatabases),
+    tailCacheBytes: share(limits.tailCacheBytes),
+    totalWriteBufferBytes: share(limits.totalWriteBufferBytes),
+  };
+}
+
+function duplicateLogError(log: TopicPartition, one: string, other: string): BarnabasError {
+  return new BarnabasError(
+    'KAFKA_STORAGE_ERROR',
+    `The log of ${nameOf(log)} exists in both ${one} and ${other}. Both have records. Compare them with "barnabas log dump", and move the one that ends at the lower offset out of its log directory. Keep it until you have checked the partition.`,
+    { topic: log.topic, partition: log.partition, directories: `${one},${other}` },
+  );
+}
+
+const idOf = ({ topicId, partition }: LogId): string => `${topicId}/${partition}`;

@@ -1,0 +1,221 @@
+/** Moving a log between a broker's log directories while it is written and read. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { deferred, noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
+import { levelStoreFactory, MemoryStoreFactory } from '@barnabas/store';
+import type { StoreFactory } from '@barnabas/store';
+import { until } from '../../../../../test/support/until.js';
+import { DEFAULT_LOG_CONFIG, openLogDisks } from '../index.js';
+import type { LogManager, PartitionLog } from '../index.js';
+import { batchOf, readAll, TOPIC_ID } from '../test-support.js';
+
+const LOG = { topic: 'orders', topicId: TOPIC_ID, partition: 0 };
+const NOW = 1_700_000_000_000;
+
+let memory: MemoryStoreFactory;
+let starts = 0;
+
+beforeEach(() => {
+  memory = new MemoryStoreFactory();
+});
+
+function open(factory: StoreFactory, directories = ['/a', '/b']) {
+  const time = new VirtualTime();
+  const [directory = '', ...moreDirectories] = directories;
+  return openLogDisks({
+    clock: time,
+    timers: time,
+    logger: silentLogger,
+    metrics: noMetrics,
+    directory,
+    moreDirectories,
+    clusterId: 'c',
+    nodeId: 1,
+    newDirectoryId: `id${++starts}`,
+    factory,
+  });
+}
+
+/** The memory store factory with some methods overridden. */
+function changed(changes: Partial<StoreFactory>): StoreFactory {
+  const unchanged: StoreFactory = memory;
+  return new Proxy(unchanged, {
+    get: (target, name) => {
+      const change = changes[name as keyof StoreFactory];
+      const value = change ?? target[name as keyof StoreFactory];
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
+}
+
+const append = (log: PartitionLog, value: string) =>
+  log.appendAsLeader(batchOf([value]), { leaderEpoch: 0, now: NOW }).stable;
+
+async function written(logs: LogManager, ...values: string[]): Promise<PartitionLog> {
+  const log = await logs.openLog(LOG, DEFAULT_LOG_CONFIG);
+  for (const value of values) await append(log, value);
+  return log;
+}
+
+async function directoryOf(logs: LogManager): Promise<string[]> {
+  return (await logs.describe()).filter(({ logs: held }) => held.length > 0).map(({ directory }) => directory);
+}
+
+const isIn = (logs: LogManager, directory: string) => async () =>
+  JSON.stringify(await directoryOf(logs)) === JSON.stringify([directory]);
+
+test('moves a log and its checkpoint during appends, and finds it in the new directory after a restart', async () => {
+  const logs = await open(memory);
+  const log = await written(logs, 'a', 'b', 'c');
+  log.noteHighWatermark(3);
+  await log.deleteRecordsBefore(1);
+  logs.moveLog(LOG, '/b');
+  const appended: string[] = [];
+  await until(async () => {
+    appended.push(`${appended.length}`);
+    await append(log, appended.at(-1) ?? '');
+    return isIn(logs, '/b')();
+  });
+  await append(log, 'end');
+  expect(await readAll(log)).toEqual(['b', 'c', ...appended, 'end']);
+  expect(logs.log(TOPIC_ID, 0)).toBe(log);
+  await logs.close();
+
+  const again = await open(memory);
+  expect(await directoryOf(again)).toEqual(['/b']);
+  const found = await again.openLog(LOG, DEFAULT_LOG_CONFIG);
+  expect(found).toMatchObject({ logStartOffset: 1, highWatermark: 3 });
+  expect(await readAll(found)).toEqual(['b', 'c', ...appended, 'end']);
+  await again.close();
+});
+
+test('moves a closed log, and creates a future log directly in its target directory', async () => {
+  const logs = await open(memory);
+  await written(logs, 'a');
+  await logs.closeLog(TOPIC_ID, 0);
+  logs.moveLog(LOG, '/b');
+  await until(isIn(logs, '/b'));
+  const other = { ...LOG, partition: 1 };
+  logs.moveLog(other, '/b');
+  await logs.openLog(other, DEFAULT_LOG_CONFIG);
+  expect(await directoryOf(logs)).toEqual(['/b']);
+  expect(await readAll(await logs.openLog(LOG, DEFAULT_LOG_CONFIG))).toEqual(['a']);
+  expect(() => logs.moveLog(LOG, '/c')).toThrow(/\/c is not a log directory.*\/a,\/b/);
+  await logs.close();
+});
+
+test('leaves the log usable in its old directory if the copy fails', async () => {
+  let copyFailed = false;
+  const copy = async () => {
+    copyFailed = true;
+    throw new Error('the disk is full');
+  };
+  const logs = await open(changed({ copy }));
+  const log = await written(logs, 'a');
+  logs.moveLog(LOG, '/b');
+  await until(async () => copyFailed);
+  await until(isIn(logs, '/a'));
+  await append(log, 'b');
+  expect(await readAll(log)).toEqual(['a', 'b']);
+  expect(log.offline).toBeUndefined();
+  await logs.close();
+});
+
+test('keeps the log in its old directory after a crash during the copy', async () => {
+  const copied = deferred<void>();
+  const copy = async (from: string, to: string) => {
+    await memory.copy(from, to);
+    copied.resolve();
+    return new Promise<number>(() => {});
+  };
+  const logs = await open(changed({ copy }));
+  const log = await written(logs, 'a');
+  logs.moveLog(LOG, '/b');
+  await copied.promise;
+  await append(log, 'b');
+  memory.crash();
+  const again = await open(memory);
+  expect(await directoryOf(again)).toEqual(['/a']);
+  expect(await readAll(await again.openLog(LOG, DEFAULT_LOG_CONFIG))).toEqual(['a', 'b']);
+  await again.close();
+});
+
+test('uses the new directory after a crash before the old copy is deleted', async () => {
+  const removing = deferred<void>();
+  const destroy = () => {
+    removing.resolve();
+    return new Promise<void>(() => {});
+  };
+  const logs = await open(changed({ destroy }));
+  const log = await written(logs, 'a');
+  logs.moveLog(LOG, '/b');
+  await removing.promise;
+  await append(log, 'b');
+  memory.crash();
+  const again = await open(memory);
+  expect(await readAll(await again.openLog(LOG, DEFAULT_LOG_CONFIG))).toEqual(['a', 'b']);
+  expect(await directoryOf(again)).toEqual(['/b']);
+  await again.close();
+});
+
+test('takes the log offline until a restart if the target disk fails while the move is committed', async () => {
+  let copies = 0;
+  const copy = async (from: string, to: string) => {
+    // The second copy is the last step before the target directory records that it owns the log.
+    if (++copies === 2) memory.store('/b/checkpoints')?.failNextWrite({ applied: true });
+    return memory.copy(from, to);
+  };
+  const logs = await open(changed({ copy }));
+  const log = await written(logs, 'a');
+  logs.moveLog(LOG, '/b');
+  await until(async () => log.offline !== undefined);
+  expect(() => append(log, 'b')).toThrow('offline');
+  await logs.closeLog(TOPIC_ID, 0);
+  await expect(logs.openLog(LOG, DEFAULT_LOG_CONFIG)).rejects.toThrow('restart the broker');
+  memory.crash();
+  const again = await open(memory);
+  expect(await directoryOf(again)).toEqual(['/b']);
+  expect(await readAll(await again.openLog(LOG, DEFAULT_LOG_CONFIG))).toEqual(['a']);
+  await again.close();
+});
+
+test('moves a LevelDB log with a key index back and forth during appends', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'barnabas-moves-'));
+  const [a, b] = [join(root, 'a'), join(root, 'b')];
+  const time = new VirtualTime();
+  const logs = await openLogDisks({
+    clock: time,
+    timers: time,
+    logger: silentLogger,
+    metrics: noMetrics,
+    factory: levelStoreFactory,
+    directory: a,
+    moreDirectories: [b],
+    clusterId: 'c',
+    nodeId: 1,
+    newDirectoryId: 'id',
+    limits: { writeBufferBytes: 64 * 1024 },
+  });
+  try {
+    const log = await logs.openLog(LOG, { ...DEFAULT_LOG_CONFIG, keyIndexEnable: true });
+    const values: string[] = [];
+    for (const directory of [b, a, b]) {
+      logs.moveLog(LOG, directory);
+      await until(async () => {
+        for (let n = 0; n < 10; n++) {
+          values.push(`${values.length} ${'x'.repeat(5_000)}`);
+          await append(log, values.at(-1) ?? '');
+        }
+        return isIn(logs, directory)();
+      });
+    }
+    expect(await readAll(log, 0, { maxBytes: 1_000_000, maxOffset: log.logEndOffset })).toEqual(values);
+    const [, held] = await logs.describe();
+    expect(held?.logs[0]?.sizeInBytes).toBeGreaterThan(values.length * 5_000);
+    expect(held?.disk?.usableBytes).toBeGreaterThan(0);
+  } finally {
+    await logs.close();
+    rmSync(root, { recursive: true, force: true });
+  }
+});

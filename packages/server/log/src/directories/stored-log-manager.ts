@@ -1,0 +1,683 @@
+/**
+ * Manages a broker's logs in one directory.
+ *
+ * Owns the set of open logs, the lifecycle of their directories (creation, deletion and cleanup), the checkpoint
+ * database that locks the directory, and the shared resources: the database pool and the tail cache. It does not decide
+ * which logs should exist: the broker compares storedLogs() with its metadata.
+ */
+import { ConcurrencyLimit } from '@barnabas/common';
+import type { Timer } from '@barnabas/common';
+import { BarnabasError } from '@barnabas/protocol';
+import { levelStoreFactory, StoreError, ValueFileStores } from '@barnabas/store';
+import type { DiskSpace, StoreFactory } from '@barnabas/store';
+import { Checkpoints } from './checkpoints.js';
+import { DeletedLogs } from './deleted-logs.js';
+import { DiskIdentity } from './disk-identity.js';
+import type { LogConfig } from '../log-config.js';
+import type { KeyIndexStore } from '../key-index/key-index.js';
+import {
+  damagedName,
+  deletedName,
+  directoryName,
+  keyIndexName,
+  logOfDamagedCopy,
+  logOfKeyIndex,
+  parseDirectoryName,
+  strayName,
+} from './log-directory.js';
+import { LogHome } from './log-home.js';
+import { beginJournal, findJournalOf, openStoresOf } from './log-journal.js';
+import type { LogJournal } from './log-journal.js';
+import { DEFAULT_LOG_LIMITS } from '../log-limits.js';
+import { LogLosses } from '../recovery/log-losses.js';
+import type { Expected } from '../recovery/log-losses.js';
+import { logMetrics, sampleLogs } from '../log-metrics.js';
+import { repairLog } from '../recovery/repair-log.js';
+import type { LogMetrics } from '../log-metrics.js';
+import type { OpenStores } from './open-stores.js';
+import { verifyLastSegment } from '../recovery/recovery.js';
+import { corruptLog, failedStorage, nameOf, noSuchDirectory, moveInDoubt } from '../storage-errors.js';
+import { CorruptEntry } from '../read/stored-batches.js';
+import { StoredPartitionLog } from '../stored-partition-log.js';
+import type { LogEnvironment } from '../stored-partition-log.js';
+import { TailCache } from '../read/tail-cache.js';
+import type {
+  DeleteLogOptions,
+  DescribedLog,
+  LogDirectory,
+  LogLimits,
+  LogManager,
+  LogManagerOptions,
+  LogManagerStats,
+  OpenLogOptions,
+  PartitionLog,
+  StoredLog,
+  TopicPartition,
+} from '../types.js';
+
+/**
+ * Opens a broker's log directory. Throws INCONSISTENT_CLUSTER_ID if it belongs to another node, and KAFKA_STORAGE_ERROR
+ * if another process is using it or the disk fails.
+ */
+export async function openLogManager(options: LogManagerOptions): Promise<LogManager> {
+  return openDirectory(options);
+}
+
+export async function openDirectory(options: LogManagerOptions): Promise<StoredLogManager> {
+  const { directory, encrypt = (stores: StoreFactory) => stores } = options;
+  const factory = new ValueFileStores(options.factory ?? levelStoreFactory, {
+    isAllowed: options.mayUseValueFiles ?? (() => true),
+    minWriteBytes: { ...DEFAULT_LOG_LIMITS, ...options.limits }.minValueFileBytes,
+  });
+  const journal = await findJournalOf(directory, factory, options);
+  const encrypted = encrypt(factory, directory);
+  const checkpoints = await Checkpoints.open(encrypted, directory, options, journal?.openLock.bind(journal));
+  // The journal reports failures only for logs that were used, so the manager exists by then.
+  const onFlushFailed = (location: string, error: unknown): void => manager.flushFailed(location, error);
+  const journaled = journal && (await beginJournal(journal, checkpoints, options, onFlushFailed));
+  const stores = journaled === undefined ? encrypted : encrypt(journaled.stores, directory);
+  const manager: StoredLogManager = new StoredLogManager(options, stores, checkpoints, journaled);
+  await manager.sweepIncomingMoves();
+  await manager.sweepDeleted();
+  return manager;
+}
+
+/**
+ * A segment's space is freed as a whole. If compaction keeps part of it, that part is copied first, and the copy must
+ * fit in the 5% of the disk that brokers reserve.
+ */
+const MIN_SEGMENTS_PER_DISK = 40;
+const MIN_SEGMENT_BYTES = 1024 * 1024;
+
+type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
+
+/** Each recovery holds a few MiB of batches in memory. */
+const MAX_CONCURRENT_RECOVERIES = 8;
+
+export class StoredLogManager implements LogManager {
+  readonly directory: string;
+  readonly identity: DiskIdentity;
+  readonly #limits: LogLimits;
+  readonly #stores: OpenStores;
+  readonly #cache: TailCache;
+  readonly #recoveries = new ConcurrencyLimit(MAX_CONCURRENT_RECOVERIES);
+  readonly #metrics: LogMetrics;
+  readonly #deleted: DeletedLogs;
+  readonly #losses: LogLosses;
+  readonly #logs = new Map<string, StoredPartitionLog>();
+  /** The directories of the open logs. */
+  readonly #logHomes = new Map<string, LogHome<StoredLogManager>>();
+  /** Logs that are being copied here from another directory. */
+  readonly #arriving = new Set<string>();
+  /** Logs that another directory may own after the next startup. Until then they are neither read nor written here. */
+  readonly #undecided = new Set<string>();
+  /** The pending open, close or delete of each log. Each operation waits for the previous one. */
+  readonly #changing = new Map<string, Promise<unknown>>();
+  /** The locations of the key index databases that exist or may exist. */
+  readonly #keyIndexes = new Set<string>();
+  #nextListing: Promise<ReadonlyMap<string, StoredLog>> | undefined;
+  #checkpointTimer: Timer | undefined;
+  #checkpointing: Promise<void> = Promise.resolve();
+  #closed = false;
+  /** Whether any log has gone offline since startup, and so may have lost unsynced writes. */
+  #hasFailed = false;
+
+  constructor(
+    private readonly options: LogManagerOptions,
+    private readonly factory: StoreFactory,
+    readonly checkpoints: Checkpoints,
+    private readonly journaled: LogJournal | undefined,
+  ) {
+    this.directory = options.directory;
+    this.identity = new DiskIdentity([checkpoints]);
+    const { totalBytes = Infinity } = this.diskNow(options.directory) ?? {};
+    const maxSegmentBytes = Math.max(MIN_SEGMENT_BYTES, totalBytes / MIN_SEGMENTS_PER_DISK);
+    this.#limits = { ...DEFAULT_LOG_LIMITS, maxSegmentBytes, ...options.limits };
+    this.#losses = new LogLosses(checkpoints, options.skipsUnknownOffsets ?? true);
+    this.#cache = new TailCache(this.#limits.tailCacheBytes);
+    this.#metrics = logMetrics(options.metrics);
+    // A journaled store holds no files. The journal's own pool limits the open databases.
+    this.#stores = openStoresOf(factory, options, journaled === undefined ? this.#limits.maxOpenDatabases : Infinity);
+    this.#deleted = new DeletedLogs({
+      factory,
+      clock: options.clock,
+      timers: options.timers,
+      logger: options.logger,
+      runSerialized: (log, job) => this.#runSerialized(log, job),
+      isStored: async ({ topicId, partition }) => (await this.#find(topicId, partition)) !== undefined,
+      forgetCheckpoint: ({ topicId, partition }) => checkpoints.forget(topicId, partition),
+    });
+    sampleLogs(options.metrics, () => this.stats());
+    this.#scheduleCheckpoint();
+  }
+
+  openLog(partition: TopicPartition, config: LogConfig, options: OpenLogOptions = {}): Promise<PartitionLog> {
+    return this.#runSerialized(partition, async () => {
+      this.#checkOpen();
+      const known = this.#logs.get(idOf(partition));
+      if (known !== undefined) return known;
+      if (this.isUndecided(partition)) throw moveInDoubt(partition);
+      const home = new LogHome<StoredLogManager>(this);
+      const log = await this.#recoveries
+        .run(() => this.#recover(partition, config, options, home))
+        .catch((error: unknown) => {
+          throw error instanceof StoreError ? failedStorage(partition, error) : error;
+        });
+      this.#logs.set(idOf(partition), log);
+      this.#logHomes.set(idOf(partition), home);
+      return log;
+    });
+  }
+
+  async #recover(
+    partition: TopicPartition,
+    config: LogConfig,
+    options: OpenLogOptions,
+    home: LogHome<StoredLogManager>,
+  ): Promise<StoredPartitionLog> {
+    const { acceptLoss = false } = options;
+    const location = this.#location(directoryName(partition));
+    await this.#deleted.restoreStray(partition, location);
+    const expected = await this.#losses.expect(partition, config, options);
+    const { checkpoint } = expected;
+    if (acceptLoss) await this.#repair(expected);
+    const cleaner = await this.checkpoints.readCleaner(partition.topicId, partition.partition);
+    const environment = this.#environmentOf(partition, home);
+    let log: StoredPartitionLog | undefined;
+    try {
+      // Without a checkpoint it is not known which batches were deleted on purpose.
+      if (!acceptLoss && checkpoint.highWatermark > 0) {
+        const storedFrom = Math.max(checkpoint.logStartOffset, checkpoint.localStartOffset);
+        await environment.store.use((store) => verifyLastSegment(store, storedFrom));
+      }
+      log = await StoredPartitionLog.open(partition, config, environment, checkpoint, cleaner);
+      this.#losses.verify(log, expected);
+      // If the first records were lost, the log starts after them now.
+      if (acceptLoss) await this.#writeCheckpoints([log], true);
+      await this.#losses.opened(expected);
+      return log;
+    } catch (cause) {
+      await log?.abandon();
+      // A database whose write has failed takes no more until it is reopened.
+      await this.#stores.close(location);
+      let error = cause instanceof StoreError ? failedStorage(partition, cause) : cause;
+      if (cause instanceof CorruptEntry) error = corruptLog(partition, cause.offset, cause.message, cause);
+      await this.#losses.failed(expected, error);
+      throw error;
+    }
+  }
+
+  /** Builds a log's environment, which routes each operation to the log's current directory. */
+  #environmentOf(partition: TopicPartition, home: LogHome<StoredLogManager>): LogEnvironment {
+    const { topicId, partition: number } = partition;
+    const name = directoryName(partition);
+    let located = { place: home.current, location: home.current.#location(name) };
+    return {
+      clock: this.options.clock,
+      timers: this.options.timers,
+      logger: this.options.logger,
+      metrics: this.#metrics,
+      limits: this.#limits,
+      mayUseValueFiles: this.options.mayUseValueFiles ?? (() => true),
+      store: {
+        use: (work) =>
+          home.use((owner) => {
+            if (owner.isUndecided(partition)) return Promise.reject(moveInDoubt(partition));
+            if (located.place !== owner) located = { place: owner, location: owner.#location(name) };
+            return owner.#stores.use(located.location, work);
+          }),
+      },
+      tail: this.#cache.newTail(),
+      keyIndex: {
+        use: (work) => home.use((owner) => owner.#keyIndexOf(partition).use(work)),
+        destroy: () => home.use((owner) => owner.#keyIndexOf(partition).destroy()),
+      },
+      persistLogStart: () => home.use((owner) => owner.#writeCheckpoints([owner.#requireLog(partition)], true)),
+      persistCleaner: (checkpoint) => home.use((owner) => owner.checkpoints.writeCleaner(topicId, number, checkpoint)),
+      remote: this.options.remote,
+      persistLocalStart: (offset) => home.use((owner) => owner.checkpoints.writeLocalStart(topicId, number, offset)),
+      onOffline: (failed, error) => {
+        home.current.#hasFailed = true;
+        this.options.onOffline?.(failed, error);
+      },
+    };
+  }
+
+  log(topicId: string, partition: number): PartitionLog | undefined {
+    return this.#logs.get(idOf({ topicId, partition }));
+  }
+
+  logs(): readonly PartitionLog[] {
+    return [...this.#logs.values()];
+  }
+
+  closeLog(topicId: string, partition: number): Promise<void> {
+    return this.#runSerialized({ topicId, partition }, () => this.#closeLog(topicId, partition));
+  }
+
+  deleteLog(topicId: string, partition: number, { keepMs, isDamaged = false }: DeleteLogOptions = {}): Promise<void> {
+    return this.#runSerialized({ topicId, partition }, async () => {
+      const log = this.#logs.get(idOf({ topicId, partition }));
+      this.#forget({ topicId, partition });
+      const [stored] = await Promise.all([this.#find(topicId, partition), log?.abandon()]);
+      const target = log ?? stored;
+      if (isDamaged && (await this.#losses.continueIncomplete({ topicId, partition }))) return;
+      if (keepMs === undefined && !isDamaged) await this.destroyDamagedCopies({ topicId, partition });
+      if (target === undefined) return keepMs === undefined ? this.#forgetMissing(topicId, partition) : undefined;
+      const location = this.#location(directoryName(target));
+      await this.#stores.close(location);
+      await this.#keyIndexOf(target).destroy();
+      if (keepMs === undefined) await this.#discardJournaled(target, location);
+      if (keepMs === undefined) await this.checkpoints.forget(topicId, partition);
+      if (stored === undefined) return;
+      if (isDamaged) return this.#moveAside(stored);
+      const until = this.options.clock.now() + (keepMs ?? 0);
+      const newLocation = this.#location(keepMs === undefined ? deletedName(target) : strayName(target, until));
+      await this.factory.rename(stored.directory, newLocation).catch((error: unknown) => {
+        throw failedStorage(target, error);
+      });
+      if (keepMs === undefined) this.#deleted.destroyAfter(newLocation, log?.config.fileDeleteDelayMs ?? 0);
+      else this.#deleted.addStray({ topicId, partition, location: newLocation, until });
+    });
+  }
+
+  /** The checkpoint of a log whose directory is lost would keep it from being created again. */
+  async #forgetMissing(topicId: string, partition: number): Promise<void> {
+    if (!this.strays().includes(idOf({ topicId, partition }))) await this.checkpoints.forget(topicId, partition);
+  }
+
+  async #moveAside(log: StoredLog): Promise<void> {
+    const location = this.#location(damagedName(log, this.options.clock.now()));
+    await this.factory.rename(log.directory, location).catch((error: unknown) => {
+      throw failedStorage(log, error);
+    });
+    this.#deleted.addDamaged(log, location);
+    this.options.logger.warn('Moved an unusable copy of a partition log aside', {
+      partition: nameOf(log),
+      location,
+      action: 'keep it until the partition is in sync and has the records that you expect; then it only takes space',
+    });
+  }
+
+  destroyDamagedCopies(log: LogId): Promise<void> {
+    return this.#deleted.destroyDamaged(log);
+  }
+
+  /** Moves this directory's copy of a log aside if it has no entries, and returns whether it did. */
+  async moveAsideIfEmpty(log: StoredLog): Promise<boolean> {
+    if ((await this.checkpoints.read(log.topicId, log.partition)).highWatermark > 0) return false;
+    const isEmpty = await this.#stores
+      .use(log.directory, (store) => store.readChunk({ keysOnly: true, limit: 1, chunkBytes: 1 }))
+      .then(
+        ({ entries }) => entries.length === 0,
+        () => false,
+      );
+    await this.#stores.close(log.directory);
+    if (isEmpty) await this.#moveAside(log);
+    return isEmpty;
+  }
+
+  /** The logs that the checkpoints or the journal know, even if their directories are lost. */
+  async knownLogIds(): Promise<readonly string[]> {
+    const journaled = (this.journaled?.stores.pendingStores() ?? []).flatMap((name) => parseDirectoryName(name) ?? []);
+    return [...(await this.checkpoints.readLogIds()), ...journaled.map(idOf)];
+  }
+
+  /** Discards a deleted log's journal records. Replaying them is unnecessary, and impossible if the log is corrupt. */
+  async #discardJournaled(log: TopicPartition, location: string): Promise<void> {
+    await this.journaled?.stores.discard(location).catch((error: unknown) => {
+      throw failedStorage(log, error);
+    });
+  }
+
+  /** Records could not be moved from the journal to this database. The journal keeps them. */
+  flushFailed(location: string, error: unknown): void {
+    const parsed = parseDirectoryName(location.slice(this.directory.length + 1));
+    this.options.logger.error('Failed to move records from the journal to a partition log', {
+      location,
+      error,
+      action: 'check the disk; the journal keeps the records, and the broker retries',
+    });
+    if (parsed !== undefined) this.#logs.get(idOf(parsed))?.writeFailed(error);
+  }
+
+  async storedLogs(): Promise<readonly StoredLog[]> {
+    const found: StoredLog[] = [];
+    for (const name of await this.factory.list(this.directory)) {
+      const parsed = parseDirectoryName(name);
+      if (parsed === undefined || parsed.isDeleted || parsed.strayUntil !== undefined) continue;
+      const { topicId, partition } = parsed;
+      if (this.#arriving.has(idOf(parsed))) continue;
+      // The directory name may contain only a prefix of a long topic name.
+      const topic = this.log(topicId, partition)?.topic ?? parsed.topic;
+      found.push({ topic, topicId, partition, directory: this.#location(name) });
+    }
+    return found;
+  }
+
+  /** The stray logs in this directory, by topic id and partition. */
+  strays(): readonly string[] {
+    return this.#deleted.strays();
+  }
+
+  /** Lists this directory's logs and their disk usage, including logs that are being copied here. */
+  async describeDirectory(topicIds?: ReadonlySet<string>): Promise<LogDirectory> {
+    const { directory } = this;
+    const logs: DescribedLog[] = [];
+    const names = await this.factory.list(directory);
+    for (const name of names) {
+      const parsed = parseDirectoryName(name);
+      if (parsed === undefined || parsed.isDeleted || parsed.strayUntil !== undefined) continue;
+      const { topic, topicId, partition } = parsed;
+      if (topicIds?.has(topicId) === false) continue;
+      const databases = [name, keyIndexName(parsed)].filter((each) => names.includes(each));
+      const sizes = await Promise.all(databases.map((each) => this.factory.sizeOf(this.#location(each))));
+      const sizeInBytes = sizes.reduce((sum, size) => sum + size, 0);
+      const open = this.log(topicId, partition);
+      const isFutureLog = this.#arriving.has(idOf(parsed));
+      logs.push({ topic: open?.topic ?? topic, topicId, partition, sizeInBytes, isFutureLog });
+    }
+    return { directory, disk: await this.factory.diskOf(directory), logs };
+  }
+
+  async describe(topicIds?: ReadonlySet<string>): Promise<readonly LogDirectory[]> {
+    return [await this.describeDirectory(topicIds)];
+  }
+
+  directoryOf(): string {
+    return this.directory;
+  }
+
+  diskNow(directory: string): DiskSpace | undefined {
+    return (this.options.factory ?? levelStoreFactory).diskNow?.(directory);
+  }
+
+  moveLog(_partition: TopicPartition, directory: string): void {
+    if (directory !== this.directory) throw noSuchDirectory(directory, this.directory);
+  }
+
+  // --- Moving a log to another directory. See log-moves.ts for the order of the steps. ---
+
+  async beginIncomingMove({ topicId, partition }: TopicPartition): Promise<void> {
+    this.#arriving.add(idOf({ topicId, partition }));
+    await this.checkpoints.beginIncomingMove(topicId, partition);
+  }
+
+  /** Cancels a move to this directory. The log stays in its source directory. */
+  async dropIncomingMove(log: TopicPartition): Promise<void> {
+    await this.removeOld(log);
+    await this.checkpoints.endIncomingMove(log.topicId, log.partition);
+    this.#arriving.delete(idOf(log));
+  }
+
+  /** Removes this directory's copy of a log that is in another directory. */
+  async removeOld(log: TopicPartition): Promise<void> {
+    for (const name of [directoryName(log), keyIndexName(log)]) {
+      this.#keyIndexes.delete(this.#location(name));
+      await this.factory.destroy(this.#location(name));
+    }
+    await this.checkpoints.forget(log.topicId, log.partition);
+  }
+
+  /** Copies the parts of a log that the other directory lacks, and returns the number of bytes copied. */
+  async copyTo(other: StoredLogManager, log: TopicPartition, signal: AbortSignal): Promise<number> {
+    const names = [directoryName(log), keyIndexName(log)];
+    const present = (await this.factory.list(this.directory)).filter((name) => names.includes(name));
+    let copied = 0;
+    for (const name of present) copied += await this.factory.copy(this.#location(name), other.#location(name), signal);
+    return copied;
+  }
+
+  isUndecided(log: LogId): boolean {
+    return this.#undecided.size > 0 && this.#undecided.has(idOf(log));
+  }
+
+  /** Copies the rest while reads and writes of the log wait. An open log stays open, in the other directory. */
+  handOver(log: TopicPartition, other: StoredLogManager, signal: AbortSignal): Promise<void> {
+    const id = idOf(log);
+    return this.#runSerialized(log, async () => {
+      const [open, home] = [this.#logs.get(id), this.#logHomes.get(id)];
+      let failure: { readonly error: unknown } | undefined;
+      const move = async (): Promise<StoredLogManager> => {
+        try {
+          await this.#stores.close(this.#location(directoryName(log)));
+          await this.#stores.close(this.#location(keyIndexName(log)));
+          await this.copyTo(other, log, signal);
+          if (open !== undefined) await this.#writeCheckpoints([open], true);
+        } catch (error) {
+          // The log remains usable.
+          failure = { error };
+          return this;
+        }
+        try {
+          await other.checkpoints.commitIncomingMove(log.topicId, log.partition, this.checkpoints);
+        } catch (error) {
+          // The write may have reached the disk despite the error.
+          this.#undecided.add(id);
+          throw error;
+        }
+        other.#arriving.delete(id);
+        if (this.#keyIndexes.has(this.#location(keyIndexName(log)))) {
+          other.#keyIndexes.add(other.#location(keyIndexName(log)));
+        }
+        if (open !== undefined) other.#logs.set(id, open);
+        if (home !== undefined) other.#logHomes.set(id, home);
+        this.#forget(log);
+        return other;
+      };
+      if (open === undefined || home === undefined) await move();
+      else await open.relocate(() => home.move(move));
+      if (failure !== undefined) throw failure.error;
+    });
+  }
+
+  /** Removes copies that a crash left incomplete. */
+  async sweepIncomingMoves(): Promise<void> {
+    const unfinished = (await this.checkpoints.readIncomingMoves()).filter(({ isWhole }) => !isWhole);
+    for (const arrival of unfinished) {
+      const stored = await this.#find(arrival.topicId, arrival.partition);
+      if (stored === undefined) await this.checkpoints.endIncomingMove(arrival.topicId, arrival.partition);
+      else await this.dropIncomingMove(stored);
+    }
+  }
+
+  checkpoint(): Promise<void> {
+    return this.#writeCheckpoints(this.#logs.values(), false);
+  }
+
+  stats(): LogManagerStats {
+    return {
+      logs: this.#logs.size,
+      openDatabases: (this.journaled?.databases ?? this.#stores).size,
+      tailCacheBytes: this.#cache.bytes,
+      offlineLogs: [...this.#logs.values()].filter((log) => log.offline !== undefined).length,
+    };
+  }
+
+  get directoryId(): string | undefined {
+    return this.checkpoints.directoryId;
+  }
+
+  get cleanShutdownEpoch(): number {
+    return this.checkpoints.cleanShutdownEpoch;
+  }
+
+  async close({ cleanShutdownEpoch }: { readonly cleanShutdownEpoch?: number | undefined } = {}): Promise<void> {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#checkpointTimer?.cancel();
+    this.#deleted.close();
+    await Promise.allSettled(this.#changing.values());
+    const logs = [...this.#logs.values()];
+    const results = await Promise.allSettled(logs.map((log) => log.close()));
+    await this.#writeCheckpoints(logs, true);
+    await this.#stores.closeAll();
+    await this.journaled?.stores.close();
+    await this.journaled?.databases.closeAll();
+    const failed = results.find((result) => result.status === 'rejected');
+    if (failed === undefined && !this.#hasFailed && cleanShutdownEpoch !== undefined) {
+      const relaxed = logs.filter(({ config }) => config.flushMessages !== 1).map(idOf);
+      await this.checkpoints.recordCleanShutdown(cleanShutdownEpoch, [...this.checkpoints.syncedLogs, ...relaxed]);
+    }
+    await this.checkpoints.close();
+    this.#logs.clear();
+    this.#logHomes.clear();
+    if (failed !== undefined) throw failed.reason;
+  }
+
+  /** Removes the files of logs deleted before the last shutdown, and schedules the removal of stray logs. */
+  async sweepDeleted(): Promise<void> {
+    const names = await this.factory.list(this.directory);
+    for (const name of names) {
+      const parsed = parseDirectoryName(name);
+      const location = this.#location(name);
+      const indexed = logOfKeyIndex(name);
+      if (indexed !== undefined) {
+        if (names.includes(indexed)) this.#keyIndexes.add(location);
+        else await this.#deleted.destroy(location);
+      }
+      const original = logOfDamagedCopy(name);
+      if (original !== undefined) this.#deleted.addDamaged(original, location);
+      if (parsed?.isDeleted === true) await this.#deleted.destroy(location);
+      if (parsed?.strayUntil !== undefined) this.#deleted.addStray({ ...parsed, location, until: parsed.strayUntil });
+    }
+  }
+
+  /** Fills the gaps in a log, so that the remaining records can be opened. */
+  async #repair(expected: Expected): Promise<void> {
+    const { partition } = expected;
+    const location = this.#location(directoryName(partition));
+    try {
+      await this.#stores.close(location);
+      const isStored = (await this.#find(partition.topicId, partition.partition)) !== undefined;
+      if (isStored) await this.factory.salvage?.(location);
+      const options = this.#losses.repairOf(expected, isStored);
+      const lost = await this.#stores.handle(location).use((store) => repairLog(store, options));
+      this.options.logger.warn('Brought a partition log back online without its lost records', {
+        partition: nameOf(partition),
+        lost: lost.map(({ from, to }) => `${from} to ${to - 1}`).join(', ') || 'unknown',
+        action: 'none; the loss was accepted',
+      });
+    } catch (error) {
+      await this.#stores.close(location);
+      throw failedStorage(partition, error);
+    }
+  }
+
+  async #closeLog(topicId: string, partition: number): Promise<void> {
+    const log = this.#logs.get(idOf({ topicId, partition }));
+    if (log === undefined) return;
+    try {
+      await log.close();
+      await this.#writeCheckpoints([log], true);
+    } finally {
+      // Even after a disk error, the next openLog() must not return this closed log.
+      this.#forget(log);
+      await this.#stores.close(this.#location(directoryName(log)));
+      await this.#stores.close(this.#location(keyIndexName(log)));
+    }
+  }
+
+  #keyIndexOf(partition: TopicPartition): KeyIndexStore {
+    const location = this.#location(keyIndexName(partition));
+    const handle = this.#stores.handle(location);
+    return {
+      use: (work) => {
+        this.#keyIndexes.add(location);
+        return handle.use(work);
+      },
+      destroy: async () => {
+        if (!this.#keyIndexes.delete(location)) return;
+        try {
+          await this.#stores.close(location);
+          await this.factory.destroy(location);
+        } catch (error) {
+          this.#keyIndexes.add(location);
+          throw error;
+        }
+      },
+    };
+  }
+
+  #writeCheckpoints(logs: Iterable<StoredPartitionLog>, sync: boolean): Promise<void> {
+    const entries = [...logs].map((log) => ({
+      topicId: log.topicId,
+      partition: log.partition,
+      checkpoint: { highWatermark: log.highWatermark, logStartOffset: log.logStartOffset },
+    }));
+    // Serialize the writes, so that older offsets never overwrite newer ones.
+    const writing = this.#checkpointing.then(() => this.checkpoints.write(entries, { sync }));
+    this.#checkpointing = writing.catch(() => undefined);
+    return writing;
+  }
+
+  #scheduleCheckpoint(): void {
+    this.#checkpointTimer = this.options.timers.after(this.#limits.checkpointIntervalMs, () => {
+      this.checkpoint()
+        .catch((error: unknown) =>
+          this.options.logger.error('Failed to checkpoint high watermarks', {
+            directory: this.directory,
+            error,
+            action:
+              'check the disk; after a restart, consumers may have to wait until the high watermark is re-established',
+          }),
+        )
+        .finally(() => {
+          if (this.#closed) return;
+          void this.journaled?.stores.maintain();
+          this.#scheduleCheckpoint();
+        });
+    });
+  }
+
+  /**
+   * Calls made together share one listing of the directory, which starts after all of them. Deleting a topic would
+   * otherwise list the directory once for each partition.
+   */
+  async #find(topicId: string, partition: number): Promise<StoredLog | undefined> {
+    this.#nextListing ??= Promise.resolve().then(async () => {
+      this.#nextListing = undefined;
+      return new Map((await this.storedLogs()).map((log) => [idOf(log), log]));
+    });
+    return (await this.#nextListing).get(idOf({ topicId, partition }));
+  }
+
+  async #runSerialized<T>(log: LogId, job: () => Promise<T>): Promise<T> {
+    const id = idOf(log);
+    const before = this.#changing.get(id) ?? Promise.resolve();
+    const turn = before.then(job, job);
+    this.#changing.set(id, turn);
+    try {
+      return await turn;
+    } finally {
+      if (this.#changing.get(id) === turn) this.#changing.delete(id);
+    }
+  }
+
+  #forget(log: LogId): void {
+    this.#logs.delete(idOf(log));
+    this.#logHomes.delete(idOf(log));
+  }
+
+  #requireLog(partition: TopicPartition): StoredPartitionLog {
+    const log = this.#logs.get(idOf(partition));
+    if (log === undefined) throw new BarnabasError('KAFKA_STORAGE_ERROR', `${nameOf(partition)} is closed`);
+    return log;
+  }
+
+  #checkOpen(): void {
+    if (!this.#closed) return;
+    throw new BarnabasError(
+      'KAFKA_STORAGE_ERROR',
+      `The logs in ${this.directory} are closed because the broker is shutting down`,
+    );
+  }
+
+  #location(name: string): string {
+    return `${this.directory}/${name}`;
+  }
+}
+
+function idOf({ topicId, partition }: LogId): string {
+  return `${topicId}/${partition}`;
+}

@@ -1,0 +1,70 @@
+/**
+ * Tracks whether a log is usable. A log starts online and can become offline or closed, both permanently. This is the
+ * only place that decides which errors take a log offline.
+ */
+import type { Logger } from '@barnabas/common';
+import type { BarnabasError } from '@barnabas/protocol';
+import { StoreError } from '@barnabas/store';
+import { closedLog, corruptLog, failedStorage, nameOf } from './storage-errors.js';
+import { CorruptEntry } from './read/stored-batches.js';
+import type { TopicPartition } from './types.js';
+
+export interface HealthOptions {
+  readonly logger: Logger;
+  /** Called once, when the log goes offline. */
+  readonly onOffline: (error: BarnabasError) => void;
+}
+
+export class LogHealth {
+  #offline: BarnabasError | undefined;
+  #closed = false;
+
+  constructor(
+    private readonly log: TopicPartition,
+    private readonly options: HealthOptions,
+  ) {}
+
+  get offline(): BarnabasError | undefined {
+    return this.#offline;
+  }
+
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
+  checkUsable(): void {
+    if (this.#offline !== undefined) throw this.#offline;
+    if (this.#closed) throw closedLog(this.log);
+  }
+
+  close(): BarnabasError {
+    this.#closed = true;
+    return closedLog(this.log);
+  }
+
+  /** Returns the error to throw for a failure. Corruption and disk failures take the log offline. */
+  handleFailure(error: unknown): Error {
+    if (this.#closed) return closedLog(this.log);
+    if (error instanceof CorruptEntry)
+      return this.#takeOffline(corruptLog(this.log, error.offset, error.message, error));
+    if (error instanceof StoreError) return this.#takeOffline(failedStorage(this.log, error));
+    return error instanceof Error ? error : new Error(String(error));
+  }
+
+  /** Takes the log offline after any failed write, because memory and disk now disagree. */
+  handleWriteFailure(error: unknown): BarnabasError {
+    return this.#closed ? closedLog(this.log) : this.#takeOffline(failedStorage(this.log, error));
+  }
+
+  #takeOffline(error: BarnabasError): BarnabasError {
+    if (this.#offline !== undefined) return this.#offline;
+    this.#offline = error;
+    this.options.logger.error('Partition log went offline', {
+      partition: nameOf(this.log),
+      action: 'check the disk, and follow the advice in the error; keep the files, which may be the only copy',
+      error,
+    });
+    this.options.onOffline(error);
+    return error;
+  }
+}

@@ -1,0 +1,244 @@
+/**
+ * Reads from one log: from the tail cache if possible, and otherwise from disk, with verification. Enforces the bounds
+ * of a read and performs timestamp lookups. Its only side effect is to take the log offline on corruption.
+ *
+ * Reads are not serialized with retention and truncation, which may remove the data being read. That is
+ * OFFSET_OUT_OF_RANGE rather than corruption, and `changing` distinguishes the two.
+ */
+import { BarnabasError, emptyBatch, readBatchHeader } from '@barnabas/protocol';
+import type { KeyValueStore } from '@barnabas/store';
+import { keyAt } from '../segments/keys.js';
+import type { LogHealth } from '../log-health.js';
+import type { LogMetrics } from '../log-metrics.js';
+import type { LogState } from '../log-state.js';
+import { abortedBatches } from '../append/log-transactions.js';
+import type { AbortedTransaction } from '../append/log-transactions.js';
+import type { StoreHandle } from '../directories/open-stores.js';
+import { loadAborted } from '../segments/segment-chain.js';
+import { decodeSegmentEnd } from '../segments/segment-end.js';
+import { nameOf } from '../storage-errors.js';
+import { contiguousBatches, CorruptEntry, readBatches } from './stored-batches.js';
+import type { LogTail } from './tail-cache.js';
+import type { StoredLogTier } from '../tier/log-tier.js';
+import { findAtOrAfter, findMaxTimestamp, findTimestamp } from './timestamp-lookup.js';
+import type { LookupSource } from './timestamp-lookup.js';
+import type { ReadRequest, ReadResult, TimestampAndOffset, TopicPartition, VerifyReport } from '../types.js';
+
+export interface LogReaderOptions {
+  readonly log: TopicPartition;
+  readonly health: LogHealth;
+  readonly metrics: LogMetrics;
+  readonly store: StoreHandle;
+  readonly tail: LogTail;
+  readonly state: () => LogState;
+  readonly tier: () => Pick<StoredLogTier, 'localStartOffset' | 'read'>;
+  /** Everything below can be read from disk. */
+  readonly writtenTo: () => number;
+}
+
+/** The batch moved from the local disk to remote storage during the read. */
+class MovedToRemoteError extends BarnabasError {
+  constructor(log: TopicPartition) {
+    super(
+      'KAFKA_STORAGE_ERROR',
+      `The requested records of ${nameOf(log)} have just been moved to remote storage. Retry.`,
+    );
+  }
+}
+
+export class LogReader {
+  /** Incremented at the start and end of each truncation, so it is odd during one. */
+  #changes = 0;
+  /** Incremented at the start and end of each compaction step. */
+  #rewrites = 0;
+  #rewriting: Promise<unknown> = Promise.resolve();
+  /** The most recently loaded list, cached because a reader needs many reads per segment. */
+  #listed: { readonly endOffset: number; readonly aborted: readonly AbortedTransaction[] } | undefined;
+
+  constructor(private readonly options: LogReaderOptions) {}
+
+  /** Runs a change during which missing data is not treated as corruption. */
+  async changing<T>(change: () => Promise<T>): Promise<T> {
+    this.#changes++;
+    this.#listed = undefined;
+    this.options.tail.forget();
+    try {
+      return await change();
+    } finally {
+      this.#changes++;
+    }
+  }
+
+  /**
+   * Runs a change that replaces batches with others covering the same offsets. A read that accesses the store twice may
+   * see inconsistent old and new batches, and is then retried.
+   */
+  async rewriting<T>(change: () => Promise<T>): Promise<T> {
+    this.#rewrites++;
+    const changing = change().finally(() => this.#rewrites++);
+    this.#rewriting = changing.catch(() => undefined);
+    return changing;
+  }
+
+  read(request: ReadRequest): Promise<ReadResult> {
+    const cached = this.#readCached(request);
+    return cached === undefined ? this.#read(request) : Promise.resolve(cached);
+  }
+
+  /** The usual read of a consumer or follower that has caught up. Returns undefined for any other. */
+  #readCached(request: ReadRequest): ReadResult | undefined {
+    const { health, tail, state } = this.options;
+    const { offset, maxOffset, committedOnly } = request;
+    if (committedOnly === true || health.offline !== undefined || health.isClosed) return undefined;
+    const { logStartOffset, logEndOffset } = state();
+    if (offset < logStartOffset || offset >= maxOffset || maxOffset > logEndOffset) return undefined;
+    const cached = tail.read(request);
+    return cached && this.#counted(cached, 'cache');
+  }
+
+  async #read(request: ReadRequest): Promise<ReadResult> {
+    const { health, tail, state, writtenTo } = this.options;
+    health.checkUsable();
+    const { offset } = request;
+    const { logStartOffset, logEndOffset } = state();
+    if (offset < logStartOffset || offset > logEndOffset) throw this.outOfRange(offset);
+    const maxOffset = Math.min(request.maxOffset, logEndOffset);
+    if (offset >= maxOffset) return { batches: [], nextOffset: offset };
+    const cached = tail.read(maxOffset === request.maxOffset ? request : { ...request, maxOffset });
+    if (cached !== undefined) {
+      this.#counted(cached, 'cache');
+      return request.committedOnly === true ? this.#committed(request, cached) : cached;
+    }
+    const stored = { ...request, maxOffset: Math.min(maxOffset, writtenTo()) };
+    const tier = this.options.tier();
+    if (offset >= tier.localStartOffset) {
+      try {
+        const read = await this.#fromDisk(offset, (store) => readBatches(store, stored));
+        return await this.#committed(request, this.#counted(read, 'disk'));
+      } catch (error) {
+        if (!(error instanceof MovedToRemoteError)) throw error;
+      }
+    }
+    return this.#committed(request, this.#counted(await tier.read(stored), 'remote'));
+  }
+
+  /** Strips the records of aborted transactions if requested. Offsets are unchanged. */
+  async #committed({ offset, committedOnly }: ReadRequest, result: ReadResult): Promise<ReadResult> {
+    if (committedOnly !== true || result.batches.length === 0) return result;
+    const aborted = await this.abortedIn(offset, result.nextOffset);
+    if (aborted.length === 0) return result;
+    const isAborted = abortedBatches(aborted);
+    const batches = result.batches.map((batch) => (isAborted(readBatchHeader(batch)) ? emptyBatch(batch) : batch));
+    return { ...result, batches };
+  }
+
+  /** Aborted transactions with records in the range. */
+  async abortedIn(from: number, to: number): Promise<readonly AbortedTransaction[]> {
+    const { known, onDisk } = this.options.state().transactions.abortedIn(from, to);
+    for (const endOffset of onDisk) known.push(...(await this.#abortedOf(endOffset)));
+    return known;
+  }
+
+  /** Loads the aborted transactions from the end of a closed segment. */
+  async #abortedOf(endOffset: number): Promise<readonly AbortedTransaction[]> {
+    if (this.#listed?.endOffset === endOffset) return this.#listed.aborted;
+    const { logStartOffset } = this.options.state();
+    // The segment was deleted after its batches were read.
+    if (endOffset <= logStartOffset) throw this.outOfRange(endOffset - 1);
+    const aborted = await this.#fromDisk(endOffset, (store) => loadAborted(store, endOffset, logStartOffset));
+    this.#listed = { endOffset, aborted };
+    return aborted;
+  }
+
+  async offsetForTimestamp(timestamp: number, maxOffset: number): Promise<TimestampAndOffset | undefined> {
+    this.options.health.checkUsable();
+    return findTimestamp(this.#lookupSource(), timestamp, Math.min(maxOffset, this.options.state().logEndOffset));
+  }
+
+  async recordAtOrAfter(offset: number, maxOffset: number): Promise<TimestampAndOffset | undefined> {
+    this.options.health.checkUsable();
+    const { logStartOffset, logEndOffset } = this.options.state();
+    const from = Math.max(offset, logStartOffset);
+    try {
+      return await findAtOrAfter(this.#lookupSource(), from, Math.min(maxOffset, logEndOffset));
+    } catch (error) {
+      // The record was deleted in the meantime, so retry from the new log start.
+      if (this.options.health.offline !== undefined || this.options.state().logStartOffset <= from) throw error;
+      return this.recordAtOrAfter(offset, maxOffset);
+    }
+  }
+
+  async offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined> {
+    this.options.health.checkUsable();
+    return findMaxTimestamp(this.#lookupSource());
+  }
+
+  /** Must not run concurrently with truncation or deletion. */
+  async verify(): Promise<VerifyReport> {
+    const { health, writtenTo } = this.options;
+    const counts = { batches: 0, records: 0, bytes: 0 };
+    const [from, to] = [this.options.tier().localStartOffset, writtenTo()];
+    try {
+      await this.#fromDisk(from, async (store) => {
+        for await (const { header } of contiguousBatches(store, from, to)) {
+          counts.batches++;
+          counts.records += header.recordCount;
+          counts.bytes += header.sizeInBytes;
+        }
+      });
+    } catch (error) {
+      if (health.offline === undefined || error !== health.offline) throw error;
+    }
+    return { ...counts, corruption: health.offline };
+  }
+
+  outOfRange(offset: number): BarnabasError {
+    const { logStartOffset, logEndOffset } = this.options.state();
+    return new BarnabasError(
+      'OFFSET_OUT_OF_RANGE',
+      `Offset ${offset} is out of range for ${nameOf(this.options.log)}, which has offsets ${logStartOffset} to ${logEndOffset}. Reset the position.`,
+      { offset, logStartOffset, logEndOffset },
+    );
+  }
+
+  async #fromDisk<T>(offset: number, work: (store: KeyValueStore) => Promise<T>): Promise<T> {
+    const changes = this.#changes;
+    const rewrites = this.#rewrites;
+    try {
+      return await this.options.store.use(work);
+    } catch (error) {
+      if (error instanceof CorruptEntry && (rewrites % 2 === 1 || rewrites !== this.#rewrites)) {
+        await this.#rewriting;
+        return this.#fromDisk(offset, work);
+      }
+      const isRemoved = offset < this.options.state().logStartOffset || changes % 2 === 1 || changes !== this.#changes;
+      if (error instanceof CorruptEntry && isRemoved) throw this.outOfRange(offset);
+      const hasMovedToRemote = offset < this.options.tier().localStartOffset;
+      if (error instanceof CorruptEntry && hasMovedToRemote) throw new MovedToRemoteError(this.options.log);
+      throw this.options.health.handleFailure(error);
+    }
+  }
+
+  #lookupSource(): LookupSource {
+    const { logStartOffset, segments } = this.options.state();
+    return {
+      logStartOffset,
+      segments: segments.all(),
+      read: (request) => this.read(request),
+      timeIndexOf: async (segment) => {
+        const { active } = this.options.state().segments;
+        if (segment.baseOffset === active.baseOffset) return active.timeIndex.entries;
+        const bytes = await this.#fromDisk(segment.baseOffset, (store) => store.get(keyAt(segment.endOffset)));
+        // A corrupt or missing time index only makes the search slower.
+        return (bytes === undefined ? undefined : decodeSegmentEnd(bytes))?.timeIndex ?? [];
+      },
+    };
+  }
+
+  #counted(result: ReadResult, from: 'cache' | 'disk' | 'remote'): ReadResult {
+    let bytes = 0;
+    for (const batch of result.batches) bytes += batch.length;
+    this.options.metrics.read(bytes, from);
+    return result;
+  }
+}

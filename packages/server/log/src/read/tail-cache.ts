@@ -1,0 +1,224 @@
+/**
+ * Caches the newest batches of all logs in memory, so that consumers near the log end need no disk reads.
+ *
+ * One size limit applies to the whole broker. A batch that is not yet on disk is never evicted, because the cache holds
+ * its only copy. Such batches may exceed the limit, and are bounded by backpressure instead. Batches are validated on
+ * arrival, and not again when they are read from the cache.
+ *
+ * Large batches that are on disk have a lower limit. They are already in the operating system's page cache, and they
+ * arrive so fast that buffers retained any longer outlive V8's young generation. V8 then runs a full collection after
+ * every 64 MiB, which costs a fifth of a broker's CPU time.
+ *
+ * Invariants: a log's cached batches, if any, are contiguous and end at its log end offset, and `bytes` is the sum of
+ * their sizes.
+ */
+import { assert, firstNotBefore } from '@barnabas/common';
+import type { PlannedBatch } from '../append/append-plan.js';
+import type { ReadRequest, ReadResult } from '../types.js';
+
+const LARGE_BATCH_BYTES = 8 * 1024;
+const MAX_LARGE_BYTES = 4 * 1024 * 1024;
+const RECENT_BATCHES = 4;
+
+interface CachedBatch {
+  readonly baseOffset: number;
+  readonly endOffset: number;
+  readonly bytes: Buffer;
+  readonly size: number;
+  readonly tail: LogTail;
+  /** The batch's position in write order, or -1 if it is not yet on disk. */
+  number: number;
+  older: CachedBatch | undefined;
+  newer: CachedBatch | undefined;
+}
+
+/**
+ * Batches that are on disk, oldest first across all logs. This is a linked list instead of a Set, because the hash
+ * tables that a Set has outgrown keep their entries alive until the next full garbage collection.
+ */
+class WrittenBatches {
+  oldest: CachedBatch | undefined;
+  #newest: CachedBatch | undefined;
+  bytes = 0;
+
+  add(batch: CachedBatch): void {
+    batch.older = this.#newest;
+    if (this.#newest === undefined) this.oldest = batch;
+    else this.#newest.newer = batch;
+    this.#newest = batch;
+    this.bytes += batch.size;
+  }
+
+  delete(batch: CachedBatch): void {
+    const { older, newer } = batch;
+    if (older === undefined) this.oldest = newer;
+    else older.newer = newer;
+    if (newer === undefined) this.#newest = older;
+    else newer.older = older;
+    batch.older = batch.newer = undefined;
+    this.bytes -= batch.size;
+  }
+}
+
+export class TailCache {
+  readonly #space: CacheSpace;
+
+  constructor(readonly maxBytes: number) {
+    this.#space = new CacheSpace(maxBytes);
+  }
+
+  get bytes(): number {
+    return this.#space.bytes;
+  }
+
+  /** Creates the tail of one log. Call its forget() when the log is discarded. */
+  newTail(): LogTail {
+    return new LogTail(this.#space);
+  }
+}
+
+/** The memory that all tails share, and the order of eviction. */
+class CacheSpace {
+  readonly #small = new WrittenBatches();
+  readonly #large = new WrittenBatches();
+  #written = 0;
+  bytes = 0;
+
+  constructor(private readonly maxBytes: number) {}
+
+  written(batch: CachedBatch): void {
+    batch.number = this.#written++;
+    this.#listOf(batch).add(batch);
+  }
+
+  removed(batch: CachedBatch): void {
+    this.bytes -= batch.size;
+    if (batch.number >= 0) this.#listOf(batch).delete(batch);
+  }
+
+  trim(): void {
+    for (let batch = this.#evictionCandidate(); batch !== undefined; batch = this.#evictionCandidate())
+      batch.tail.dropBelow(batch.endOffset);
+  }
+
+  #listOf({ size }: CachedBatch): WrittenBatches {
+    return size > LARGE_BATCH_BYTES ? this.#large : this.#small;
+  }
+
+  #evictionCandidate(): CachedBatch | undefined {
+    const small = this.#small.oldest;
+    const large = this.#large.oldest;
+    if (this.#large.bytes > MAX_LARGE_BYTES) return large;
+    if (this.bytes <= this.maxBytes) return undefined;
+    return large === undefined || (small !== undefined && small.number < large.number) ? small : large;
+  }
+}
+
+/** One log's part of the cache. */
+export class LogTail {
+  readonly #batches: (CachedBatch | undefined)[] = [];
+  /** Slots before this index are empty. They are removed once they make up more than half of the array. */
+  #first = 0;
+  /** The index of the first batch that is not yet on disk. */
+  #firstUnwritten = 0;
+  /** The base offset of the first cached batch, and the offset after the last. They are equal if nothing is cached. */
+  #startOffset = 0;
+  #endOffset = 0;
+
+  constructor(private readonly space: CacheSpace) {}
+
+  /** The base offset of the first cached batch, or undefined if nothing is cached. */
+  get startOffset(): number | undefined {
+    return this.#startOffset < this.#endOffset ? this.#startOffset : undefined;
+  }
+
+  append({ header: { baseOffset, lastOffset }, bytes }: PlannedBatch): void {
+    if (this.#startOffset === this.#endOffset) this.#startOffset = this.#endOffset = baseOffset;
+    assert(baseOffset === this.#endOffset, 'cached batches must be contiguous', {
+      baseOffset,
+      endOffset: this.#endOffset,
+    });
+    const endOffset = lastOffset + 1;
+    const size = bytes.length;
+    this.#batches.push({
+      baseOffset,
+      endOffset,
+      bytes,
+      size,
+      tail: this,
+      number: -1,
+      older: undefined,
+      newer: undefined,
+    });
+    this.#endOffset = endOffset;
+    this.space.bytes += size;
+  }
+
+  /**
+   * Everything below the offset can be read from disk now. `keep` is false on a follower, whose batches need not stay
+   * in memory: most consumers read from the leader.
+   */
+  written(endOffset: number, keep: boolean): void {
+    for (; this.#firstUnwritten < this.#batches.length; this.#firstUnwritten++) {
+      const batch = this.#batches[this.#firstUnwritten];
+      if (batch === undefined || batch.endOffset > endOffset) break;
+      this.space.written(batch);
+    }
+    if (!keep) this.dropBelow(endOffset);
+    this.space.trim();
+  }
+
+  /** Returns undefined if the offset is not cached, in which case it is either on disk or does not exist. */
+  read({ offset, maxBytes, maxOffset, minOneBatch }: ReadRequest): ReadResult | undefined {
+    if (this.#startOffset === this.#endOffset || offset < this.#startOffset) return undefined;
+    const batches: Buffer[] = [];
+    let bytes = 0;
+    let nextOffset = offset;
+    for (let index = this.#indexOf(offset); index < this.#batches.length; index++) {
+      const batch = this.#batches[index];
+      if (batch === undefined || batch.endOffset > maxOffset) break;
+      bytes += batch.size;
+      if (bytes > maxBytes && !(minOneBatch && batches.length === 0)) break;
+      batches.push(batch.bytes);
+      nextOffset = batch.endOffset;
+    }
+    return { batches, nextOffset };
+  }
+
+  /** Drops the batches that end at or below the offset. */
+  dropBelow(offset: number): void {
+    while (this.#startOffset < offset && this.#first < this.#batches.length) {
+      const oldest = this.#batches[this.#first];
+      if (oldest === undefined || oldest.endOffset > offset) break;
+      this.#batches[this.#first++] = undefined;
+      this.#startOffset = oldest.endOffset;
+      this.space.removed(oldest);
+    }
+    this.#firstUnwritten = Math.max(this.#firstUnwritten, this.#first);
+    if (this.#first * 2 > this.#batches.length) {
+      this.#batches.splice(0, this.#first);
+      this.#firstUnwritten -= this.#first;
+      this.#first = 0;
+    }
+  }
+
+  /** Evicts batches below the offset that are on disk, because other batches have replaced them there. */
+  evictBelow(offset: number): void {
+    this.dropBelow(Math.min(offset, this.#batches[this.#firstUnwritten]?.baseOffset ?? this.#endOffset));
+  }
+
+  /** Drops everything: the log was truncated, went offline or is closed. */
+  forget(): void {
+    this.dropBelow(this.#endOffset);
+  }
+
+  /** Returns the index of the batch that contains the offset, or else of the first batch after it. */
+  #indexOf(offset: number): number {
+    // Most readers have caught up. A search would touch old batches, which are no longer in the CPU's cache.
+    const from = Math.max(this.#first, this.#batches.length - RECENT_BATCHES);
+    for (let index = this.#batches.length - 1; index >= from; index--) {
+      if (this.#batches[index]?.baseOffset === offset) return index;
+    }
+    return firstNotBefore(this.#batches, (batch) => (batch?.endOffset ?? 0) <= offset, this.#first);
+  }
+}

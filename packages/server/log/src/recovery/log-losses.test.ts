@@ -1,0 +1,145 @@
+/** Data loss is reported until it is accepted, affects only the damaged log, and never causes offsets to be reused. */
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { levelStoreFactory } from '@barnabas/store';
+import { DEFAULT_LOG_CONFIG } from '../index.js';
+import { OFFSETS_PER_EPOCH, SKIPPED_OFFSETS } from './log-losses.js';
+import { DIRECTORY, ORDERS, ORDERS_LOCATION, readAll, TOPIC_ID, World } from '../test-support.js';
+
+const accept = async (world: World, leaderEpoch = 9) =>
+  (await world.manager()).openLog(ORDERS, DEFAULT_LOG_CONFIG, { acceptLoss: true, leaderEpoch });
+
+describe('after the journal is lost', () => {
+  const ARCHIVE = { ...ORDERS, topic: 'archive', partition: 0 };
+  let world: World;
+  beforeEach(async () => {
+    world = new World({ limits: { journalBytes: 1_000_000 } });
+    for (const partition of [ARCHIVE, ORDERS]) await world.append(await world.open({}, partition), ['flushed']).stable;
+    await world.stop(1);
+    await world.open({}, ARCHIVE);
+    const log = await world.open();
+    // The ledger forgets the logs of the previous run.
+    world.time.advance(5000);
+    for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
+    for (const value of ['a', 'b']) await world.append(log, [value]).stable;
+    world.crash();
+    const files = world.memory.journalFiles(DIRECTORY);
+    for (const name of await files.list()) await files.remove(name);
+  });
+
+  test('only logs that used the journal are offline, also after a clean restart', async () => {
+    for (const epoch of [2, 3]) {
+      await expect(world.open()).rejects.toMatchObject({ facts: { corrupt: true, lostFrom: 1 } });
+      expect(await readAll(await world.open({}, ARCHIVE))).toEqual(['flushed']);
+      await world.stop(epoch);
+    }
+  });
+
+  test('accepting the loss skips the offsets that the lost records may have had', async () => {
+    await world.append(await accept(world), ['new']).stable;
+    const log = await world.reopen();
+    expect([await readAll(log), log.logEndOffset]).toEqual([['flushed', 'new'], SKIPPED_OFFSETS + 2]);
+  });
+
+  test('a follower keeps the records that were already flushed', async () => {
+    await expect(world.open()).rejects.toThrow('journal');
+    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
+    expect(await readAll(await world.open())).toEqual(['flushed']);
+  });
+});
+
+describe('a log that ends below its high watermark', () => {
+  async function shortened(stop: (world: World) => Promise<void> | void): Promise<World> {
+    const world = new World();
+    const log = await world.open();
+    await world.append(log, ['a', 'b']).stable;
+    log.noteHighWatermark(2);
+    await (await world.manager()).checkpoint();
+    await world.store(`${DIRECTORY}/checkpoints`).sync();
+    await stop(world);
+    await world.memory.destroy(ORDERS_LOCATION);
+    for (const epoch of [2, 3]) {
+      await expect(world.open()).rejects.toMatchObject({ facts: { lostFrom: 0, lostTo: 2 } });
+      await world.stop(epoch);
+    }
+    return world;
+  }
+
+  test('resumes at the high watermark after a clean shutdown, and far beyond it after a crash', async () => {
+    expect((await accept(await shortened((world) => world.stop(1)))).logEndOffset).toBe(2);
+    expect((await accept(await shortened((world) => world.crash()))).logEndOffset).toBe(2 + SKIPPED_OFFSETS);
+  });
+
+  test('is moved aside when a follower replaces it, and removed with its partition', async () => {
+    const world = await shortened((each) => each.crash());
+    const copies = () => world.memory.locations().filter((location) => location.includes('.damaged-'));
+    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
+    expect((await world.reopen()).logEndOffset).toBe(0);
+    expect(copies()).toHaveLength(1);
+    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition);
+    expect(copies()).toEqual([]);
+  });
+});
+
+test('after its disk is lost or restored from a copy, a log continues at a multiple of its leader epoch', async () => {
+  const world = new World();
+  const log = await accept(world, 2);
+  expect(world.append(log, ['a'], { leaderEpoch: 2 }).baseOffset).toBe(2 * OFFSETS_PER_EPOCH);
+  log.noteHighWatermark(log.logEndOffset);
+  await world.stop(1);
+  await (await world.manager()).identity?.replaceId('outdated');
+  const restored = await accept(world, 3);
+  expect([await readAll(restored), restored.logEndOffset]).toEqual([['a'], 3 * OFFSETS_PER_EPOCH]);
+});
+
+test.each([
+  [1, 4],
+  [1, 1 << 20],
+  [3, 1 << 20],
+  [2, 1],
+])('repairs a flipped bit in the leader epoch of batch %d (now %d) without losing records', async (index, epoch) => {
+  const world = new World();
+  const log = await world.open();
+  for (const value of ['a', 'b', 'c', 'd']) await world.append(log, [value]).stable;
+  world.crash();
+  const disk = world.memory.disk(ORDERS_LOCATION);
+  const key = disk?.written.range({ chunkBytes: 1e6 })[index]?.key ?? Buffer.alloc(0);
+  disk?.corrupt(key, (value) => (value.writeInt32BE(epoch, 12), value));
+  const opening = (await world.manager()).openLog(ORDERS, DEFAULT_LOG_CONFIG, { leaderEpoch: 9 });
+  await expect(opening).rejects.toMatchObject({ facts: { corrupt: true } });
+  const repaired = await accept(world);
+  expect([await readAll(repaired), repaired.latestEpoch]).toEqual([['a', 'b', 'c', 'd'], 0]);
+});
+
+describe('a damaged checkpoint database', () => {
+  const flip = (bytes: Buffer): Buffer =>
+    bytes.fill(bytes.readUInt8(bytes.indexOf('log/')) ^ 1, bytes.indexOf('log/'), bytes.indexOf('log/') + 1);
+  test.each<[string, RegExp, (bytes: Buffer) => Buffer, number]>([
+    ['a flipped bit in a write', /\.log$/, flip, 2],
+    ['a flipped bit in a table', /\.ldb$/, flip, 2],
+    ['an overwritten write-ahead file', /\.log$/, (bytes) => bytes.fill(7), 0],
+    ['an overwritten table', /\.ldb$/, (bytes) => bytes.fill(7), 0],
+    ['an overwritten MANIFEST', /^MANIFEST/, (bytes) => bytes.fill(7), 2],
+    ['an empty CURRENT', /^CURRENT/, () => Buffer.alloc(0), 2],
+  ])('with %s does not prevent the logs from opening', async (_, file, change, highWatermark) => {
+    const root = await mkdtemp(join(tmpdir(), 'barnabas-checkpoints-'));
+    const world = new World({ factory: levelStoreFactory, directory: root });
+    try {
+      const log = await world.open();
+      await world.append(log, ['a', 'b']).stable;
+      log.noteHighWatermark(2);
+      await world.stop(1);
+      const location = join(root, 'checkpoints');
+      if (file.test('.ldb')) await (await levelStoreFactory.open(location)).close();
+      const path = join(location, (await readdir(location)).find((name) => file.test(name)) ?? '');
+      await writeFile(path, change(await readFile(path)));
+      const reopened = await world.open();
+      expect([await readAll(reopened), reopened.highWatermark]).toEqual([['a', 'b'], highWatermark]);
+      expect((await world.manager()).identity?.mayHaveLostMark).toBe(true);
+    } finally {
+      await world.stop();
+      await rm(root, { recursive: true, force: true });
+    }
+  });
+});

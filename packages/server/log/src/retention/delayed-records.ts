@@ -1,0 +1,120 @@
+/**
+ * Finds delayed queue records in segments that retention would otherwise delete. Only a segment whose largest timestamp
+ * is in the future can contain any. Each such segment is scanned once, and the result is cached.
+ *
+ * keptUntilMs in @barnabas/protocol defines how long a delayed record is retained. `pruneSegments` in
+ * compaction/log-compaction.ts removes the expired records around it.
+ */
+import { BarnabasError, DELIVER_AT_HEADER, keptUntilMs, readBatchHeader } from '@barnabas/protocol';
+import type { StoredRecord } from '@barnabas/protocol';
+import { tryDecodeRecords } from '../read/decodable.js';
+import type { LogConfig } from '../log-config.js';
+import type { LogState } from '../log-state.js';
+import { isEmptied, retainedFrom } from './retention.js';
+import type { RetentionInput, SegmentContent } from './retention.js';
+import type { SegmentSummary } from '../segments/segments.js';
+import type { ReadRequest, ReadResult } from '../types.js';
+
+export interface DelayedRecordsParts {
+  readonly state: () => LogState;
+  readonly config: () => LogConfig;
+  readonly read: (request: ReadRequest) => Promise<ReadResult>;
+}
+
+const READ_BYTES = 1024 * 1024;
+
+export class DelayedRecords {
+  /** A segment gets a new summary whenever its content changes. */
+  readonly #known = new WeakMap<SegmentSummary, SegmentContent>();
+  /** The end offsets of the segments that have been pruned. */
+  readonly #prunedEndOffsets = new Set<number>();
+
+  constructor(private readonly parts: DelayedRecordsParts) {}
+
+  /** Returns undefined if the segment has not been scanned. */
+  in(segment: SegmentSummary): SegmentContent | undefined {
+    return this.#known.get(segment);
+  }
+
+  /** Scans the segments that the next retention run needs information about. */
+  async scan(input: RetentionInput): Promise<void> {
+    const { segments } = this.parts.state();
+    const ends = new Set(segments.closed.map(({ endOffset }) => endOffset));
+    for (const endOffset of this.#prunedEndOffsets) if (!ends.has(endOffset)) this.#prunedEndOffsets.delete(endOffset);
+    for (;;) {
+      const { unknown } = retainedFrom(this.parts.state().view, this.parts.config(), input, (one) => this.in(one));
+      const content = unknown === undefined ? undefined : await this.#read(unknown, input.now);
+      if (unknown === undefined || content === undefined) return;
+      this.#known.set(unknown, content);
+    }
+  }
+
+  /** Counts the delayed records below `end` that are not yet due. */
+  async countBelow(end: number, now: number): Promise<number> {
+    let count = 0;
+    for (const segment of this.parts.state().segments.all()) {
+      if (segment.baseOffset >= end) break;
+      if (segment.maxTimestamp <= now) continue;
+      await this.#forEach({ ...segment, endOffset: Math.min(end, segment.endOffset) }, (batch) => {
+        const { isControl, maxTimestamp } = readBatchHeader(batch);
+        if (isControl || maxTimestamp <= now) return;
+        for (const record of tryDecodeRecords(batch) ?? [])
+          if (record.offset < end && isWaiting(record, now)) count += 1;
+      });
+    }
+    return count;
+  }
+
+  /** Whether the segment has nothing to remove, because it is empty or has only delayed records. */
+  isPruned(segment: SegmentSummary, now: number): boolean {
+    if (segment.recordCount === 0 || isEmptied(segment)) return true;
+    return this.#prunedEndOffsets.has(segment.endOffset) && (this.in(segment)?.keptUntilMs ?? Infinity) > now;
+  }
+
+  markPruned(segments: readonly SegmentSummary[]): void {
+    for (const { endOffset } of segments) this.#prunedEndOffsets.add(endOffset);
+  }
+
+  /** Returns undefined if the log was truncated in the meantime. */
+  async #read(segment: SegmentSummary, now: number): Promise<SegmentContent | undefined> {
+    const content = { latestMs: -1, keptUntilMs: -1 };
+    return (await this.#forEach(segment, (batch) => add(content, batch, now))) ? content : undefined;
+  }
+
+  /** Returns false if the log was truncated in the meantime. */
+  async #forEach({ baseOffset, endOffset }: SegmentSummary, visit: (batch: Buffer) => void): Promise<boolean> {
+    let offset = Math.max(baseOffset, this.parts.state().logStartOffset);
+    try {
+      while (offset < endOffset) {
+        // The last batch may extend past the end offset. The visitor must skip the excess records.
+        const request = { offset, maxBytes: READ_BYTES, maxOffset: this.parts.state().logEndOffset, minOneBatch: true };
+        const { batches, nextOffset } = await this.parts.read(request);
+        for (const batch of batches) if (readBatchHeader(batch).baseOffset < endOffset) visit(batch);
+        if (nextOffset === offset) return false;
+        offset = nextOffset;
+      }
+      return true;
+    } catch (error) {
+      if (error instanceof BarnabasError && error.errorName === 'OFFSET_OUT_OF_RANGE') return false;
+      throw error;
+    }
+  }
+}
+
+function isWaiting(record: StoredRecord, now: number): boolean {
+  const header = record.headers.find(({ key }) => key === DELIVER_AT_HEADER);
+  return header !== undefined && header.value !== null && Number(Buffer.from(header.value).toString()) > now;
+}
+
+function add(content: { latestMs: number; keptUntilMs: number }, batch: Buffer, now: number): void {
+  const { isControl, maxTimestamp, timestampType, recordCount } = readBatchHeader(batch);
+  if (isControl || recordCount === 0) return;
+  if (timestampType === 'LogAppendTime' || maxTimestamp <= now) {
+    content.latestMs = Math.max(content.latestMs, maxTimestamp);
+    return;
+  }
+  for (const record of tryDecodeRecords(batch) ?? []) {
+    content.latestMs = Math.max(content.latestMs, record.timestamp);
+    content.keptUntilMs = Math.max(content.keptUntilMs, keptUntilMs(record));
+  }
+}

@@ -1,0 +1,693 @@
+/**
+ * A partition log stored in one database. This class wires together the following parts, which own the logic:
+ *
+ *   append-plan    validates appends           log-state      tracks the in-memory state
+ *   log-writer     writes to disk              log-reader     reads batches
+ *   recovery       rebuilds the state          log-start      deletes the oldest data
+ *   log-health     takes the log offline       compaction/    removes superseded records
+ *   key-index/     maps keys to offsets        tier/          handles tiered storage
+ *
+ * Invariants: L1 to L8 of docs/protocols/partition-log.md. Structural changes (truncation, retention, closing and
+ * verification) run one at a time. Appends and reads do not wait for them.
+ */
+import { assert, EventQueue } from '@barnabas/common';
+import type { Clock, Logger, Timers } from '@barnabas/common';
+import { BarnabasError } from '@barnabas/protocol';
+import type { KeyValueStore } from '@barnabas/store';
+import { planFollowerAppend, planLeaderAppend } from './append/append-plan.js';
+import type { PlannedBatch } from './append/append-plan.js';
+import { NEVER_CLEANED, truncatedTo } from './compaction/cleaner-checkpoint.js';
+import type { CleanerCheckpoint } from './compaction/cleaner-checkpoint.js';
+import { LogCompaction } from './compaction/log-compaction.js';
+import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
+import type { ConditionView } from './key-index/append-condition.js';
+import { LogKeys } from './key-index/log-keys.js';
+import type { KeyIndexStore } from './key-index/key-index.js';
+import type { KeyReadRequest, KeyReadResult } from './key-index/types.js';
+import { keyAt } from './segments/keys.js';
+import { rollingConfig } from './log-config.js';
+import type { LogConfig } from './log-config.js';
+import type { LogMetrics } from './log-metrics.js';
+import { LogHealth } from './log-health.js';
+import { LogReader } from './read/log-reader.js';
+import { LogStart } from './retention/log-start.js';
+import type { LogState } from './log-state.js';
+import { outcomeOf } from './append/log-transactions.js';
+import { LogWriter } from './append/log-writer.js';
+import type { StoreHandle } from './directories/open-stores.js';
+import { deleteFrom, recover, restartAt } from './recovery/recovery.js';
+import type { Recovered } from './recovery/recovery.js';
+import { reportRecovery } from './recovery/report-recovery.js';
+import type { Checkpointed } from './recovery/report-recovery.js';
+import { isDueToClose } from './retention/retention.js';
+import type { RetentionInput } from './retention/retention.js';
+import { SUMMARIES, encodeSegmentEnd } from './segments/segment-end.js';
+import { corruptLog, failedStorage, nameOf } from './storage-errors.js';
+import { batchStart, CorruptEntry } from './read/stored-batches.js';
+import type { LogTail } from './read/tail-cache.js';
+import { StoredLogTier } from './tier/log-tier.js';
+import { decodeRemotePart } from './tier/remote-part.js';
+import type { RemotePart } from './tier/remote-part.js';
+import { DelayedRecords } from './retention/delayed-records.js';
+import type { SegmentSummary } from './segments/segments.js';
+import type {
+  AppendResult,
+  CopySource,
+  EpochEndOffset,
+  LeaderAppendOptions,
+  LeaderAppendResult,
+  LogLimits,
+  OpenTransaction,
+  PartitionLog,
+  ProducerDescription,
+  ReadRequest,
+  ReadResult,
+  RemoteSegments,
+  RetentionResult,
+  TimestampAndOffset,
+  TopicPartition,
+  VerifyReport,
+} from './types.js';
+
+export interface LogEnvironment {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly metrics: LogMetrics;
+  readonly limits: LogLimits;
+  readonly store: StoreHandle;
+  readonly tail: LogTail;
+  readonly keyIndex: KeyIndexStore;
+  /** Persists the log start offset, so that deleted records do not reappear. */
+  readonly persistLogStart: () => Promise<void>;
+  /** Persists the compaction progress. */
+  readonly persistCleaner: (checkpoint: CleanerCheckpoint) => Promise<void>;
+  /** The remote storage for older segments, or undefined if the broker has none. */
+  readonly remote: RemoteSegments | undefined;
+  /** Persists the local log start offset. */
+  readonly persistLocalStart: (offset: number) => Promise<void>;
+  readonly mayUseValueFiles: () => boolean;
+  readonly onOffline: (log: PartitionLog, error: BarnabasError) => void;
+}
+
+/** The first entry of an emptied log. It has no segments, epochs or producers. */
+const EMPTY_SEGMENT_END = encodeSegmentEnd({ segments: [], timeIndex: [], epochs: [], producers: [] });
+
+export class StoredPartitionLog implements PartitionLog {
+  readonly topic: string;
+  readonly topicId: string;
+  readonly partition: number;
+  readonly checkpointedHighWatermark: number;
+  readonly #health: LogHealth;
+  readonly #writer: LogWriter;
+  readonly #reader: LogReader;
+  readonly #compaction: LogCompaction;
+  readonly #start: LogStart;
+  readonly #waiting: DelayedRecords;
+  readonly tier: StoredLogTier;
+  readonly #maintenance = new EventQueue();
+  /** Set if the topic has key.index.enable. */
+  #keys: LogKeys | undefined;
+  /** Serializes the creation and removal of the key index. */
+  #keysChanging: Promise<void> = Promise.resolve();
+  #state: LogState;
+  #highWatermark: number;
+  #rollConfig: LogConfig;
+  /** Whether the last append was as leader. Only a leader keeps the tail in memory. */
+  #isLeading = false;
+
+  private constructor(
+    partition: TopicPartition,
+    private currentConfig: LogConfig,
+    private readonly environment: LogEnvironment,
+    recovered: Recovered,
+    checkpointed: Checkpointed,
+    cleaner: CleanerCheckpoint,
+  ) {
+    this.topic = partition.topic;
+    this.topicId = partition.topicId;
+    this.partition = partition.partition;
+    this.#rollConfig = this.#rollConfigOf(currentConfig);
+    this.#state = recovered.state;
+    this.#state.segments.estimateAppendTimes(environment.clock.now());
+    this.checkpointedHighWatermark = checkpointed.highWatermark;
+    this.#highWatermark = Math.min(checkpointed.highWatermark, this.logEndOffset);
+    this.#writer = new LogWriter(
+      {
+        store: environment.store,
+        clock: environment.clock,
+        timers: environment.timers,
+        metrics: environment.metrics,
+        maxWriteBytes: environment.limits.maxWriteBytes,
+        maxUnstableBytes: environment.limits.maxUnstableBytes,
+        policy: () => this.currentConfig,
+        usesValueFile: (bytes) => bytes >= environment.limits.minValueFileBytes && environment.mayUseValueFiles(),
+        onWritten: (endOffset) => environment.tail.written(endOffset, this.#isLeading),
+        onFailure: (error) => this.#health.handleWriteFailure(error),
+      },
+      this.logEndOffset,
+    );
+    this.#health = new LogHealth(this, {
+      logger: environment.logger,
+      onOffline: (error) => {
+        this.#writer.stop(error);
+        environment.tail.forget();
+        environment.onOffline(this, error);
+      },
+    });
+    this.#reader = new LogReader({
+      log: this,
+      health: this.#health,
+      metrics: environment.metrics,
+      store: environment.store,
+      tail: environment.tail,
+      state: () => this.#state,
+      tier: () => this.tier,
+      writtenTo: () => this.stableEndOffset,
+    });
+    this.tier = new StoredLogTier(
+      {
+        log: partition,
+        remote: environment.remote,
+        store: environment.store,
+        state: () => this.#state,
+        config: () => this.currentConfig,
+        read: (request) => this.#reader.read(request),
+        abortedIn: (from, to) => this.#reader.abortedIn(from, to),
+        runSerialized: (job) => this.#maintain(job),
+        persist: (offset) => environment.persistLocalStart(offset),
+        emptySegmentEnd: EMPTY_SEGMENT_END,
+      },
+      Math.min(checkpointed.localStartOffset ?? 0, this.logEndOffset),
+    );
+    this.#compaction = new LogCompaction(
+      {
+        store: environment.store,
+        state: () => this.#state,
+        config: () => this.currentConfig,
+        localStartOffset: () => this.tier.localStartOffset,
+        flush: () => this.#writer.flush(),
+        runSerialized: (job) => this.#maintain(job),
+        rewriting: (change) => this.#reader.rewriting(change),
+        invalidateCache: (endOffset) => environment.tail.evictBelow(endOffset),
+        abortedIn: (from, to) => this.#reader.abortedIn(from, to),
+        persist: (checkpoint) => environment.persistCleaner(checkpoint),
+        removed: (key, offset) => this.#keys?.removed(key, offset),
+        undecodable: (baseOffset, error) =>
+          environment.logger.warn('Log cleanup retained a batch whose records cannot be decoded', {
+            partition: nameOf(this),
+            baseOffset,
+            action: 'fix the producer that wrote it; consumers cannot decode this batch either',
+            error,
+          }),
+      },
+      cleaner,
+    );
+    this.#waiting = new DelayedRecords({
+      state: () => this.#state,
+      config: () => this.currentConfig,
+      read: (request) => this.#reader.read(request),
+    });
+    this.#start = new LogStart(
+      {
+        store: environment.store,
+        state: () => this.#state,
+        config: () => this.#rollConfig,
+        flush: () => this.#writer.flush(),
+        closeSegment: () => this.#closeSegment(),
+        runSerialized: (job) => this.#maintain(job),
+        persist: () => environment.persistLogStart(),
+        producerIdExpirationMs: environment.limits.producerIdExpirationMs,
+        contentOf: (segment) => this.#waiting.in(segment),
+      },
+      Math.min(checkpointed.logStartOffset, this.logStartOffset),
+    );
+  }
+
+  /** Recovers the log. Throws KAFKA_STORAGE_ERROR, with the location, if its database is corrupt. */
+  static async open(
+    partition: TopicPartition,
+    config: LogConfig,
+    environment: LogEnvironment,
+    checkpointed: Checkpointed,
+    cleaner: CleanerCheckpoint = NEVER_CLEANED,
+  ): Promise<StoredPartitionLog> {
+    const started = environment.clock.monotonic();
+    try {
+      const recovered = await environment.store.use(async (store) => {
+        const found = await recover(store, {
+          logStartOffset: checkpointed.logStartOffset,
+          syncedTo: checkpointed.syncedTo,
+          now: environment.clock.now(),
+        });
+        await store.sync();
+        return found;
+      });
+      reportRecovery(partition, recovered, checkpointed, environment, started);
+      const cleanedAsFar = truncatedTo(cleaner, recovered.state.logEndOffset);
+      if (cleanedAsFar !== cleaner) await environment.persistCleaner(cleanedAsFar);
+      const { logEndOffset } = recovered.state;
+      // An interrupted truncation: later appends must not be taken for batches in tiered storage.
+      if ((checkpointed.localStartOffset ?? 0) > logEndOffset) await environment.persistLocalStart(logEndOffset);
+      const log = new StoredPartitionLog(partition, config, environment, recovered, checkpointed, cleanedAsFar);
+      if (config.keyIndexEnable === true) await log.#openKeyIndex();
+      else await environment.keyIndex.destroy();
+      return log;
+    } catch (error) {
+      if (error instanceof CorruptEntry) throw corruptLog(partition, error.offset, error.message, error);
+      throw failedStorage(partition, error);
+    }
+  }
+
+  get config(): LogConfig {
+    return this.currentConfig;
+  }
+
+  get logStartOffset(): number {
+    return this.#state.logStartOffset;
+  }
+
+  get logEndOffset(): number {
+    return this.#state.logEndOffset;
+  }
+
+  get stableEndOffset(): number {
+    return this.#writer.stableEndOffset;
+  }
+
+  get recoveryPoint(): number {
+    return this.#writer.recoveryPoint;
+  }
+
+  get sizeInBytes(): number {
+    return this.#state.segments.sizeInBytes;
+  }
+
+  get latestEpoch(): number {
+    return this.#state.epochs.latest;
+  }
+
+  get highWatermark(): number {
+    return this.#highWatermark;
+  }
+
+  get offline(): BarnabasError | undefined {
+    return this.#health.offline;
+  }
+
+  get unstableBytes(): number {
+    return this.#writer.unstableBytes;
+  }
+
+  get isSaturated(): boolean {
+    return this.#writer.isSaturated;
+  }
+
+  lastStableOffset(highWatermark: number): number {
+    return Math.max(this.logStartOffset, this.#state.transactions.lastStableOffset(highWatermark));
+  }
+
+  isInTransaction(producerId: number, producerEpoch: number): boolean {
+    const { producers, transactions } = this.#state;
+    return transactions.isOpen(producerId) && producers.entry(producerId)?.producerEpoch === producerEpoch;
+  }
+
+  openTransactions(): readonly OpenTransaction[] {
+    const { producers, transactions } = this.#state;
+    return transactions.open.map(({ producerId, firstOffset }) => {
+      return { producerId, firstOffset, producerEpoch: producers.entry(producerId)?.producerEpoch ?? -1 };
+    });
+  }
+
+  producers(): readonly ProducerDescription[] {
+    const { producers, transactions } = this.#state;
+    return [...producers.entries()].map(({ producerId, producerEpoch, lastSeenMs, batches }) => ({
+      producerId,
+      producerEpoch,
+      lastSeenMs,
+      lastSequence: batches.at(-1)?.lastSequence ?? -1,
+      transactionStart: transactions.startOf(producerId),
+    }));
+  }
+
+  configure(config: LogConfig): void {
+    this.currentConfig = config;
+    this.#rollConfig = this.#rollConfigOf(config);
+    const before = this.#keys;
+    if ((config.keyIndexEnable === true) === (before !== undefined)) return;
+    const keys = before === undefined ? this.#newKeys() : undefined;
+    this.#keys = keys;
+    this.#keysChanging = this.#keysChanging
+      .then(async () => {
+        await before?.stop();
+        await (keys === undefined ? this.environment.keyIndex.destroy() : keys.begin());
+      })
+      .catch((error: unknown) => this.#keysFailed(error));
+  }
+
+  /** Uses smaller segments on a small disk, because space is freed only in whole segments. */
+  #rollConfigOf(config: LogConfig): LogConfig {
+    const { maxSegmentBytes = Infinity } = this.environment.limits;
+    const rolling = rollingConfig(config, this);
+    return rolling.segmentBytes <= maxSegmentBytes ? rolling : { ...rolling, segmentBytes: maxSegmentBytes };
+  }
+
+  noteHighWatermark(offset: number): void {
+    assert(offset <= this.logEndOffset, 'the high watermark must not exceed the log end offset', {
+      highWatermark: offset,
+      logEndOffset: this.logEndOffset,
+    });
+    this.#highWatermark = offset;
+    this.#state.transactions.committed(offset);
+  }
+
+  appendAsLeader(batches: Buffer, options: LeaderAppendOptions): LeaderAppendResult {
+    this.#health.checkUsable();
+    const plan = planLeaderAppend(this.#state, this.currentConfig, batches, options, this.#conditionView);
+    if (plan.kind === 'append') {
+      if (this.tombstonesExpiredTo > this.logEndOffset) this.#leadWithPartialCopy();
+      const { baseOffset, lastOffset, stable } = this.#append(plan.batches, options.now, true);
+      return { baseOffset, lastOffset, logAppendTime: plan.logAppendTime, duplicate: false, stable };
+    }
+    const { baseOffset, lastOffset } = plan;
+    const stable = lastOffset < this.stableEndOffset ? Promise.resolve() : this.#writer.whenStable();
+    return { baseOffset, lastOffset, logAppendTime: -1, duplicate: true, stable };
+  }
+
+  /** After an unclean election, new records take offsets that the copied log had already compacted. */
+  #leadWithPartialCopy(): void {
+    this.#compaction.truncating(this.logEndOffset).catch((error: unknown) => this.#health.handleFailure(error));
+  }
+
+  appendAsFollower(batches: Buffer, { ownsBuffer = false }: { readonly ownsBuffer?: boolean } = {}): AppendResult {
+    this.#health.checkUsable();
+    const planned = planFollowerAppend(this.#state, batches, ownsBuffer);
+    return this.#append(planned, this.environment.clock.now(), false);
+  }
+
+  whenDrained(): Promise<void> {
+    return this.#writer.whenDrained();
+  }
+
+  whenStable(): Promise<void> {
+    return this.#writer.whenStable();
+  }
+
+  flush(): Promise<void> {
+    return this.#writer.flush();
+  }
+
+  read(request: ReadRequest): Promise<ReadResult> {
+    return this.#reader.read(request);
+  }
+
+  offsetForTimestamp(
+    timestamp: number,
+    options: { readonly maxOffset: number },
+  ): Promise<TimestampAndOffset | undefined> {
+    return this.#reader.offsetForTimestamp(timestamp, options.maxOffset);
+  }
+
+  recordAtOrAfter(
+    offset: number,
+    { maxOffset }: { readonly maxOffset: number },
+  ): Promise<TimestampAndOffset | undefined> {
+    return this.#reader.recordAtOrAfter(offset, maxOffset);
+  }
+
+  offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined> {
+    return this.#reader.offsetOfMaxTimestamp();
+  }
+
+  endOffsetForEpoch(leaderEpoch: number): EpochEndOffset | undefined {
+    return this.#state.epochs.endOffsetFor(leaderEpoch, this.logEndOffset);
+  }
+
+  async learnKeys(keys: readonly Uint8Array[]): Promise<void> {
+    this.#health.checkUsable();
+    await this.#requireKeyIndex().learn(keys);
+  }
+
+  knowsKeys(keys: readonly Uint8Array[]): boolean {
+    return keys.every((key) => this.#keys?.lastOffsetOf(key) !== undefined);
+  }
+
+  async readKey(request: KeyReadRequest): Promise<KeyReadResult> {
+    this.#health.checkUsable();
+    return this.#requireKeyIndex().read(request);
+  }
+
+  truncateTo(offset: number): Promise<void> {
+    if (offset < this.logStartOffset) return this.truncateFullyAndStartAt(offset);
+    if (offset >= this.logEndOffset) return Promise.resolve();
+    return this.#modifyAndRecover(async (store) => {
+      const from = await this.#truncateAt(store, offset);
+      await this.#compaction.truncating(from);
+      await this.#keys?.hold(from);
+      // If the batch starts below the log start, the log becomes empty and keeps its start offset.
+      if (from < this.logStartOffset) await restartAt(store, this.logStartOffset, EMPTY_SEGMENT_END);
+      else await deleteFrom(store, from);
+      // Truncation within the active segment is the usual case after a failover. It must be fast and frees little
+      // space.
+      if (from < this.#state.segments.active.baseOffset)
+        await store.compactRange({ gte: keyAt(Math.max(0, from - 1)) });
+    });
+  }
+
+  /** The start of the batch that contains the offset, or of its segment if that is only in remote storage. */
+  #truncateAt(store: KeyValueStore, offset: number): Promise<number> {
+    if (offset >= this.tier.localStartOffset) return batchStart(store, offset);
+    const segment = this.#state.segments.closed.find(({ endOffset }) => endOffset > offset);
+    return Promise.resolve(segment?.baseOffset ?? this.logStartOffset);
+  }
+
+  async truncateFullyAndStartAt(offset: number, source?: CopySource): Promise<void> {
+    const offered = source?.remotePart && decodeRemotePart(source.remotePart);
+    const part = offered !== undefined && (await this.#canAdopt(offered)) ? offered : undefined;
+    const baseOffset = offered?.segments[0]?.baseOffset ?? offset;
+    await this.#modifyAndRecover(async (store) => {
+      if (baseOffset < this.#highWatermark) {
+        // First, or a crash would leave a log that ends below its checkpointed high watermark and counts as lost.
+        this.#highWatermark = baseOffset;
+        await this.environment.persistLogStart();
+      }
+      const hadBatches = this.sizeInBytes > 0;
+      await this.#compaction.truncating(0);
+      await this.#keys?.hold(0);
+      await restartAt(store, baseOffset, EMPTY_SEGMENT_END);
+      if (hadBatches) await store.compactRange({});
+      await this.#compaction.copiesLogCompactedTo(source?.compactedTo ?? 0);
+      if (part !== undefined) await this.tier.adopt(store, part);
+    }, part?.logStartOffset ?? baseOffset);
+  }
+
+  async #canAdopt(part: RemotePart): Promise<boolean> {
+    try {
+      await this.tier.verifyRemotePart(part);
+      return true;
+    } catch (error) {
+      this.environment.logger.warn("Cannot use the leader's tiered storage; replicating the whole log instead", {
+        partition: nameOf(this),
+        action: 'check that remote.log.storage.location is the same on all brokers, and that the store is reachable',
+        error,
+      });
+      return false;
+    }
+  }
+
+  delayedRecordsBelow(offset: number, now: number): Promise<number> {
+    this.#health.checkUsable();
+    return this.#waiting.countBelow(Math.min(offset, this.logEndOffset), now);
+  }
+
+  async deleteRecordsBefore(offset: number): Promise<void> {
+    this.#health.checkUsable();
+    if (offset < 0 || offset > this.logEndOffset) throw this.#reader.outOfRange(offset);
+    await this.#start.raiseTo(offset);
+    this.#keys?.logStartMoved();
+  }
+
+  async applyRetention(input: RetentionInput): Promise<RetentionResult> {
+    await this.closeSegmentIfDue(input);
+    await this.#waiting.scan(input);
+    const { pruneFrom, pruneTo, ...result } = await this.#start.applyRetention(input);
+    this.#keys?.logStartMoved();
+    await this.#prune(pruneFrom, Math.min(pruneTo, this.lastStableOffset(input.highWatermark)), input.now);
+    return result;
+  }
+
+  async closeSegmentIfDue(input: RetentionInput): Promise<void> {
+    const isDue = (): boolean => isDueToClose(this.#state.segments.active, this.#rollConfig, input);
+    if (isDue()) await this.#maintain(async () => (isDue() ? this.#closeSegment() : undefined));
+  }
+
+  /** Segments of a tiered log are not rewritten. */
+  async #prune(from: number, to: number, now: number): Promise<void> {
+    const { segments } = this.#state;
+    if (to <= from || this.tier.isUsed || this.currentConfig.remoteStorageEnable === true) return;
+    const isDue = (segment: SegmentSummary): boolean =>
+      segment.endOffset > from && segment.endOffset <= to && !this.#waiting.isPruned(segment, now);
+    const due = segments.closed.filter(isDue);
+    if (due.length === 0) return;
+    if (await this.#compaction.pruneSegments(due, now)) this.#waiting.markPruned(due);
+  }
+
+  get compactedTo(): number {
+    return Math.max(this.#compaction.cleanedTo, this.tombstonesExpiredTo);
+  }
+
+  get tombstonesExpiredTo(): number {
+    return this.#compaction.tombstonesExpiredTo;
+  }
+
+  compactionPlan(input: CompactionInput): CompactionPlan | undefined {
+    return this.#compaction.plan(input);
+  }
+
+  compact(options: CompactOptions): Promise<CompactionResult> {
+    this.#health.checkUsable();
+    return this.#compaction.run(options);
+  }
+
+  verify(): Promise<VerifyReport> {
+    return this.#maintain(() => this.#reader.verify());
+  }
+
+  /** A write in the background has failed: the log goes offline. */
+  writeFailed(error: unknown): void {
+    this.#health.handleWriteFailure(error);
+  }
+
+  /** Runs `move`, which relocates the databases, while no structural change is in progress. */
+  relocate(move: () => Promise<void>): Promise<void> {
+    return this.#maintain(move);
+  }
+
+  /** Flushes the log and writes a final segment end, so that no recovery is needed. The database can then be closed. */
+  async close(): Promise<void> {
+    if (this.offline === undefined && !this.#health.isClosed) {
+      await this.#maintain(async () => {
+        await this.#writer.flush();
+        if (!this.#state.segments.active.isEmpty) await this.#closeSegment();
+      }).catch((error: unknown) => {
+        // If the log is offline, the cause has already been reported.
+        if (this.offline === undefined) throw error;
+      });
+    }
+    await this.abandon();
+  }
+
+  /** Stops without flushing, for example before a deletion. The database is not used afterwards. */
+  async abandon(): Promise<void> {
+    this.#writer.stop(this.#health.close());
+    this.environment.tail.forget();
+    await this.#maintenance.close();
+    await this.#writer.whenIdle();
+    await this.#keys?.stop();
+    await this.#keysChanging;
+  }
+
+  #append(batches: readonly PlannedBatch[], now: number, asLeader: boolean): AppendResult {
+    const [first, last] = [batches[0], batches.at(-1)];
+    assert(first !== undefined && last !== undefined, 'an append must contain a batch');
+    this.#isLeading = asLeader;
+    const { active } = this.#state.segments;
+    const segmentEnd = active.isFull(first.header, this.#rollConfig) ? this.#encodedSegmentEnd(now) : undefined;
+    let hasAborted = false;
+    for (const batch of batches) {
+      const outcome = outcomeOf(batch.header, batch.bytes);
+      hasAborted ||= outcome === 'abort';
+      this.#state.appended(batch.header, now, outcome);
+      this.environment.tail.append(batch);
+    }
+    this.#keys?.appended(batches, asLeader && !hasAborted);
+    const stable = this.#writer.enqueue(first.header.baseOffset, segmentEnd, batches);
+    return { baseOffset: first.header.baseOffset, lastOffset: last.header.lastOffset, logAppendTime: -1, stable };
+  }
+
+  #encodedSegmentEnd(now: number): Buffer {
+    const { producers, transactions } = this.#state;
+    producers.expire(now, this.environment.limits.producerIdExpirationMs, transactions);
+    return encodeSegmentEnd(this.#state.closeSegment(this.#compaction.mayMergeSegments ? 1 : SUMMARIES));
+  }
+
+  /** Closes the active segment without waiting for it to fill. */
+  #closeSegment(): Promise<void> {
+    return this.#writer.enqueue(this.logEndOffset, this.#encodedSegmentEnd(this.environment.clock.now()), []);
+  }
+
+  /** Modifies the database and then recovers the state from it, so that no stale state can survive. */
+  #modifyAndRecover(change: (store: KeyValueStore) => Promise<void>, newStart?: number): Promise<void> {
+    return this.#maintain(async () => {
+      await this.#writer.whileIdle(async () => {
+        this.#health.checkUsable();
+        const endBefore = this.logEndOffset;
+        await this.#reader.changing(async () => {
+          const recovered = await this.environment.store.use(async (store) => {
+            await change(store);
+            const now = this.environment.clock.now();
+            return recover(store, { logStartOffset: newStart ?? this.logStartOffset, now });
+          });
+          assert(this.logEndOffset === endBefore, 'nothing may be appended during truncation');
+          this.#state = recovered.state;
+          this.#state.segments.estimateAppendTimes(this.environment.clock.now());
+          await this.tier.cutTo(this.logEndOffset);
+        });
+        this.#keys?.resume();
+        return this.logEndOffset;
+      });
+      this.#highWatermark = Math.min(this.#highWatermark, this.logEndOffset);
+      if (newStart !== undefined) await this.#start.persist();
+    });
+  }
+
+  readonly #conditionView = (): ConditionView => ({
+    logEndOffset: this.logEndOffset,
+    prunedBelow: Math.max(this.logStartOffset, this.compactedTo),
+    lastOffsetOf: (key) => this.#requireKeyIndex().lastOffsetOf(key),
+  });
+
+  #requireKeyIndex(): LogKeys {
+    if (this.#keys !== undefined) return this.#keys;
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `Topic ${this.topic} has no key index. Set key.index.enable=true on the topic.`,
+    );
+  }
+
+  async #openKeyIndex(): Promise<void> {
+    this.#keys = this.#newKeys();
+    await this.#keys.open();
+  }
+
+  #newKeys(): LogKeys {
+    return new LogKeys({
+      store: this.environment.keyIndex,
+      log: () => this.#state,
+      read: (request) => this.#reader.read(request),
+      onFailure: (error) => this.#keysFailed(error),
+    });
+  }
+
+  #keysFailed(error: unknown): void {
+    if (this.#health.isClosed || this.offline !== undefined) return;
+    this.environment.logger.warn('Failed to use the key index of a partition', {
+      partition: nameOf(this),
+      action: 'none; the index is rebuilt. If this recurs, check the disk',
+      error,
+    });
+  }
+
+  /** Runs maintenance jobs one at a time. A disk failure or corruption takes the log offline. */
+  async #maintain<T>(job: () => Promise<T>): Promise<T> {
+    this.#health.checkUsable();
+    try {
+      return await this.#maintenance.push(async () => {
+        this.#health.checkUsable();
+        return job();
+      });
+    } catch (error) {
+      throw this.#health.handleFailure(error);
+    }
+  }
+}

@@ -1,0 +1,470 @@
+/**
+ * The partition log's interface to brokers. It uses Kafka's terms, and every …EndOffset is exclusive.
+ * For the layout, recovery and invariants, see docs/protocols/partition-log.md.
+ */
+import type { Clock, Logger, Metrics, Timers } from '@barnabas/common';
+import type { BarnabasError } from '@barnabas/protocol';
+import type { DiskSpace, StoreFactory } from '@barnabas/store';
+import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
+import type { AppendCondition, KeyReadRequest, KeyReadResult } from './key-index/types.js';
+import type { DiskIdentity } from './directories/disk-identity.js';
+import type { LogConfig } from './log-config.js';
+import type { RetentionInput } from './retention/retention.js';
+import type { RemoteSegment, SegmentBuilder } from './tier/remote-segment.js';
+
+/** Permanently identifies a replica on this broker. A topic recreated under the same name has a different id. */
+export interface TopicPartition {
+  readonly topic: string;
+  /** Letters, digits, '-' and '_', 16 to 36 of them: a UUID in either of its usual spellings. */
+  readonly topicId: string;
+  readonly partition: number;
+}
+
+/** The offset at which a leader epoch starts in a log. */
+export interface EpochStart {
+  readonly leaderEpoch: number;
+  readonly startOffset: number;
+}
+
+/** Everything below `endOffset` was written in an epoch no higher than `leaderEpoch`. */
+export interface EpochEndOffset {
+  readonly leaderEpoch: number;
+  readonly endOffset: number;
+}
+
+export interface TransactionalProducer {
+  readonly producerId: number;
+  readonly producerEpoch: number;
+  /** Whether the producer may itself commit a transaction that writes only to this partition. */
+  readonly mayCommit?: boolean;
+  /** The producer's sequence numbers continue from its transactions in this and later epochs, instead of from 0. */
+  readonly sequencesSinceEpoch?: number | undefined;
+}
+
+/** A transaction that has no marker yet. */
+export interface OpenTransaction {
+  readonly producerId: number;
+  readonly producerEpoch: number;
+  readonly firstOffset: number;
+}
+
+export interface LeaderAppendOptions {
+  readonly leaderEpoch: number;
+  /** Milliseconds since the Unix epoch. Used as the log append time, and to validate CreateTime timestamps. */
+  readonly now: number;
+  /**
+   * Control batches are accepted from coordinators, from producers with `mayCommit`, and from a mirror's source.
+   * Mirrored batches keep their offsets.
+   */
+  readonly origin?: 'client' | 'coordinator' | 'mirror';
+  /** The producer whose transaction the coordinator has verified as open and as including this partition. */
+  readonly inTransaction?: TransactionalProducer | undefined;
+  /** The condition's keys must be loaded first: see learnKeys. */
+  readonly condition?: AppendCondition | undefined;
+  /**
+   * Transfers ownership of the buffer, avoiding a copy. No other code may hold it, and batches should fill most of its
+   * backing memory.
+   */
+  readonly ownsBuffer?: boolean;
+}
+
+export interface AppendResult {
+  readonly baseOffset: number;
+  readonly lastOffset: number;
+  /** -1 if the topic keeps the producer's timestamps. */
+  readonly logAppendTime: number;
+  /** Resolves when the batches satisfy the flush policy, or rejects with KAFKA_STORAGE_ERROR. Need not be awaited. */
+  readonly stable: Promise<void>;
+}
+
+export interface LeaderAppendResult extends AppendResult {
+  /** Whether these batches were appended before. If so, the offsets are the original ones. */
+  readonly duplicate: boolean;
+}
+
+export interface ReadRequest {
+  /** The first batch returned contains this offset, or is the next one after it. */
+  readonly offset: number;
+  readonly maxBytes: number;
+  /** Exclusive: no batch that reaches this offset or beyond is returned. The high watermark for consumers. */
+  readonly maxOffset: number;
+  /** Returns the first batch even if it is larger than maxBytes. */
+  readonly minOneBatch: boolean;
+  /** Strips the records from batches of aborted transactions. For readers below the last stable offset. */
+  readonly committedOnly?: boolean;
+}
+
+export interface ReadResult {
+  /** Whole, contiguous batches in order. They are shared with other readers and must not be modified. */
+  readonly batches: readonly Buffer[];
+  /** The offset to continue from, or the request's offset if nothing was found. */
+  readonly nextOffset: number;
+}
+
+export interface TimestampAndOffset {
+  readonly timestamp: number;
+  readonly offset: number;
+  readonly leaderEpoch: number;
+}
+
+export interface RetentionResult {
+  readonly logStartOffset: number;
+  readonly deletedSegments: number;
+  readonly deletedBytes: number;
+}
+
+export interface VerifyReport {
+  readonly batches: number;
+  readonly records: number;
+  readonly bytes: number;
+  /** The first corruption found. If set, the log is offline. */
+  readonly corruption: BarnabasError | undefined;
+}
+
+/**
+ * One replica's log. The append methods assign offsets synchronously and write to disk in the background. The log's
+ * state can be read at any time, even while the underlying database is closed.
+ *
+ * All errors are BarnabasError:
+ *   - OFFSET_OUT_OF_RANGE for an offset outside the log.
+ *   - CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, INVALID_RECORD, INVALID_TIMESTAMP, INVALID_REQUEST, INVALID_TXN_STATE,
+ *     OUT_OF_ORDER_SEQUENCE_NUMBER, UNKNOWN_PRODUCER_ID and INVALID_PRODUCER_EPOCH for a rejected append.
+ *   - APPEND_CONFLICT if an append's condition does not hold, and LEADER_NOT_AVAILABLE if one of its keys is not
+ *     loaded. Nothing is appended in these cases.
+ *   - KAFKA_STORAGE_ERROR from every operation once the log is offline.
+ */
+export interface PartitionLog extends TopicPartition {
+  readonly config: LogConfig;
+  readonly logStartOffset: number;
+  readonly logEndOffset: number;
+  /** The end of the data that satisfies the flush policy: synced with flush.messages=1, otherwise written to the OS. */
+  readonly stableEndOffset: number;
+  /** The end of the data that is known to be synced, regardless of the flush policy. */
+  readonly recoveryPoint: number;
+  readonly sizeInBytes: number;
+  /** -1 while the log has never held a batch. */
+  readonly latestEpoch: number;
+  /** The last noted high watermark, initially the checkpointed one. Never above the log end offset. */
+  readonly highWatermark: number;
+  /** The checkpointed high watermark at open, uncapped. If it exceeds the log end, records are missing. */
+  readonly checkpointedHighWatermark: number;
+  /** The error that took the log offline, if any. An offline log serves no reads or appends. */
+  readonly offline: BarnabasError | undefined;
+
+  /** First offset of an undecided transaction, or the high watermark. */
+  lastStableOffset(highWatermark: number): number;
+  /** Whether the producer has a transaction open here at this epoch. */
+  isInTransaction(producerId: number, producerEpoch: number): boolean;
+  /** In the order of their first offsets. */
+  openTransactions(): readonly OpenTransaction[];
+  /** The idempotent and transactional producers in the log's producer state. */
+  producers(): readonly ProducerDescription[];
+
+  /** Sets new flush, size, time and retention settings, which apply from the next append. */
+  configure(config: LogConfig): void;
+
+  /**
+   * Appends one or more concatenated producer batches at the log end. The buffer is copied unless `ownsBuffer` is set.
+   * Batches are recompressed first if the topic's compression.type differs from theirs.
+   */
+  appendAsLeader(batches: Buffer, options: LeaderAppendOptions): LeaderAppendResult;
+  /**
+   * Appends a leader's batches unchanged. They must start at the log end. Copies the buffer unless `ownsBuffer` is set.
+   */
+  appendAsFollower(batches: Buffer, options?: Pick<LeaderAppendOptions, 'ownsBuffer'>): AppendResult;
+
+  /** Bytes appended and not yet stable. */
+  readonly unstableBytes: number;
+  /** Whether too many bytes are waiting for the disk. If so, callers await whenDrained() before appending. */
+  readonly isSaturated: boolean;
+  whenDrained(): Promise<void>;
+  /** Resolves when everything appended so far is stable. */
+  whenStable(): Promise<void>;
+  /** Syncs everything appended so far to disk. */
+  flush(): Promise<void>;
+
+  read(request: ReadRequest): Promise<ReadResult>;
+  /** The first record at or after the timestamp, below maxOffset; undefined when there is none. */
+  offsetForTimestamp(
+    timestamp: number,
+    options: { readonly maxOffset: number },
+  ): Promise<TimestampAndOffset | undefined>;
+  /** The first record at or after the offset, below maxOffset, wherever the log starts; undefined when there is none. */
+  recordAtOrAfter(offset: number, options: { readonly maxOffset: number }): Promise<TimestampAndOffset | undefined>;
+  /** The record with the largest timestamp, the first of them if there are several. */
+  offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined>;
+  /** Returns the end offset of the largest epoch that does not exceed the given one, or undefined if there is none. */
+  endOffsetForEpoch(leaderEpoch: number): EpochEndOffset | undefined;
+
+  /**
+   * Loads the last offsets of the keys, so that a subsequent conditional append can be evaluated synchronously. Rejects
+   * with INVALID_REQUEST unless the topic has key.index.enable.
+   */
+  learnKeys(keys: readonly Uint8Array[]): Promise<void>;
+  /** Whether the last offsets of all these keys are loaded. */
+  knowsKeys(keys: readonly Uint8Array[]): boolean;
+  /** Reads the records of one key. Rejects with INVALID_REQUEST unless the topic has key.index.enable. */
+  readKey(request: KeyReadRequest): Promise<KeyReadResult>;
+
+  /** Followers only: removes everything from the offset on, including the whole batch that contains it. */
+  truncateTo(offset: number): Promise<void>;
+  /** Followers only: drops everything; the log is then empty and starts at the offset. */
+  truncateFullyAndStartAt(offset: number, source?: CopySource): Promise<void>;
+  /** Counts the delayed records below the offset that are not yet due. If deleted, they would never be delivered. */
+  delayedRecordsBelow(offset: number, now: number): Promise<number>;
+  /** Moves the log start offset up, durably. Never beyond the log end offset. */
+  deleteRecordsBefore(offset: number): Promise<void>;
+  /** Deletes old segments by time, size and log start offset, below the high watermark. */
+  applyRetention(input: RetentionInput): Promise<RetentionResult>;
+  /** Closes the active segment if segment.ms, max.compaction.lag.ms or retention requires it. */
+  closeSegmentIfDue(input: RetentionInput): Promise<void>;
+  /** Below this offset the log has no record that a later record below it supersedes. */
+  readonly compactedTo: number;
+  /** Expired tombstones below this offset may be missing. So are the records that they deleted. */
+  readonly tombstonesExpiredTo: number;
+  /** The range that can be compacted now and whether compaction is due, or undefined if there is none. */
+  compactionPlan(input: CompactionInput): CompactionPlan | undefined;
+  /** Removes records below the high watermark that later records with the same key supersede. Offsets are preserved. */
+  compact(options: CompactOptions): Promise<CompactionResult>;
+  /** Call on every high watermark change. Updates the value to checkpoint, and forgets committed markers. */
+  noteHighWatermark(offset: number): void;
+
+  /** The log's tiered storage. */
+  readonly tier?: LogTier;
+
+  /** Reads every stored batch and checks its CRC and offset. */
+  verify(): Promise<VerifyReport>;
+}
+
+/** The state that an emptied follower adopts from the leader whose log it is about to copy. */
+export interface CopySource {
+  /** The leader's `compactedTo`. */
+  readonly compactedTo: number;
+  /** From the leader's `describeRemotePart`: the follower reads these offsets from tiered storage and does not copy them. */
+  readonly remotePart?: Uint8Array | undefined;
+}
+
+/** The part of a log in remote storage, and the operations that move data there. */
+export interface LogTier {
+  /** Batches below this offset exist only in remote storage. */
+  readonly localStartOffset: number;
+  readonly localSizeInBytes: number;
+  /** Whether any offset of the log is only in tiered storage. */
+  readonly isUsed: boolean;
+  /** False if this broker has no tiered storage, or could not find the leader's objects in it. */
+  readonly canAdoptRemotePart: boolean;
+  /** The state of the log below its local start, for a follower. Undefined if there is none, or if it is damaged. */
+  describeRemotePart(): Promise<{ readonly endOffset: number; readonly bytes: Buffer } | undefined>;
+  /** The bytes of closed segments that are not known to be in remote storage. */
+  readonly uncopiedBytes: number;
+  /**
+   * The offset up to which remote storage covers the log contiguously from its start, or the log start if it is empty.
+   */
+  copiedEndOffset(): Promise<number>;
+  /** Drops the cached list of objects, because another broker has led or will lead the partition. */
+  leadershipMoved(): void;
+  /**
+   * Uploads closed segments that are not yet in tiered storage. Leaders only. Resolves to the number of bytes copied.
+   */
+  copy(options: TierCopyOptions): Promise<number>;
+  /** Leader only: deletes the objects that are entirely below the log start, and returns their count. */
+  deleteExpired(): Promise<number>;
+  /** Deletes the local batches that exceed local.retention.ms or local.retention.bytes. */
+  applyLocalRetention(options: { readonly now: number; readonly highWatermark: number }): Promise<LocalRetentionResult>;
+}
+
+export interface TierCopyOptions {
+  /** Nothing at or above it is copied: the last stable offset. */
+  readonly maxOffset: number;
+  /** No further segment is started after this many bytes. */
+  readonly maxBytes?: number;
+  /** Throttles copying: resolves when this many more bytes may be copied. */
+  readonly pace: (bytes: number) => Promise<void>;
+}
+
+export interface LocalRetentionResult {
+  readonly localStartOffset: number;
+  readonly droppedSegments: number;
+  readonly droppedBytes: number;
+}
+
+/** The interface through which logs use tiered storage. */
+export interface RemoteSegments {
+  /** A partition's segments, sorted by base offset. */
+  segments(log: TopicPartition): Promise<readonly RemoteSegment[]>;
+  /** Returns undefined if the builder is empty. */
+  copy(log: TopicPartition, builder: SegmentBuilder): Promise<RemoteSegment | undefined>;
+  delete(segment: RemoteSegment): Promise<void>;
+  /** Returns up to `maxBytes` of verified batches, but at least one, starting with the one that contains the offset. */
+  read(segment: RemoteSegment, offset: number, maxBytes?: number): Promise<readonly Buffer[]>;
+}
+
+/** A producer in a log's producer state. */
+export interface ProducerDescription {
+  readonly producerId: number;
+  readonly producerEpoch: number;
+  readonly lastSeenMs: number;
+  /** -1 if unknown. */
+  readonly lastSequence: number;
+  /** The first offset of the producer's open transaction in this log, or -1 if there is none. */
+  readonly transactionStart: number;
+}
+
+/** A log found in a log directory, which may or may not still be needed. */
+export interface StoredLog extends TopicPartition {
+  readonly directory: string;
+}
+
+/** A log in a directory listing. */
+export interface DescribedLog extends TopicPartition {
+  /** The log's disk usage. */
+  readonly sizeInBytes: number;
+  /** Whether this is an incoming copy of a log that is still served from another directory. */
+  readonly isFutureLog: boolean;
+}
+
+export interface LogDirectory {
+  readonly directory: string;
+  /** Undefined for logs that are in memory. */
+  readonly disk: DiskSpace | undefined;
+  readonly logs: readonly DescribedLog[];
+}
+
+export interface LogManagerStats {
+  readonly logs: number;
+  readonly openDatabases: number;
+  readonly tailCacheBytes: number;
+  readonly offlineLogs: number;
+}
+
+export interface OpenLogOptions {
+  /**
+   * Opens a log even if it has lost records, keeping all intact ones, after an operator has accepted the loss. The
+   * offsets of lost records stay empty.
+   */
+  readonly acceptLoss?: boolean;
+  /** The partition's current leader epoch. A higher epoch in a batch counts as damage. */
+  readonly leaderEpoch?: number;
+}
+
+export interface DeleteLogOptions {
+  /** Keeps the files as a stray log for this long, and restores them if the partition is opened in that time. */
+  readonly keepMs?: number;
+  /**
+   * The log is damaged, and is about to be copied from its leader. Its files are moved aside until the partition leaves
+   * this broker. A log that only lacks its latest records is kept instead.
+   */
+  readonly isDamaged?: boolean;
+}
+
+/** All logs of one broker. They share the directory lock, the limit on open databases and the tail cache. */
+export interface LogManager {
+  readonly directory: string;
+  /** Opens and recovers a log, creating it if necessary. Returns the same instance while the log is open. */
+  openLog(partition: TopicPartition, config: LogConfig, options?: OpenLogOptions): Promise<PartitionLog>;
+  /** The log if it is open here. */
+  log(topicId: string, partition: number): PartitionLog | undefined;
+  logs(): readonly PartitionLog[];
+  /** Flushes the log, stores its checkpoint and forgets it; the files stay. */
+  closeLog(topicId: string, partition: number): Promise<void>;
+  /** Removes the log immediately. By default its files are deleted after `fileDeleteDelayMs`. */
+  deleteLog(topicId: string, partition: number, options?: DeleteLogOptions): Promise<void>;
+  /** Every log on disk, open or not. The broker compares them with its metadata to find stray logs. */
+  storedLogs(): Promise<readonly StoredLog[]>;
+  /** Describes the contents of each directory, optionally only for some topics. */
+  describe(topicIds?: ReadonlySet<string>): Promise<readonly LogDirectory[]>;
+  /**
+   * Moves a log to another directory of this broker in the background, while it stays in use. A log that does not exist
+   * yet will be created there. Throws LOG_DIR_NOT_FOUND.
+   */
+  moveLog(partition: TopicPartition, directory: string): void;
+  /** The directory that a log is in or would be created in. Absent if logs are not stored on disk. */
+  directoryOf?(topicId: string, partition: number): string;
+  /** The current disk space of one of the directories. */
+  diskNow?(directory: string): DiskSpace | undefined;
+  /** Writes high watermarks and log start offsets that changed. Also done every checkpointIntervalMs and at close. */
+  checkpoint(): Promise<void>;
+  stats(): LogManagerStats;
+  /**
+   * The broker epoch passed to the last clean `close`, or -1 if a process has opened the directory since. Only one
+   * startup sees it, so a later crash counts as an unclean shutdown.
+   */
+  readonly cleanShutdownEpoch: number;
+  /**
+   * Assigned when the directory is created, or first opened by a version with directory ids. Undefined if none was
+   * given.
+   */
+  readonly directoryId?: string | undefined;
+  /** Distinguishes the directories from older copies of them. */
+  readonly identity?: DiskIdentity;
+  /**
+   * Flushes and closes everything, so that the next startup needs no recovery. If all of that succeeds,
+   * `cleanShutdownEpoch` is stored for the next startup.
+   */
+  close(options?: { readonly cleanShutdownEpoch?: number | undefined }): Promise<void>;
+}
+
+export interface LogManagerOptions {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** Kafka's log.dir. */
+  readonly directory: string;
+  /** The other directories of Kafka's log.dirs. */
+  readonly moreDirectories?: readonly string[];
+  /** Whether a directory currently accepts no new logs. If all directories are cordoned, cordoning is ignored. */
+  readonly isCordoned?: (directory: string) => boolean;
+  /** A directory that belongs to another cluster or node is rejected. */
+  readonly clusterId: string;
+  readonly nodeId: number;
+  /** The UUID to assign to a directory that has no id yet. */
+  readonly newDirectoryId?: string;
+  /** The remote storage for topics with remote.storage.enable. */
+  readonly remote?: RemoteSegments;
+  /** Defaults to LevelDB. */
+  readonly factory?: StoreFactory;
+  /** Encrypts the directory's databases. It wraps the journal, so that the journal never receives plaintext records. */
+  readonly encrypt?: (stores: StoreFactory, directory: string) => StoreFactory;
+  readonly limits?: Partial<LogLimits>;
+  /** Whether the cluster's storage.version allows batches to be stored in value files outside LevelDB. */
+  readonly mayUseValueFiles?: () => boolean;
+  /** Whether the cluster's storage.version allows the checkpoints to list the journal's files. */
+  readonly mayUseJournalLedger?: () => boolean;
+  /** Whether an accepted loss of unknown length leaves a large gap in the offsets (log-losses.ts). Defaults to true. */
+  readonly skipsUnknownOffsets?: boolean;
+  /** Called when a log goes offline because its disk failed or a stored batch is corrupt. */
+  readonly onOffline?: (log: PartitionLog, error: BarnabasError) => void;
+}
+
+/** Broker-wide size and time limits. */
+export interface LogLimits {
+  /** Databases open at once (barnabas.log.max.open.partitions); those in use are never closed. */
+  readonly maxOpenDatabases: number;
+  /** A database unused for this long is closed. */
+  readonly idleCloseMs: number;
+  /** Recent batches kept in memory, over all logs. */
+  readonly tailCacheBytes: number;
+  /** One database's write buffer. */
+  readonly writeBufferBytes: number;
+  /** The total size of all write buffers. Databases opened after it is used up get smaller buffers. */
+  readonly totalWriteBufferBytes: number;
+  /** The maximum number of bytes coalesced into one write. */
+  readonly maxWriteBytes: number;
+  /** Smaller writes are stored entirely in LevelDB. The batches of larger writes go to a value file. */
+  readonly minValueFileBytes: number;
+  /** The approximate size of a directory's journal (barnabas.log.journal.bytes). With 0, each log syncs separately. */
+  readonly journalBytes: number;
+  /** The maximum segment size. Defaults to a fortieth of the disk. */
+  readonly maxSegmentBytes?: number;
+  /** Synced writes up to this size always go to the journal. */
+  readonly maxJournaledBytes: number;
+  /** Larger writes go to the journal while at least this many logs receive such writes. */
+  readonly minJournaledWrites: number;
+  /** A log with more unstable bytes than this is saturated. */
+  readonly maxUnstableBytes: number;
+  /** Kafka's producer.id.expiration.ms. */
+  readonly producerIdExpirationMs: number;
+  /** Kafka's replica.high.watermark.checkpoint.interval.ms. */
+  readonly checkpointIntervalMs: number;
+}

@@ -1,0 +1,86 @@
+/**
+ * Connects a node's audit log to the audit topic: creates the topic with the first record, and sends records to its
+ * leader. It needs only the metadata that a broker or gateway of the node follows.
+ */
+import { formatAddress } from '@barnabas/common/config';
+import { ACCESS_METADATA_VERSION, AUDIT_TOPIC, METADATA_VERSION, nodeEndpointOf } from '@barnabas/metadata';
+import type { MetadataImage, MetadataPublisher } from '@barnabas/metadata';
+import type { ControllerClient } from '@barnabas/metadata/follower';
+import { BarnabasError, errorFromProto, internal } from '@barnabas/protocol';
+import type { Connector } from '@barnabas/rpc';
+import type { AuditLog, AuditSink } from './access/index.js';
+
+export interface AuditRoutes {
+  /** Connects to brokers. */
+  readonly connector: Connector;
+  readonly controller: Pick<ControllerClient, 'createInternalTopic'>;
+  readonly interBrokerListener: string | undefined;
+}
+
+const TIMEOUT_MS = 10_000;
+/** The controller lowers the replication factor and min.insync.replicas if the cluster has fewer brokers. */
+const TOPIC = {
+  name: AUDIT_TOPIC,
+  partitions: 1,
+  replicationFactor: 3,
+  configs: {
+    'cleanup.policy': 'delete',
+    'min.insync.replicas': '2',
+    'max.message.bytes': String(1024 * 1024),
+    'retention.ms': String(90 * 86_400_000),
+    'retention.bytes': String(10 * 1024 ** 3),
+  },
+};
+
+export class AuditTopic implements AuditSink {
+  /** Undefined on a node that is only a controller. */
+  routes: AuditRoutes | undefined;
+
+  constructor(private readonly image: () => MetadataImage | undefined) {}
+
+  isSupported(): boolean {
+    return this.routes !== undefined && (this.image()?.features.get(METADATA_VERSION) ?? 0) >= ACCESS_METADATA_VERSION;
+  }
+
+  async append(requestId: string, records: readonly string[], signal: AbortSignal): Promise<void> {
+    const [routes, image] = [this.routes, this.image()];
+    const options = { timeoutMs: TIMEOUT_MS, signal };
+    if (routes !== undefined && image?.topics.named(AUDIT_TOPIC) === undefined) {
+      const { result } = await routes.controller.createInternalTopic(TOPIC, options);
+      if (result?.error !== undefined) throw errorFromProto(result.error);
+    }
+    const current = this.image();
+    const leader = current?.brokers.get(leaderOf(current));
+    const endpoint = leader && nodeEndpointOf(leader, routes?.interBrokerListener);
+    if (routes === undefined || endpoint === undefined) {
+      throw new BarnabasError('LEADER_NOT_AVAILABLE', `Topic ${AUDIT_TOPIC} has no leader`);
+    }
+    const broker = routes.connector.channel(formatAddress(endpoint)).client(internal.AuditServiceDefinition);
+    await broker.appendAuditRecords({ requestId, records: [...records] }, options);
+  }
+}
+
+const leaderOf = ({ topics }: MetadataImage): number => topics.named(AUDIT_TOPIC)?.partitions[0]?.leader ?? -1;
+
+/** Records the brokers that join the cluster. No client asks for that, so the leader of the audit topic records it. */
+export function brokerJoins(audit: AuditLog, brokerId: number, isServing: () => boolean): MetadataPublisher {
+  return {
+    name: 'audit',
+    publish({ base, changedBrokers }, image) {
+      // A broker that is starting replays changes from the past.
+      if (changedBrokers.size === 0 || !isServing() || leaderOf(image) !== brokerId) return;
+      for (const id of changedBrokers) {
+        const broker = base.brokers.has(id) ? undefined : image.brokers.get(id);
+        const endpoint = broker && nodeEndpointOf(broker);
+        if (broker === undefined) continue;
+        const details = { endpoint: endpoint && formatAddress(endpoint) };
+        audit.changed(undefined, {
+          action: 'RegisterBroker',
+          resourceType: 'BROKER',
+          resources: [String(id)],
+          details,
+        });
+      }
+    },
+  };
+}

@@ -1,0 +1,134 @@
+/** Brokers with ports for clients of Apache Kafka: such a client finds the cluster's brokers, and goes to leaders itself. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { formatAddress } from '@barnabas/common/config';
+import { Kafka, logLevel, Partitioners } from 'kafkajs';
+import { until } from '../../../../test/support/until.js';
+import { reservePorts } from '../../../../test/support/ports.js';
+import { startTestNode } from '../../../../test/support/test-node.js';
+import type { NodeOptions, RunningNode } from './start-node.js';
+
+const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-kafka-brokers-'));
+const nodes: RunningNode[] = [];
+let ports: readonly number[];
+let kafka: Kafka;
+
+async function start(id: number, { config, ...rest }: Pick<NodeOptions, 'roles' | 'config'>): Promise<RunningNode> {
+  const node = await startTestNode({
+    dataDir: path.join(directory, `${id}`),
+    ...rest,
+    config: {
+      'node.id': id,
+      'group.initial.rebalance.delay.ms': 0,
+      'broker.rack': `rack-${id}`,
+      ...config,
+    },
+  });
+  nodes.push(node);
+  return node;
+}
+
+/** Brokers 1 and 2 have ports for Kafka's clients, broker 3 has none. */
+beforeAll(async () => {
+  const [first = 0, second = 0, ...internalPorts] = await reservePorts(5);
+  ports = [first, second];
+  const controller = await start(9, { roles: ['controller'] });
+  const voters = `9@${formatAddress(controller.addresses.get('controller') ?? { host: '', port: 0 })}`;
+  const brokers = [1, 2, 3].map((id) => {
+    const listener = ports[id - 1];
+    const own = listener === undefined ? {} : { 'kafka.listener': `127.0.0.1:${listener}` };
+    // Each is reached by the listener that is named for brokers, and by no other.
+    const among = `REPLICATION://127.0.0.1:${internalPorts[id - 1]}`;
+    const listeners = {
+      listeners: `CLIENT://127.0.0.1:0,${among}`,
+      'advertised.listeners': `INTERNAL://127.0.0.1:1,${among}`,
+      'inter.broker.listener.name': 'REPLICATION',
+    };
+    return start(id, { roles: ['broker'], config: { ...own, ...listeners, 'controller.quorum.voters': voters } });
+  });
+  await Promise.all(brokers);
+  kafka = new Kafka({ brokers: [`127.0.0.1:${ports[0]}`], logLevel: logLevel.NOTHING });
+}, 60_000);
+
+afterAll(async () => {
+  await Promise.all(nodes.toReversed().map((node) => node.stop(2_000)));
+  rmSync(directory, { recursive: true });
+});
+
+test('a Kafka client discovers brokers, leaders and replicas, produces to each, and consumes in a group', async () => {
+  const admin = kafka.admin();
+  await admin.connect();
+  await until(async () => (await admin.describeCluster()).brokers.length === 2);
+  const [first = 0, second = 0] = ports;
+  expect((await admin.describeCluster()).brokers).toEqual([
+    { nodeId: 1, host: '127.0.0.1', port: first },
+    { nodeId: 2, host: '127.0.0.1', port: second },
+  ]);
+  const replicaAssignment = [1, 2, 3].map((id, partition) => ({ partition, replicas: [id, (id % 3) + 1] }));
+  await admin.createTopics({ topics: [{ topic: 'placed', replicaAssignment }] });
+  const { topics } = await admin.fetchTopicMetadata({ topics: ['placed'] });
+  const placed = topics[0]?.partitions.toSorted((a, b) => a.partitionId - b.partitionId) ?? [];
+  // Nobody reaches broker 3 by Kafka's protocol: another passes on to it.
+  expect(placed.map(({ leader, replicas }) => [leader, replicas])).toEqual([
+    [1, [1, 2]],
+    [2, [2, 3]],
+    [2, [3, 1]],
+  ]);
+  const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
+  await producer.connect();
+  const messages = [0, 1, 2].map((partition) => ({ partition, value: `to ${partition}` }));
+  const written = await producer.send({ topic: 'placed', messages });
+  expect(written.map(({ errorCode, baseOffset }) => [errorCode, baseOffset])).toEqual([0, 1, 2].map(() => [0, '0']));
+  const consumer = kafka.consumer({ groupId: 'readers', maxWaitTimeInMs: 50 });
+  await consumer.connect();
+  await consumer.subscribe({ topic: 'placed', fromBeginning: true });
+  const read: string[] = [];
+  await consumer.run({ eachMessage: async ({ message }) => void read.push(String(message.value)) });
+  await until(() => read.length === 3);
+  expect(read.toSorted()).toEqual(['to 0', 'to 1', 'to 2']);
+  await consumer.disconnect();
+  // Kafka's tools ask each broker for its own groups.
+  expect((await admin.listGroups()).groups.map(({ groupId }) => groupId)).toEqual(['readers']);
+  await Promise.all([producer.disconnect(), admin.disconnect()]);
+}, 60_000);
+
+test('a client that keeps its producer epoch across transactions can write them to several brokers', async () => {
+  const admin = kafka.admin();
+  await admin.connect();
+  const replicaAssignment = [1, 2, 3].map((id, partition) => ({ partition, replicas: [id] }));
+  await admin.createTopics({ topics: [{ topic: 'accounts', replicaAssignment }] });
+  const producer = kafka.producer({
+    transactionalId: 'transfers',
+    maxInFlightRequests: 1,
+    idempotent: true,
+    createPartitioner: Partitioners.DefaultPartitioner,
+  });
+  await producer.connect();
+  const written: string[] = [];
+  for (let round = 0; round < 5; round++) {
+    const transaction = await producer.transaction();
+    // Each time others of the partitions are the first.
+    const partitions = [round % 3, (round + 1) % 3].slice(0, 1 + (round % 2));
+    for (const partition of partitions) {
+      await transaction.send({ topic: 'accounts', messages: [{ partition, value: `${round}/${partition}` }] });
+    }
+    const topics = [{ topic: 'accounts', partitions: [{ partition: 0, offset: String(round) }] }];
+    await transaction.sendOffsets({ consumerGroupId: 'transferred', topics });
+    if (round === 2) await transaction.abort();
+    else {
+      await transaction.commit();
+      written.push(...partitions.map((partition) => `${round}/${partition}`));
+    }
+  }
+  const consumer = kafka.consumer({ groupId: 'auditors', maxWaitTimeInMs: 50 });
+  await consumer.connect();
+  await consumer.subscribe({ topic: 'accounts', fromBeginning: true });
+  const read: string[] = [];
+  await consumer.run({ eachMessage: async ({ message }) => void read.push(String(message.value)) });
+  await until(() => read.length >= written.length);
+  expect(read.toSorted()).toEqual(written.toSorted());
+  const [offsets] = await admin.fetchOffsets({ groupId: 'transferred', topics: ['accounts'] });
+  expect(offsets?.partitions.find(({ partition }) => partition === 0)?.offset).toBe('4');
+  await Promise.all([consumer.disconnect(), producer.disconnect(), admin.disconnect()]);
+}, 60_000);

@@ -1,0 +1,131 @@
+/**
+ * Each version of each request that ApiVersions names is answered as Kafka's client reads it: requests, and the forms of
+ * their answers, are made by that client (test/compatibility/kafka-programs/java/MakeRequests.java).
+ */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import path from 'node:path';
+import { BarnabasClient } from '@barnabas/client';
+import { KafkaReader, KafkaWriter } from '@barnabas/protocol';
+import { reservePort } from '../../../../test/support/ports.js';
+import { startTestNode } from '../../../../test/support/test-node.js';
+import type { RunningNode } from './start-node.js';
+
+const API_VERSIONS = 18;
+/** They need what others have made, and end it. */
+const LAST = [20, 21, 42, 47];
+const vectors = path.join(__dirname, 'kafka-requests.vec');
+const JOIN_GROUP = 11;
+let node: RunningNode;
+let port: number;
+
+beforeAll(async () => {
+  port = await reservePort();
+  node = await startTestNode({
+    config: {
+      'gateway.listeners': 'GATE://127.0.0.1:0',
+      'kafka.listener': `127.0.0.1:${port}`,
+      'group.initial.rebalance.delay.ms': 0,
+    },
+  });
+  const client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
+  await client.admin().createTopics([{ name: 'case' }]);
+  await client.close();
+});
+afterAll(async () => {
+  await node.stop(2_000);
+});
+
+/** The answer behind its correlation id, over a connection of its own. */
+async function ask(frame: Buffer): Promise<Buffer> {
+  const socket = connect(port, '127.0.0.1');
+  await once(socket, 'connect');
+  socket.write(new KafkaWriter().int32(frame.length).raw(frame).build());
+  let heard = Buffer.alloc(0);
+  for await (const data of socket) {
+    heard = Buffer.concat([heard, data as Buffer]);
+    if (heard.length >= 4 && heard.length >= 4 + heard.readInt32BE(0)) break;
+  }
+  if (heard.length === 0) throw new Error('the connection is closed');
+  return heard.subarray(8);
+}
+
+/** Reads fields of this form. Throws where one may not be null, and is. */
+function read(answer: KafkaReader, form: string): void {
+  for (let at = 0; at < form.length; at++) {
+    const kind = form.charAt(at);
+    const open = '[({'.indexOf(kind);
+    const inner = open < 0 ? '' : insideOf(form, at);
+    at += open < 0 ? 0 : inner.length + 1;
+    const mayBeNull = form.charAt(at + 1) === '?';
+    at += mayBeNull ? 1 : 0;
+    const lengthOf = (value: number): number => {
+      if (value < 0 && !mayBeNull) throw new Error(`null at ${kind} of ${form}`);
+      return Math.max(0, value);
+    };
+    if ('1248'.includes(kind)) answer.raw(Number(kind));
+    else if (kind === 'u') answer.raw(16);
+    else if (kind === 't') answer.tags();
+    else if (kind === 's') answer.raw(lengthOf(answer.int16()));
+    else if (kind === 'b') answer.raw(lengthOf(answer.int32()));
+    else if (kind === 'c' || kind === 'd') answer.raw(lengthOf(answer.unsigned() - 1));
+    else if (kind === '{') {
+      if (answer.int8() > 0) read(answer, inner);
+    } else {
+      const count = lengthOf(kind === '[' ? answer.int32() : answer.unsigned() - 1);
+      for (let item = 0; item < count; item++) read(answer, inner);
+    }
+  }
+}
+
+/** What is between the bracket at `start` and the one that closes it. */
+function insideOf(form: string, start: number): string {
+  let depth = 0;
+  for (let at = start; at < form.length; at++) {
+    if ('[({'.includes(form.charAt(at))) depth += 1;
+    if ('])}'.includes(form.charAt(at)) && --depth === 0) return form.slice(start + 1, at);
+  }
+  throw new Error(`${form} is no form`);
+}
+
+/** Before Kafka 0.11: no transactional id, and messages one by one. */
+function oldProduce(version: number): readonly [frame: Buffer, form: string] {
+  const frame = new KafkaWriter().int16(0).int16(version).int32(7).string('test').int16(1).int32(10_000);
+  const message = new KafkaWriter().int64(0).int32(14).int32(0).int8(0).int8(0).int32(-1).int32(-1).build();
+  frame.array(['case'], (topic) => {
+    frame.string(topic).array([0], (partition) => void frame.int32(partition).bytes(message));
+  });
+  return [frame.build(), ['[s[428]]', '[s[428]]4', '[s[4288]]4'][version] ?? ''];
+}
+
+test('every advertised version of every Kafka request gets a well-formed response', async () => {
+  const known = new Map<string, readonly [frame: Buffer, form: string]>();
+  for (const line of readFileSync(vectors, 'utf8').trim().split('\n')) {
+    const [key, version, frame = '', form = ''] = line.split(' ');
+    known.set(`${key}/${version}`, [Buffer.from(frame, 'hex'), form]);
+  }
+  for (const version of [0, 1, 2]) known.set(`0/${version}`, oldProduce(version));
+  const told = new KafkaReader(await ask(new KafkaWriter().int16(API_VERSIONS).int16(0).int32(7).string('').build()));
+  expect(told.int16()).toBe(0);
+  const ranges = told.array(() => ({ key: told.int16(), oldest: told.int16(), newest: told.int16() }));
+  ranges.sort((a, b) => LAST.indexOf(a.key) - LAST.indexOf(b.key));
+  const bad: string[] = [];
+  for (const { key, oldest, newest } of ranges) {
+    for (let version = oldest; version <= newest; version++) {
+      const [frame, form] = known.get(`${key}/${version}`) ?? [];
+      try {
+        if (frame === undefined || form === undefined) throw new Error("Kafka's client does not know it");
+        // Each member begins a group: it waits for no other.
+        if (key === JOIN_GROUP) frame.write(`gr-${version}`, frame.indexOf('case'));
+        const answer = await ask(frame);
+        const reader = new KafkaReader(answer);
+        read(reader, form);
+        expect(() => reader.int8()).toThrow('truncated');
+      } catch (error) {
+        bad.push(`request ${key} in version ${version}: ${error instanceof Error ? error.message : String(error)}`);
+      }
+    }
+  }
+  expect(bad).toEqual([]);
+}, 60_000);

@@ -1,0 +1,639 @@
+/**
+ * Configures security for a node's listeners and for its calls to other nodes. Owns the node's certificates: those of
+ * each listener are loaded once, and watched for changes until `close`.
+ *
+ * Invariant: a listener whose name or protocol specifies SSL or SASL never serves unauthenticated plaintext. A node
+ * that lacks the required settings does not start.
+ */
+import { createHmac } from 'node:crypto';
+import { hostname } from 'node:os';
+import type { Logger, Metrics } from '@barnabas/common';
+import type { CallerAccess, PortAccess } from '@barnabas/api';
+import { BarnabasError, v1 } from '@barnabas/protocol';
+import { ConfigError, isLoopback } from '@barnabas/common/config';
+import type { Assignments, Listener, NamedAddress, SecurityProtocol } from '@barnabas/common/config';
+import { systemClock, systemTimers } from '@barnabas/common/node';
+import type { HttpTls } from '@barnabas/common/node';
+import {
+  basicCredentials,
+  bearerLogin,
+  CertificateStore,
+  contextOptions,
+  CredentialsAuthenticator,
+  isCertified,
+  loginOf,
+  parseJaas,
+  plainLogin,
+  PlainMechanism,
+  PrincipalMapper,
+  principalOfPeer,
+  SCRAM_MECHANISMS,
+  ScramService,
+  service as serviceOf,
+  usersOf,
+} from '@barnabas/rpc';
+import {
+  gssapiLogin,
+  KerberosAcceptor,
+  KerberosNames,
+  KerberosService,
+  Keytab,
+  OauthBearerMechanism,
+} from '@barnabas/auth';
+import type {
+  ChannelTls,
+  ClientInterceptor,
+  ConnectionAge,
+  ConnectionGate,
+  ListenerIdentity,
+  ListenerTls,
+  Mechanism,
+  SaslMechanism,
+  ScramDirectory,
+  ServiceRegistration,
+} from '@barnabas/rpc';
+import { AccessControl, AuditLog } from './access/index.js';
+import { ConnectionQuotas, QuotaControl } from './quotas/index.js';
+import { AccessMetrics } from './access-metrics.js';
+import { AuditTopic } from './audit-topic.js';
+import { RefusalLog } from './refusal-log.js';
+import { listenerConfigOf } from './listener-config.js';
+import type { ListenerConfig, NodeWideConfig, SplitLayers } from './listener-config.js';
+import type { RoleName } from './role-set.js';
+import { FollowedUsers } from './users.js';
+import type { MetadataSource } from './users.js';
+
+export interface NodeSecurityOptions {
+  readonly config: NodeWideConfig;
+  readonly given: Assignments;
+  readonly overrides: SplitLayers['overrides'];
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** The node's name in audit records. Default: the host name. */
+  readonly nodeName?: string;
+}
+
+/** What a listener is used for. */
+export interface ListenerUse {
+  readonly role: RoleName;
+  /** Only cluster nodes connect to it. */
+  readonly isInternal: boolean;
+  /** Only clients connect to it. */
+  readonly isForClients: boolean;
+  /** It serves a protocol other than gRPC, which authenticates once per connection. */
+  readonly isForConnections?: boolean;
+}
+
+/** The security settings that a server needs for its listener. */
+export interface ListenerSecurity {
+  readonly protocol: SecurityProtocol;
+  readonly tls: ListenerTls | undefined;
+  readonly identity: ListenerIdentity;
+  /** The mechanisms for per-connection authentication. gRPC calls are authenticated by `identity`. */
+  readonly logins: readonly SaslMechanism[];
+  readonly connectionAge: ConnectionAge;
+  /** Absent where only nodes connect. */
+  readonly connectionGate: ConnectionGate | undefined;
+  /** Authentication and access control services, served in addition to the role's own. */
+  readonly services: readonly ServiceRegistration[];
+  /** Wraps a service with quota and ACL enforcement and the audit log, if enabled. */
+  readonly guard: (service: ServiceRegistration) => ServiceRegistration;
+}
+
+/** The name of the Kafka port, unless it has a listener name of its own. */
+const KAFKA = 'kafka';
+/** The same for the PostgreSQL port. */
+const POSTGRES = 'postgres';
+/** The listener name of the HTTP port: `listener.name.http.…`. */
+const HTTP = 'HTTP';
+
+/** Gateways are stateless and numerous, so their clients are redistributed every hour. */
+const GATEWAY_MAX_AGE_MS = 3_600_000;
+
+export class NodeSecurity {
+  /** The users in the metadata log, available once a role follows it. */
+  readonly users = new FollowedUsers(systemClock);
+  readonly auditTopic = new AuditTopic(this.users.image);
+  readonly audit: AuditLog;
+  readonly #stores = new Map<string, CertificateStore>();
+  readonly #access: AccessControl;
+  readonly #quotas: QuotaControl;
+  readonly #connections: ConnectionQuotas;
+  readonly #counts: AccessMetrics;
+  #isFollowing = false;
+
+  constructor(private readonly options: NodeSecurityOptions) {
+    const { config, logger } = options;
+    this.audit = new AuditLog({
+      isEnabled: config['audit.log.enable'] ?? config['authorizer.class.name'] !== null,
+      node: options.nodeName ?? hostname(),
+      sink: this.auditTopic,
+      image: this.users.image,
+      clock: systemClock,
+      timers: systemTimers,
+      logger,
+      metrics: options.metrics,
+    });
+    this.#counts = new AccessMetrics(options.metrics, new RefusalLog(logger, systemClock), (...login) =>
+      this.audit.failedLogin(...login),
+    );
+    const superUsers = (config['super.users'] ?? '').split(';').map((principal) => principal.trim());
+    this.#access = new AccessControl({
+      image: this.users.image,
+      superUsers: new Set(superUsers.filter((principal) => principal !== '')),
+      allowEveryoneIfNoAclFound: config['allow.everyone.if.no.acl.found'],
+      reportsOnly: config['barnabas.authorizer.report.only'],
+      logger: logger.child({ log: 'audit' }),
+      onDenied: this.audit.denied,
+      clock: systemClock,
+    });
+    const windows = { count: config['quota.window.num'], seconds: config['quota.window.size.seconds'] };
+    this.#connections = new ConnectionQuotas({
+      image: this.users.image,
+      windows,
+      perAddress: config['max.connections.per.ip'],
+      overrides: config['max.connections.per.ip.overrides'],
+      creationRate: config['max.connection.creation.rate'],
+      clock: systemClock,
+    });
+    this.#quotas = new QuotaControl({
+      image: this.users.image,
+      windows,
+      mutationWindows: {
+        count: config['controller.quota.window.num'],
+        seconds: config['controller.quota.window.size.seconds'],
+      },
+      clock: systemClock,
+      timers: systemTimers,
+      metrics: options.metrics,
+    });
+  }
+
+  /** Starts using the metadata that a role of the node follows. */
+  follow(source: MetadataSource): void {
+    if (this.#isFollowing) return;
+    this.#isFollowing = true;
+    this.users.follow(source);
+    source.addPublisher?.({ name: 'access', publish: () => this.#access.reviewStreams() });
+  }
+
+  /** Throws a ConfigError that says what is missing. */
+  listener(
+    { name, host }: Listener,
+    { role, isInternal, isForClients, isForConnections }: ListenerUse,
+  ): ListenerSecurity {
+    const { config, logger } = this.options;
+    const own = this.#configOf(name);
+    const protocol = this.#protocolOf(name);
+    const acceptsPlaintext = own['barnabas.ssl.mode'] !== 'required';
+    if (protocol.endsWith('SSL') && acceptsPlaintext && !isLoopback(host)) {
+      logger.warn('Listener also accepts connections without TLS', {
+        action: 'set barnabas.ssl.mode=required once all nodes and clients use TLS',
+        listener: name,
+        role,
+      });
+    }
+    if (protocol === 'PLAINTEXT' && !isLoopback(host)) {
+      logger.warn(
+        'Listener is exposed to the network without protection: anyone who can reach it can read, write and delete data',
+        {
+          action: 'enable TLS and authentication (listener.security.protocol.map), or protect it with a firewall',
+          listener: name,
+          role,
+        },
+      );
+    }
+    const directory = role === 'controller' ? undefined : this.users;
+    const authentication = protocol.startsWith('SASL_')
+      ? this.#authenticationOf(name, own, directory, isForConnections)
+      : undefined;
+    const forwarding = new Set(config['barnabas.forwarding.principals']);
+    const nodes = new Set(config['barnabas.node.principals']);
+    const clientAuth = own['ssl.client.auth'];
+    const mapper = new PrincipalMapper(own['ssl.principal.mapping.rules']);
+    return {
+      protocol,
+      tls: protocol.endsWith('SSL')
+        ? {
+            certificates: this.#serverCertificates(name, own),
+            clientAuth,
+            versions: own['ssl.enabled.protocols'],
+            cipherSuites: own['ssl.cipher.suites'],
+            acceptsPlaintext,
+          }
+        : undefined,
+      identity: {
+        name,
+        ...(clientAuth !== 'none' &&
+        (protocol === 'SSL' || (protocol === 'SASL_SSL' && own['barnabas.ssl.login.enable']))
+          ? { principalOf: (subject: string) => mapper.principalOf(subject) }
+          : {}),
+        authenticator: authentication?.authenticator,
+        // A caller admitted on an internal listener has full access, which includes acting on behalf of others.
+        isForClients,
+        mayForward: (principal) =>
+          forwarding.size === 0 ? isInternal || nodes.has(principal) : forwarding.has(principal),
+        admits: isInternal && nodes.size > 0 ? (principal) => nodes.has(principal) : undefined,
+      },
+      logins: authentication?.logins ?? [],
+      connectionAge: {
+        maxAgeMs: own['barnabas.connections.max.age.ms'] ?? (role === 'gateway' ? GATEWAY_MAX_AGE_MS : undefined),
+        maxAgeGraceMs: own['barnabas.connections.max.age.grace.ms'],
+        maxIdleMs: own['connections.max.idle.ms'],
+      },
+      connectionGate: isInternal ? undefined : this.#counts.gate(name, this.#connections),
+      services:
+        directory === undefined
+          ? []
+          : [
+              (authentication?.service ?? new ScramService({ users: directory, mechanisms: [] })).registration,
+              this.#access.registration,
+              serviceOf(v1.SecurityServiceDefinition, {
+                reportConnectEvent: async (request, context) => {
+                  this.audit.reportConnectEvent(request, context);
+                  return {};
+                },
+                describeSecurity: async () => ({
+                  requiresCredentials:
+                    authentication !== undefined || (protocol === 'SSL' && clientAuth === 'required'),
+                  metricsRequireCredentials: config['http.metrics.require.credentials'],
+                }),
+              }),
+            ],
+      guard: (service) => {
+        if (isInternal) return this.audit.guard(service);
+        const shared = this.audit.guard(this.#quotas.guard(service));
+        return config['authorizer.class.name'] === null ? shared : this.#access.guard(shared);
+      },
+    };
+  }
+
+  /**
+   * A gateway's access settings for non-gRPC callers: those of the first listener that accepts passwords, or else of
+   * one that needs no credentials. Access is denied if the listeners require certificates and none accepts passwords or
+   * tokens.
+   */
+  callerAccess(listeners: readonly Listener[]): CallerAccess {
+    const use: ListenerUse = { role: 'gateway', isInternal: false, isForClients: true };
+    const withPasswords = this.#firstWithLogins(listeners);
+    const chosen = withPasswords ?? listeners[0];
+    if (chosen === undefined) return { refusal: 'the gateway has no listener', secure: () => [] };
+    // This listener is not exposed, so it must not trigger the warning about unauthenticated listeners.
+    const { services, guard } = this.listener({ ...chosen, host: '127.0.0.1' }, use);
+    const secure: CallerAccess['secure'] = (own) => [...own, ...services].map(guard);
+    const principalOf = this.#certificateLogin(withPasswords);
+    const hasRules = this.options.config['authorizer.class.name'] !== null;
+    const require: CallerAccess['require'] = hasRules ? (...asked) => this.#access.require(...asked) : undefined;
+    const permits: CallerAccess['permits'] = hasRules ? (...asked) => this.#access.permits(...asked) : undefined;
+    if (withPasswords !== undefined) {
+      const own = this.#configOf(withPasswords.name);
+      return {
+        authenticator: this.#authenticationOf(withPasswords.name, withBasic(own), this.users).authenticator,
+        principalOf,
+        secure,
+        require,
+        permits,
+        audit: this.audit,
+      };
+    }
+    const wantsCertificates = listeners.some(
+      ({ name }) => this.#protocolOf(name) === 'SSL' && this.#configOf(name)['ssl.client.auth'] === 'required',
+    );
+    const refusal =
+      'client certificates are accepted over gRPC, and over HTTP with http.ssl.enable; present one, or add a SASL listener to the gateway';
+    return { ...(wantsCertificates && { refusal }), principalOf, secure, require, permits, audit: this.audit };
+  }
+
+  /**
+   * Client certificate authentication over HTTP. Undefined if there is no certificate, or a password is also required.
+   */
+  #certificateLogin(withPasswords: Listener | undefined): CallerAccess['principalOf'] {
+    const own = this.#configOf(HTTP);
+    if (!this.options.config['http.ssl.enable'] || own['ssl.client.auth'] === 'none') return undefined;
+    if (withPasswords !== undefined && this.#configOf(withPasswords.name)['ssl.client.auth'] === 'required') {
+      return undefined;
+    }
+    const mapper = new PrincipalMapper(own['ssl.principal.mapping.rules']);
+    return (subject) => mapper.principalOf(subject);
+  }
+
+  #firstWithLogins(listeners: readonly Listener[]): Listener | undefined {
+    return listeners.find(({ name }) => this.#protocolOf(name).startsWith('SASL_'));
+  }
+
+  /**
+   * A gateway's access settings for Kafka clients: those of the listener with that name, or else those for non-gRPC
+   * callers. `others` are the gateway's gRPC listeners.
+   */
+  kafkaAccess(listener: NamedAddress, others: readonly Listener[]): Partial<PortAccess> {
+    return this.#connectionAccess(listener, others, KAFKA);
+  }
+
+  /**
+   * The same for PostgreSQL clients, which use SCRAM-SHA-256 or send a password. A password is accepted for any user,
+   * as it is from other non-gRPC callers.
+   */
+  postgresAccess(listener: NamedAddress, others: readonly Listener[]): Partial<PortAccess> {
+    const access = this.#connectionAccess(listener, others, POSTGRES);
+    const name = listener.name ?? this.#firstWithLogins(others)?.name;
+    if (name === undefined || !this.#protocolOf(name).startsWith('SASL_')) return access;
+    const { logins, usesScram } = this.#authenticationOf(name, withBasic(this.#configOf(name)), this.users, true);
+    const mechanisms = logins
+      .filter((login) => login.name === 'SCRAM-SHA-256' || login.name === 'PLAIN')
+      .map((login) => this.#counts.counted(listener.name ?? POSTGRES, login));
+    if (!mechanisms.some((login) => login.name === 'SCRAM-SHA-256' || access.tls !== undefined)) {
+      const why =
+        'without TLS they can only authenticate with SCRAM-SHA-256. Add it to sasl.enabled.mechanisms, or enable TLS on postgres.listener, as in SASL_SSL://host:port.';
+      throw refused(name, 'PostgreSQL clients', why);
+    }
+    return { ...access, mechanisms, usesScram };
+  }
+
+  #connectionAccess(
+    { name, host, port }: NamedAddress,
+    others: readonly Listener[],
+    kind: typeof KAFKA | typeof POSTGRES,
+  ): Partial<PortAccess> {
+    const limits = {
+      gate: this.#counts.gate(name ?? kind, this.#connections),
+      maxConnections: this.options.config['max.connections'],
+    };
+    if (name === undefined) {
+      const model = this.#firstWithLogins(others);
+      if (model === undefined) return limits;
+      const own = withBasic(this.#configOf(model.name));
+      const { logins } = this.#authenticationOf(model.name, own, this.users, true);
+      const mechanisms = logins.map((login) => this.#counts.counted(kind, login));
+      return { ...limits, mechanisms, maxReauthMs: own['connections.max.reauth.ms'] };
+    }
+    const isPlaintext = this.#protocolOf(name) === 'PLAINTEXT';
+    const use: ListenerUse = { role: 'gateway', isInternal: false, isForClients: true, isForConnections: true };
+    // The port logs its own warning if it is unauthenticated.
+    const { protocol, tls, identity, logins, connectionAge } = this.listener(
+      { name, port, host: isPlaintext ? '127.0.0.1' : host },
+      use,
+    );
+    const asksForLogin = protocol.startsWith('SASL_');
+    if (kind === KAFKA && asksForLogin && logins.length === 0) {
+      throw refused(name, 'Kafka clients', 'set sasl.enabled.mechanisms');
+    }
+    return {
+      ...limits,
+      tls,
+      mechanisms: logins.map((login) => this.#counts.counted(name, login)),
+      maxReauthMs: this.#configOf(name)['connections.max.reauth.ms'],
+      principalOf(peer) {
+        if (!asksForLogin || isCertified(identity, peer)) return principalOfPeer(identity, peer);
+        throw new BarnabasError('SASL_AUTHENTICATION_FAILED', `Listener ${name} requires authentication`);
+      },
+      isOpen: !asksForLogin && !(protocol === 'SSL' && tls?.clientAuth === 'required'),
+      maxIdleMs: connectionAge.maxIdleMs,
+    };
+  }
+
+  /** The TLS settings of the HTTP port; undefined for plaintext. */
+  httpTls(): HttpTls | undefined {
+    const { config, logger } = this.options;
+    if (!config['http.ssl.enable']) return undefined;
+    const own = this.#configOf(HTTP);
+    const tls = {
+      certificates: this.#serverCertificates(HTTP, own),
+      versions: own['ssl.enabled.protocols'],
+      cipherSuites: own['ssl.cipher.suites'],
+    };
+    const acceptsPlaintext = own['barnabas.ssl.mode'] !== 'required';
+    if (acceptsPlaintext && !isLoopback(config['http.host'])) {
+      logger.warn('HTTP port also accepts connections without TLS', {
+        action: 'set barnabas.ssl.mode=required once all HTTP clients use TLS',
+      });
+    }
+    return {
+      context: () => contextOptions(tls),
+      onChange: (listener) => tls.certificates.onChange(listener),
+      clientAuth: own['ssl.client.auth'],
+      acceptsPlaintext,
+    };
+  }
+
+  /** The TLS settings for calls to other nodes' listeners with this name; undefined for plaintext. */
+  callsTo(name: string): ChannelTls | undefined {
+    const protocol = this.#protocolOf(name);
+    const own = this.#configOf(name);
+    if (!protocol.endsWith('SSL') || own['barnabas.ssl.mode'] === 'allowed') return undefined;
+    return {
+      certificates: this.#store(name, own),
+      versions: own['ssl.enabled.protocols'],
+      cipherSuites: own['ssl.cipher.suites'],
+      checkHostName: own['ssl.endpoint.identification.algorithm'] === 'https',
+    };
+  }
+
+  /** Interceptors that add credentials to calls to other nodes' listeners with this name. */
+  credentialsFor(name: string): readonly ClientInterceptor[] {
+    if (!this.#protocolOf(name).startsWith('SASL_')) return [];
+    const login = loginOf(parseJaas(this.#configOf(name)['sasl.jaas.config'] ?? ''));
+    if (login === undefined) {
+      throw refused(
+        name,
+        'SASL',
+        'this node has no credentials for it. Set username and password in sasl.jaas.config.',
+      );
+    }
+    return [basicCredentials(login)];
+  }
+
+  close(): void {
+    for (const store of this.#stores.values()) store.close();
+  }
+
+  #authenticationOf(
+    name: string,
+    own: ListenerConfig,
+    users: ScramDirectory | undefined,
+    isForConnections = false,
+  ): Authentication {
+    const onChecked = (isTaken: boolean, user?: string, address?: string) =>
+      this.#counts.login(name, isTaken, user, address);
+    return authenticationOf({ name, own, users, isForConnections, onChecked });
+  }
+
+  #protocolOf(name: string): SecurityProtocol {
+    const mapped = this.options.config['listener.security.protocol.map'].get(name);
+    const saysSecure = /^(SSL|SASL)/.test(name);
+    if (mapped === 'PLAINTEXT' && saysSecure) {
+      throw refused(
+        name,
+        mapped,
+        'its name implies another protocol. Rename it in listeners and listener.security.protocol.map.',
+      );
+    }
+    if (mapped !== undefined) return mapped;
+    if (name === 'SSL' || name === 'SASL_SSL' || name === 'SASL_PLAINTEXT') return name;
+    if (saysSecure) throw refused(name, 'TLS or SASL', 'listener.security.protocol.map has no entry for it');
+    return 'PLAINTEXT';
+  }
+
+  #configOf(name: string): ListenerConfig {
+    return listenerConfigOf(this.options.given, this.options.overrides.get(name));
+  }
+
+  #serverCertificates(name: string, own: ListenerConfig): CertificateStore {
+    if ((own['ssl.keystore.location'] ?? own['ssl.keystore.certificate.chain']) === null) {
+      throw refused(
+        name,
+        'TLS',
+        'it has no certificate. Set ssl.keystore.location to a PEM file with the key and certificate ("barnabas certs dev" creates one for development).',
+      );
+    }
+    return this.#store(name, own);
+  }
+
+  #store(name: string, own: ListenerConfig): CertificateStore {
+    const known = this.#stores.get(name);
+    if (known !== undefined) return known;
+    const { logger, metrics } = this.options;
+    const store = new CertificateStore({
+      name,
+      logger,
+      metrics,
+      sources: {
+        keystoreLocation: own['ssl.keystore.location'] ?? undefined,
+        certificateChain: own['ssl.keystore.certificate.chain'] ?? undefined,
+        key: own['ssl.keystore.key'] ?? undefined,
+        keyPassword: own['ssl.key.password'] ?? undefined,
+        truststoreLocation: own['ssl.truststore.location'] ?? undefined,
+        truststoreCertificates: own['ssl.truststore.certificates'] ?? undefined,
+      },
+    });
+    this.#stores.set(name, store);
+    return store;
+  }
+}
+
+interface Authentication {
+  readonly authenticator: CredentialsAuthenticator;
+  readonly service: ScramService;
+  readonly logins: readonly SaslMechanism[];
+  /**
+   * Whether a user has a SCRAM-SHA-256 credential. Unknown names are spread over both results, to prevent user
+   * enumeration.
+   */
+  readonly usesScram: (user: string) => boolean;
+}
+
+interface AuthenticationOptions {
+  readonly name: string;
+  readonly own: ListenerConfig;
+  /** The users in the metadata log. Absent on controllers, which only other nodes call. */
+  readonly users: ScramDirectory | undefined;
+  readonly isForConnections: boolean;
+  /** Reports the result of authenticating a call. */
+  readonly onChecked: (isTaken: boolean, user?: string, address?: string) => void;
+}
+
+function authenticationOf({ name, own, users, isForConnections, onChecked }: AuthenticationOptions): Authentication {
+  const enabled = own['sasl.enabled.mechanisms'];
+  const scram = SCRAM_MECHANISMS.filter((mechanism) => enabled.includes(mechanism));
+  const { kerberos, login } = enabled.includes('GSSAPI') ? kerberosOf(name, own, isForConnections) : NO_KERBEROS;
+  const service = new ScramService({
+    users: users ?? NO_USERS,
+    mechanisms: scram,
+    kerberos,
+    onRefused: (user, address) => onChecked(false, user, address),
+  });
+  const mechanisms: Mechanism[] = scram.length > 0 ? [service] : [];
+  const logins = scram.map((mechanism) => service.login(mechanism));
+  if (login !== undefined) logins.push(login);
+  let configured: ReadonlyMap<string, string> = new Map();
+  if (kerberos !== undefined) mechanisms.push(kerberos);
+  if (enabled.includes('PLAIN')) {
+    configured = new Map([...usersOf(parseJaas(own['sasl.jaas.config'] ?? '')), ...shortUsers(own)]);
+    if (configured.size === 0 && users === undefined) {
+      throw refused(name, 'PLAIN', 'it has no users. Set sasl.jaas.config or barnabas.sasl.plain.users.');
+    }
+    mechanisms.push(new PlainMechanism(configured, users));
+    // Connection authentications are counted when they complete.
+    const passwords = new CredentialsAuthenticator(mechanisms);
+    logins.push(plainLogin((value) => passwords.authenticate(`Basic ${value}`)));
+  }
+  if (enabled.includes('OAUTHBEARER')) {
+    const bearer = oauthBearer(name, own);
+    mechanisms.push(bearer);
+    logins.push(bearerLogin((token) => bearer.authenticate(token)));
+  }
+  const authenticator = new CredentialsAuthenticator(mechanisms, onChecked);
+  const usesScram = (user: string): boolean => {
+    const credentials = users?.credentialsOf(user) ?? [];
+    if (credentials.length > 0) return credentials.some(({ mechanism }) => mechanism === 'SCRAM-SHA-256');
+    const spread = createHmac('sha256', users?.decoyKey?.() ?? '').update(`mechanism ${user}`);
+    return !configured.has(user) && spread.digest().readUInt8(0) % 2 === 0;
+  };
+  return { authenticator, service, logins, usesScram };
+}
+
+/** Browsers send passwords as PLAIN does. If only SCRAM is enabled, only users in the metadata log may use this. */
+function withBasic(own: ListenerConfig): ListenerConfig {
+  const enabled = own['sasl.enabled.mechanisms'];
+  if (enabled.includes('PLAIN') || !SCRAM_MECHANISMS.some((mechanism) => enabled.includes(mechanism))) return own;
+  return {
+    ...own,
+    'sasl.enabled.mechanisms': [...enabled, 'PLAIN'],
+    'sasl.jaas.config': null,
+    'barnabas.sasl.plain.users': null,
+  };
+}
+
+const NO_USERS: ScramDirectory = { credentialsOf: () => [], users: () => [] };
+
+function oauthBearer(name: string, own: ListenerConfig): OauthBearerMechanism {
+  const jwksUrl = own['sasl.oauthbearer.jwks.endpoint.url'];
+  if (jwksUrl === null) throw refused(name, 'OAUTHBEARER', 'set sasl.oauthbearer.jwks.endpoint.url');
+  return new OauthBearerMechanism({
+    jwksUrl,
+    expectedAudience: own['sasl.oauthbearer.expected.audience'],
+    expectedIssuer: own['sasl.oauthbearer.expected.issuer'] ?? undefined,
+    principalClaim: own['sasl.oauthbearer.sub.claim.name'],
+    groupsClaim: own['barnabas.sasl.oauthbearer.groups.claim.name'] ?? undefined,
+    scopeClaim: own['sasl.oauthbearer.scope.claim.name'],
+    requiredScopes: own['barnabas.sasl.oauthbearer.required.scopes'],
+    clockSkewSeconds: own['sasl.oauthbearer.clock.skew.seconds'],
+    jwksRefreshMs: own['sasl.oauthbearer.jwks.endpoint.refresh.ms'],
+  });
+}
+
+interface KerberosUse {
+  /** For calls over gRPC. */
+  readonly kerberos?: KerberosService;
+  readonly login?: SaslMechanism;
+}
+
+const NO_KERBEROS: KerberosUse = {};
+
+function kerberosOf(name: string, own: ListenerConfig, isForConnections: boolean): KerberosUse {
+  const [service, file] = [own['sasl.kerberos.service.name'], own['barnabas.sasl.kerberos.keytab.location']];
+  if (service === null || file === null) {
+    throw refused(name, 'GSSAPI', 'set sasl.kerberos.service.name and barnabas.sasl.kerberos.keytab.location');
+  }
+  const keytab = new Keytab(file);
+  const names = new KerberosNames(keytab.realm, own['sasl.kerberos.principal.to.local.rules'] ?? undefined);
+  const [serviceName = ''] = service.split('/');
+  const login = gssapiLogin(new KerberosAcceptor({ keytab, serviceName, now: () => systemClock.now() }), names);
+  return isForConnections ? { login } : { login, kerberos: new KerberosService({ service, keytab: file, names }) };
+}
+
+function shortUsers(own: ListenerConfig): readonly [string, string][] {
+  const text = own['barnabas.sasl.plain.users'] ?? '';
+  return text.split(',').flatMap((pair): [string, string][] => {
+    const colon = pair.indexOf(':');
+    return colon < 1 ? [] : [[pair.slice(0, colon).trim(), pair.slice(colon + 1)]];
+  });
+}
+
+function refused(name: string, protocol: string, why: string): ConfigError {
+  return new ConfigError({
+    key: 'listeners',
+    value: name,
+    allowed: why,
+    text: `Listener ${name} cannot serve ${protocol}: ${why}`,
+  });
+}

@@ -1,0 +1,186 @@
+/** Quotas in front of services: how calls and streams of a caller are slowed down, and what they are told. */
+import { noMetrics } from '@barnabas/common';
+import { internal, v1 } from '@barnabas/protocol';
+import { rejectAll, service } from '@barnabas/rpc';
+import type { Handlers, MessageStream, ServiceRegistration } from '@barnabas/rpc';
+import { smallCluster, TestNetwork } from '@barnabas/metadata/testing';
+import { until } from '../../../../../test/support/until.js';
+import { QuotaControl } from './quota-control.js';
+
+let network: TestNetwork;
+let source: ReturnType<typeof smallCluster>;
+
+beforeEach(() => {
+  network = new TestNetwork();
+  source = smallCluster();
+});
+afterEach(() => network.close());
+
+/** Of the user ANONYMOUS. */
+function quota(key: string, value: string | undefined): void {
+  const resource = {
+    resourceType: internal.ConfigRecordResourceType.CLIENT_QUOTA,
+    resourceName: 'users/ANONYMOUS',
+  };
+  source.write({ $case: 'config', config: { ...resource, key, value } });
+}
+
+function serve(registration: ServiceRegistration) {
+  const control = new QuotaControl({
+    image: () => source.image,
+    windows: { count: 1, seconds: 1 },
+    mutationWindows: { count: 1, seconds: 1 },
+    clock: network.time,
+    timers: network.time,
+    metrics: noMetrics,
+  });
+  network.serve('node:1', control.guard(registration));
+  return network.connector.channel('node:1');
+}
+
+/** What comes on a stream. */
+function listen<T>(stream: MessageStream<T, never>) {
+  const messages: T[] = [];
+  stream.handle({ onMessage: (message) => void messages.push(message), onClose() {} });
+  const arrived = async (count: number) => {
+    await until(() => messages.length >= count);
+  };
+  return { messages, arrived: (count: number) => network.until(arrived(count)) };
+}
+
+const request = (bytes: number, timeoutMs = 0) => {
+  const payload = { $case: 'batch' as const, batch: Buffer.alloc(bytes) };
+  return v1.ProduceRequest.create({ timeoutMs, entries: [v1.ProduceEntry.create({ topic: 'a', payload })] });
+};
+
+function logService(handlers: Partial<Handlers<typeof v1.LogServiceDefinition>>) {
+  const all = { ...rejectAll(v1.LogServiceDefinition), ...handlers };
+  return serve(service(v1.LogServiceDefinition, all)).client(v1.LogServiceDefinition);
+}
+
+test('a call of a caller over its quota waits its turn, and is told so', async () => {
+  quota('producer_byte_rate', '1000');
+  const written: number[] = [];
+  const client = logService({
+    produce: async () => {
+      written.push(network.time.monotonic());
+      return { results: [] };
+    },
+  });
+  expect(await client.produce(request(3_000))).toEqual({ results: [] });
+  const [second, third] = [client.produce(request(1_000)), client.produce(request(1_000))];
+  const { throttleTimeMs = 0 } = await network.until(second);
+  expect(throttleTimeMs).toBeGreaterThanOrEqual(2_000);
+  expect((await network.until(third)).throttleTimeMs).toBeGreaterThanOrEqual(throttleTimeMs + 1_000);
+  expect(written.map((at) => Math.floor(at / 1_000))).toEqual([0, 2, 3]);
+});
+
+test('a call whose time is over before its turn has done nothing, and owes nothing', async () => {
+  quota('producer_byte_rate', '1000');
+  let calls = 0;
+  const client = logService({
+    produce: async () => {
+      calls += 1;
+      return { results: [] };
+    },
+  });
+  await client.produce(request(10_000));
+  const refused = { errorName: 'THROTTLING_QUOTA_EXCEEDED' };
+  await expect(network.until(client.produce(request(1_000_000, 500)))).rejects.toMatchObject(refused);
+  expect(calls).toBe(1);
+  expect((await network.until(client.produce(request(1)))).throttleTimeMs).toBeLessThan(10_000);
+});
+
+test('a produce stream is not read from while its caller is over its quota, until the quota is raised', async () => {
+  quota('producer_byte_rate', '1000');
+  const got: number[] = [];
+  const client = logService({
+    produceStream: (stream) =>
+      stream.handle({
+        onMessage: ({ correlationId }) => {
+          got.push(correlationId);
+          stream.write(v1.ProduceStreamResponse.create({ correlationId, response: { results: [] } }));
+        },
+        onClose() {},
+      }),
+  });
+  const stream = client.produceStream();
+  const { messages, arrived } = listen(stream);
+  for (const correlationId of [1, 2, 3, 4]) {
+    stream.write(v1.ProduceStreamRequest.create({ correlationId, request: request(1_000_000) }));
+  }
+  await network.settle();
+  // A stream that is paused may still deliver what is on its way.
+  expect(got.length).toBeLessThan(4);
+  expect(messages[0]?.response?.throttleTimeMs).toBeGreaterThan(900_000);
+  quota('producer_byte_rate', undefined);
+  await arrived(4);
+  expect(messages[3]?.response?.throttleTimeMs).toBeUndefined();
+  stream.cancel();
+});
+
+test('a stream that reads is told to wait, and goes on when its caller is within its quota', async () => {
+  quota('consumer_byte_rate', '1000');
+  const sentAt: number[] = [];
+  const client = logService({
+    consume: (_request, stream) => {
+      const send = () => {
+        do sentAt.push(network.time.monotonic());
+        while (stream.write({ records: [v1.ConsumedRecord.create({ value: Buffer.alloc(2_000) })], partitions: [] }));
+      };
+      stream.handle({ onMessage() {}, onDrain: send, onClose() {} });
+      queueMicrotask(send);
+    },
+  });
+  const stream = client.consume(v1.ConsumeRequest.create({ topic: 'a' }));
+  const { messages, arrived } = listen(stream);
+  await arrived(3);
+  stream.cancel();
+  expect(sentAt.map((at) => Math.floor(at / 1_000))).toEqual([0, 1, 3]);
+  expect(messages[0]?.throttleTimeMs).toBeGreaterThan(1_000);
+});
+
+test('time that handlers take is counted too, and holds a caller for a window at most', async () => {
+  quota('request_percentage', '10');
+  const client = logService({
+    listOffsets: async () => {
+      network.time.advance(5_000);
+      return { results: [] };
+    },
+  });
+  await client.listOffsets({ entries: [], isolationLevel: 0, rack: '' } as never);
+  const before = network.time.monotonic();
+  const second = client.listOffsets({ entries: [] } as never);
+  await network.settle();
+  expect(network.time.monotonic()).toBe(before);
+  network.time.advance(1_000);
+  await second;
+});
+
+test('partitions beyond the rate are refused, topic by topic, and the others are made', async () => {
+  quota('controller_mutation_rate', '5');
+  const asked: string[][] = [];
+  const handlers: Partial<Handlers<typeof v1.AdminServiceDefinition>> = {
+    createTopics: async ({ topics }) => {
+      asked.push(topics.map(({ name }) => name));
+      return {
+        results: topics.map(({ name }) => v1.CreateTopicsResult.create({ name, topicId: 'id' })),
+        metadataOffset: 7,
+      };
+    },
+  };
+  const all = { ...rejectAll(v1.AdminServiceDefinition), ...handlers };
+  const client = serve(service(v1.AdminServiceDefinition, all)).client(v1.AdminServiceDefinition);
+  const create = (...names: string[]) =>
+    client.createTopics(
+      v1.CreateTopicsRequest.create({ topics: names.map((name) => v1.NewTopic.create({ name, partitions: 10 })) }),
+    );
+  const { results, throttleTimeMs, metadataOffset } = await create('x', 'y');
+  expect(results).toMatchObject([
+    { name: 'x', topicId: 'id', error: undefined },
+    { name: 'y', error: { code: v1.ErrorCode.THROTTLING_QUOTA_EXCEEDED } },
+  ]);
+  expect([throttleTimeMs, metadataOffset, asked]).toEqual([1_000, 7, [['x']]]);
+  network.time.advance(1_000);
+  expect((await create('y')).results).toMatchObject([{ topicId: 'id' }]);
+});

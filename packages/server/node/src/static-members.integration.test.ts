@@ -1,0 +1,149 @@
+/**
+ * Consumers of Kafka's classic protocol with a group.instance.id, to whom the coordinator assigns: by requests that are
+ * written here, since kafkajs knows no static members.
+ */
+import { connect } from 'node:net';
+import type { Socket } from 'node:net';
+import { BarnabasClient } from '@barnabas/client';
+import { KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
+import { until } from '../../../../test/support/until.js';
+import { reservePort } from '../../../../test/support/ports.js';
+import { startTestNode } from '../../../../test/support/test-node.js';
+import type { RunningNode } from './start-node.js';
+
+const { ErrorCode } = v1;
+let node: RunningNode;
+let port: number;
+const lines: Line[] = [];
+
+beforeAll(async () => {
+  port = await reservePort();
+  node = await startTestNode({
+    config: {
+      'gateway.listeners': 'GATE://127.0.0.1:0',
+      'kafka.listener': `127.0.0.1:${port}`,
+    },
+  });
+  const client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
+  await client.admin().createTopics([{ name: 'orders', partitions: 2 }]);
+  await client.close(1_000);
+});
+
+afterAll(async () => {
+  for (const line of lines) line.close();
+  await node.stop(2_000);
+});
+
+/** A connection: each member has one, since a request waits for the answer to the one before. */
+class Line {
+  readonly #socket: Socket = connect(port, '127.0.0.1');
+  /** For the answers, which come in order. */
+  readonly #waiting: ((answer: KafkaReader) => void)[] = [];
+
+  constructor() {
+    lines.push(this);
+    let heard = Buffer.alloc(0);
+    this.#socket.on('data', (data: Buffer) => {
+      heard = Buffer.concat([heard, data]);
+      while (heard.length >= 4 && heard.length >= 4 + heard.readInt32BE(0)) {
+        const length = heard.readInt32BE(0);
+        this.#waiting.shift()?.(new KafkaReader(heard.subarray(8, 4 + length)));
+        heard = heard.subarray(4 + length);
+      }
+    });
+  }
+
+  ask(key: number, version: number, body: (request: KafkaWriter) => void): Promise<KafkaReader> {
+    const request = new KafkaWriter().int16(key).int16(version).int32(1).string('test');
+    body(request.string('readers'));
+    const bytes = request.build();
+    this.#socket.write(new KafkaWriter().int32(bytes.length).raw(bytes).build());
+    return new Promise((resolve) => void this.#waiting.push(resolve));
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
+}
+
+/** One life of a member: it ends without a word. */
+class Member {
+  id = '';
+  generation = -1;
+  partitions: number[] = [];
+  readonly #line = new Line();
+
+  constructor(private readonly instanceId: string) {}
+
+  async join(): Promise<number> {
+    const metadata = new KafkaWriter()
+      .int16(0)
+      .array(['orders'], (topic, at) => void at.string(topic))
+      .bytes(Buffer.alloc(0));
+    const answer = await this.#line.ask(11, 5, (body) => {
+      body.int32(45_000).int32(60_000).string(this.id).string(this.instanceId).string('consumer');
+      body.int32(1).string('range').bytes(metadata.build());
+    });
+    answer.int32();
+    const code = answer.int16();
+    if (code !== 0) return code;
+    this.generation = answer.int32();
+    answer.string();
+    answer.string();
+    this.id = answer.string();
+    const synced = await this.#say(14, (body) => body.int32(0));
+    synced.int32();
+    expect(synced.int16()).toBe(0);
+    const assignment = new KafkaReader(synced.bytes());
+    assignment.int16();
+    const topics = assignment.array(() => ({
+      name: assignment.string(),
+      held: assignment.array(() => assignment.int32()),
+    }));
+    this.partitions = topics.flatMap(({ held }) => held);
+    return 0;
+  }
+
+  async beat(): Promise<number> {
+    const answer = await this.#say(12, () => undefined);
+    answer.int32();
+    return answer.int16();
+  }
+
+  #say(key: number, body: (request: KafkaWriter) => void): Promise<KafkaReader> {
+    return this.#line.ask(key, 3, (writer) => {
+      body(writer.int32(this.generation).string(this.id).string(this.instanceId));
+    });
+  }
+
+  /** Joins again for as long as it is told to. */
+  async has(count: number): Promise<void> {
+    await until(async () => {
+      if ((await this.beat()) === ErrorCode.REBALANCE_IN_PROGRESS) await this.join();
+      return this.partitions.length === count;
+    });
+  }
+}
+
+test('a restarted static member gets its partitions back immediately, without a rebalance', async () => {
+  const [ann, bob] = [new Member('ann'), new Member('bob')];
+  expect(await ann.join()).toBe(0);
+  // Bob has joined when ann has given up what he is to have.
+  expect((await Promise.all([bob.join(), ann.has(1)]))[0]).toBe(0);
+  await bob.has(1);
+  expect([await ann.beat(), await bob.beat()]).toEqual([0, 0]);
+
+  const next = new Member('ann');
+  expect(await next.join()).toBe(0);
+  expect([next.partitions, next.id === ann.id]).toEqual([ann.partitions, false]);
+  expect([await next.beat(), await bob.beat()]).toEqual([0, 0]);
+  // The one before has not ended after all.
+  expect([await ann.beat(), await ann.join()]).toEqual([ErrorCode.FENCED_INSTANCE_ID, ErrorCode.FENCED_INSTANCE_ID]);
+  expect([await next.beat(), await bob.beat()]).toEqual([0, 0]);
+
+  // As administrators remove a member that stays away.
+  const left = await new Line().ask(13, 3, (body) => body.int32(1).string('').string('bob'));
+  left.int32();
+  expect([left.int16(), left.int32(), left.string(), left.string(), left.int16()]).toEqual([0, 1, '', 'bob', 0]);
+  await next.has(2);
+});

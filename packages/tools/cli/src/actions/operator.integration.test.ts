@@ -1,0 +1,124 @@
+/** `barnabas operator` between a small API server of Kubernetes, a node, and workers that tell what the test has them tell. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
+import type { RunningNode } from '@barnabas/node';
+import { until } from '../../../../../test/support/until.js';
+import { startTestNode } from '../../../../../test/support/test-node.js';
+import { run } from '../test-kit/captured-terminal.js';
+import { SmallKubernetes } from '../test-kit/small-kubernetes.js';
+
+const API = '/apis/barnabas.internal/v1/namespaces/a';
+const interruption = new AbortController();
+const tasks: object[] = [{ id: 0, state: 'RUNNING', worker_id: 'w:1' }];
+const told: string[] = [];
+let config: object | undefined;
+let root: string;
+let node: RunningNode;
+let kubernetes: SmallKubernetes;
+let workers: Server;
+let ended: ReturnType<typeof run>;
+
+/** As a worker answers, for the connector `files` alone. */
+function answer(method: string, url: string, body: string): unknown {
+  if (method === 'PUT' && url.endsWith('/config')) config = JSON.parse(body) as object;
+  else if (method === 'PUT') told.push(url);
+  if (url.endsWith('/status')) {
+    const state = told.at(-1)?.endsWith('/pause') === true ? 'PAUSED' : 'RUNNING';
+    return { name: 'files', type: 'source', connector: { state, worker_id: 'w:1' }, tasks };
+  }
+  return url === '/connectors' ? (config === undefined ? [] : ['files']) : config;
+}
+
+beforeAll(async () => {
+  root = mkdtempSync(path.join(tmpdir(), 'barnabas-operator-'));
+  node = await startTestNode({
+    dataDir: path.join(root, 'data'),
+  });
+  const authority = makeAuthority({ commonName: 'kubernetes', days: 1 });
+  kubernetes = new SmallKubernetes(makeCertificate({ commonName: 'server', hosts: ['127.0.0.1'], days: 1 }, authority));
+  workers = createServer((request, response) => {
+    const parts: Buffer[] = [];
+    request.on('data', (part: Buffer) => parts.push(part));
+    request.on('end', () => {
+      const body = answer(request.method ?? '', request.url ?? '', Buffer.concat(parts).toString());
+      response.end(JSON.stringify(body));
+    });
+  }).listen(0, '127.0.0.1');
+  await once(workers, 'listening');
+  const [token, ca] = ['token', 'ca.crt'].map((name) => path.join(root, name));
+  writeFileSync(token ?? '', 'token');
+  writeFileSync(ca ?? '', authority.certificate);
+  const server = ['--kubernetes-url', await kubernetes.start(), '--kubernetes-token-file', token ?? ''];
+  const connect = `http://127.0.0.1:${(workers.address() as AddressInfo).port}`;
+  const places = ['--bootstrap', node.bootstrap ?? '', '--connect-url', connect, '--kubernetes-ca-file', ca ?? ''];
+  ended = run(['operator', '--namespace', 'a', '--interval-ms', '1000', ...server, ...places], {
+    interrupted: interruption.signal,
+  });
+}, 60_000);
+
+afterAll(async () => {
+  interruption.abort();
+  await ended;
+  workers.close();
+  workers.closeAllConnections();
+  await kubernetes.close();
+  await node.stop(5_000);
+  rmSync(root, { recursive: true, force: true });
+});
+
+const conditionOf = (resource: string) => kubernetes.get(`${API}/${resource}`)?.status?.conditions?.[0];
+const becomes = (resource: string, reason: string) => until(() => conditionOf(resource)?.reason === reason);
+const users = async () => (await run(['users', 'list', '--json', '--bootstrap', node.bootstrap ?? ''])).out;
+
+test('the operator rejects renaming a user, and deletes the user with its resource', async () => {
+  const spec = { name: 'Shop', acls: [{ topic: 'orders', operation: 'read' }] };
+  kubernetes.create(`${API}/users`, { metadata: { name: 'shop', labels: { cluster: 'a' } }, spec });
+  await becomes('users/shop', 'AsDeclared');
+  const secret = kubernetes.get('/api/v1/namespaces/a/secrets/shop-barnabas');
+  expect(secret?.metadata.labels).toMatchObject({ cluster: 'a', 'barnabas.internal/kind': 'User' });
+  expect(kubernetes.get(`${API}/users/shop`)?.status).toMatchObject({ name: 'Shop', secret: 'shop-barnabas' });
+
+  kubernetes.patch(`${API}/users/shop`, { spec: { name: 'Store' } });
+  await becomes('users/shop', 'Renamed');
+  expect(conditionOf('users/shop')).toMatchObject({ status: 'False' });
+  expect(await users()).toContain('Shop');
+  expect(await users()).not.toContain('Store');
+
+  kubernetes.delete(`${API}/users/shop`);
+  await until(() => kubernetes.get(`${API}/users/shop`) === undefined);
+  expect(await users()).not.toContain('Shop');
+});
+
+test('a connector is ready while its tasks run, and is kept in its declared state', async () => {
+  const spec = { config: { 'connector.class': 'FileSourceConnector' } };
+  kubernetes.create(`${API}/connectors`, { metadata: { name: 'files' }, spec });
+  await becomes('connectors/files', 'AsDeclared');
+  tasks[0] = { id: 0, state: 'FAILED', worker_id: 'w:1', trace: 'no such file' };
+  await becomes('connectors/files', 'TaskFailed');
+  expect(conditionOf('connectors/files')).toMatchObject({
+    status: 'False',
+    message: 'task 0 of 1 failed: no such file',
+  });
+  expect(kubernetes.get(`${API}/connectors/files`)?.status).toMatchObject({ connectorStatus: { tasks } });
+
+  tasks[0] = { id: 0, state: 'PAUSED', worker_id: 'w:1' };
+  kubernetes.patch(`${API}/connectors/files`, { spec: { state: 'paused' } });
+  await becomes('connectors/files', 'AsDeclared');
+  expect(conditionOf('connectors/files')?.message).toBe('the cluster matches the spec; the connector is paused');
+  expect(told).toEqual(['/connectors/files/pause']);
+});
+
+test('the status of a topic resource shows the topic id', async () => {
+  kubernetes.create(`${API}/topics`, { metadata: { name: 'orders' } });
+  await becomes('topics/orders', 'AsDeclared');
+  const [topic] = JSON.parse(
+    (await run(['topics', 'describe', 'orders', '--json', '--bootstrap', node.bootstrap ?? ''])).out,
+  ) as readonly { readonly topicId: string }[];
+  expect(kubernetes.get(`${API}/topics/orders`)?.status).toMatchObject({ topicId: topic?.topicId });
+});

@@ -1,0 +1,110 @@
+/**
+ * Group offsets in the CSV format that Kafka's tool exports and imports: `topic,partition,offset` for one group, or
+ * `group,topic,partition,offset` for several. With a header row, the columns can be in any order. Pure.
+ */
+import { csvLine, withoutFormulaGuard } from '@barnabas/file-formats';
+import { CliError } from '../errors.js';
+import { CsvError, parseCsv, wholeNumberCell } from '../text/csv.js';
+import type { CsvRow } from '../text/csv.js';
+
+export interface FileOffset {
+  /** Undefined if the line has no group. */
+  readonly groupId: string | undefined;
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+export function formatOffsets(
+  offsets: readonly (FileOffset & { readonly groupId: string })[],
+  isOfOne: boolean,
+): string {
+  return offsets
+    .map(({ groupId, topic, partition, offset }) => {
+      const fields = [topic, partition, offset];
+      return csvLine(isOfOne ? fields : [groupId, ...fields]);
+    })
+    .join('\n');
+}
+
+/** `where` identifies the file in error messages. Throws only CliError. */
+export function parseOffsets(text: string, where: string): readonly FileOffset[] {
+  const offsets = dataOf(rowsOf(text, where)).map(({ row, columns }) => offsetOf(row, columns, where));
+  if (offsets.length === 0) throw bad(where, 'it is empty');
+  const seen = new Set<string>();
+  for (const { groupId = '', topic, partition } of offsets) {
+    const key = JSON.stringify([groupId, topic, partition]);
+    if (seen.has(key)) throw bad(where, `${topic}-${partition} appears twice`);
+    seen.add(key);
+  }
+  return offsets;
+}
+
+function rowsOf(text: string, where: string): readonly CsvRow[] {
+  try {
+    return parseCsv(text);
+  } catch (error) {
+    if (error instanceof CsvError) throw bad(where, error.message);
+    throw error;
+  }
+}
+
+interface Columns {
+  /** -1 if there is no group column. */
+  readonly group: number;
+  readonly topic: number;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+const OF_ONE: Columns = { group: -1, topic: 0, partition: 1, offset: 2 };
+const OF_SEVERAL: Columns = { group: 0, topic: 1, partition: 2, offset: 3 };
+
+/** Uses the header's columns, or Kafka's column order without a header. Rows above the header are ignored. */
+function dataOf(rows: readonly CsvRow[]): readonly { readonly row: CsvRow; readonly columns: Columns }[] {
+  const titles = rows.findIndex((row) => titledColumns(row) !== undefined);
+  const named = titles === -1 ? undefined : titledColumns(rows[titles]);
+  return rows
+    .slice(titles + 1)
+    .map((row) => ({ row, columns: named ?? (row.cells.length === 3 ? OF_ONE : OF_SEVERAL) }));
+}
+
+function titledColumns(row: CsvRow | undefined): Columns | undefined {
+  const names = (row?.cells ?? []).map((cell) => cell.toLowerCase().replaceAll(/[\s_-]/g, ''));
+  const find = (...titles: readonly string[]) => names.findIndex((name) => titles.includes(name));
+  const columns = {
+    group: find('group', 'groupid'),
+    topic: find('topic'),
+    partition: find('partition'),
+    offset: find('newoffset', 'offset', 'currentoffset', 'committedoffset'),
+  };
+  return Math.min(columns.topic, columns.partition, columns.offset) === -1 ? undefined : columns;
+}
+
+function offsetOf({ cells, line }: CsvRow, columns: Columns, where: string): FileOffset {
+  const topic = withoutFormulaGuard(cells[columns.topic] ?? '');
+  const partition = wholeNumberCell(cells[columns.partition] ?? '');
+  const offset = wholeNumberCell(cells[columns.offset] ?? '');
+  const isTooLong = columns === OF_SEVERAL && cells.length > 4;
+  if (topic === '' || partition === undefined || offset === undefined || isTooLong) {
+    throw bad(where, `line ${line} is ${JSON.stringify(cells.join(','))}${lostDigits(cells)}`);
+  }
+  return {
+    groupId: columns.group === -1 ? undefined : withoutFormulaGuard(cells[columns.group] ?? ''),
+    topic,
+    partition,
+    offset,
+  };
+}
+
+function lostDigits(cells: readonly string[]): string {
+  const short = cells.find((cell) => /^\d([.,]\d+)?E\+?\d+$/i.test(cell) && wholeNumberCell(cell) === undefined);
+  return short === undefined ? '' : `, in which a spreadsheet has rounded ${short} (export the file again)`;
+}
+
+function bad(where: string, problem: string): CliError {
+  const form = 'topic,partition,offset, or group,topic,partition,offset for several groups';
+  return new CliError(
+    `${where} is not a valid offsets file: ${problem}. Each line must be ${form}, as printed by --export.`,
+  );
+}
