@@ -1,5 +1,5 @@
-// node examples/start.mjs event-sourcing    Starts a node of its own, then the example's main program. Ctrl-C ends both.
-// With BARNABAS_BOOTSTRAP=host:port it uses the cluster there instead.
+// node examples/start.mjs event-sourcing    Starts a temporary node, then the example's main program. Ctrl-C stops both.
+// With BARNABAS_BOOTSTRAP=host:port, it uses that cluster instead.
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -12,7 +12,7 @@ const root = path.dirname(examples);
 const [name = '', ...args] = process.argv.slice(2);
 const folder = path.join(examples, name);
 if (name === '' || !fs.existsSync(path.join(folder, 'main.ts'))) {
-  const names = fs.readdirSync(examples).filter((one) => fs.existsSync(path.join(examples, one, 'main.ts')));
+  const names = fs.readdirSync(examples).filter((entry) => fs.existsSync(path.join(examples, entry, 'main.ts')));
   console.error(`usage: node examples/start.mjs ${names.join('|')}`);
   process.exit(2);
 }
@@ -21,18 +21,18 @@ const data = fs.mkdtempSync(path.join(os.tmpdir(), `barnabas-${name}-`));
 let bootstrap = process.env.BARNABAS_BOOTSTRAP;
 let node;
 let program;
-// A terminal tells the program too; who signals this process alone means both.
+// Forward signals, because only a terminal sends them to the child process as well.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.on(signal, () => {
     if (program !== undefined) return program.kill(signal);
-    // The node may still be compiling, with processes of its own.
+    // The node may still be compiling in child processes, so kill its process group.
     if (node !== undefined) process.kill(-node.pid, 'SIGKILL');
     fs.rmSync(data, { recursive: true, force: true });
     process.exit(130);
   });
 }
 if (bootstrap === undefined) {
-  // Its first start also compiles the clone.
+  // The first start also compiles the repository.
   const ports = ['--port', '0', '--http-port', '0', '--broker-port', '0', '--controller-port', '0'];
   const start = ['start', '--json', '--stop-with-stdin', '--log-level', 'warn', '--data-dir', path.join(data, 'node')];
   node = spawn(process.execPath, [path.join(root, 'bin', 'barnabas'), ...start, ...ports], {
@@ -45,7 +45,7 @@ if (bootstrap === undefined) {
   }
 }
 
-/** With the generated client of clients/python: that of PYTHON, or of an environment that is kept in .cache. */
+/** Returns a Python interpreter that has clients/python installed: $PYTHON, or a virtual environment in .cache. */
 function pythonCommand() {
   if (process.env.PYTHON !== undefined) return process.env.PYTHON;
   const environment = path.join(root, '.cache', 'examples', 'python');

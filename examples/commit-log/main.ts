@@ -1,5 +1,5 @@
-// Starts a node in each language, lets them agree, takes the disk of one away, and goes on serving until Ctrl-C.
-// What it shows: docs/use-cases/README.md#commit-log
+// Starts one node per language, writes through both, deletes one node's data, and keeps serving until Ctrl-C.
+// See docs/use-cases/README.md#commit-log
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,12 +11,12 @@ import { BarnabasClient } from '@barnabas/client';
 import { createTopic, makeNode } from './node.js';
 
 const { BARNABAS_BOOTSTRAP: bootstrap = '127.0.0.1:7600', DATA_DIR = '.', PYTHON = 'python3' } = process.env;
-const disk = path.join(DATA_DIR, 'python-node');
+const dataDir = path.join(DATA_DIR, 'python-node');
 
-/** Its address is the first thing that it prints. */
+/** Starts the Python node, which prints its address on the first line. */
 async function startPython(): Promise<{ readonly node: ChildProcess; readonly address: string }> {
   const program = path.join(__dirname, '..', 'node.py');
-  const node = spawn(PYTHON, [program, bootstrap, disk], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const node = spawn(PYTHON, [program, bootstrap, dataDir], { stdio: ['ignore', 'pipe', 'inherit'] });
   for await (const address of createInterface({ input: node.stdout })) return { node, address };
   throw new Error('The Python node exited. See its output above.');
 }
@@ -44,7 +44,7 @@ async function main(): Promise<void> {
 
   python.node.kill();
   await once(python.node, 'exit');
-  rmSync(disk, { recursive: true });
+  rmSync(dataDir, { recursive: true });
   python = await startPython();
   console.log(`Python:     get colour after disk loss ${await call(python.address, 'colour?after=1')}`);
   console.log(`The nodes are listening at ${typescript} and ${python.address}. Press Ctrl-C to stop.`);

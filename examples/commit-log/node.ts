@@ -1,6 +1,6 @@
-// A node of the key-value service, in TypeScript. Keeps the table in memory, from the compacted topic `kv`.
-//   PUT /colour      the body is the value; answers with its version as ETag. If-Match: only over that version, else 412
-//   GET /colour      ?after=VERSION waits until this node has it
+// A node of the key-value service, in TypeScript. It builds an in-memory table from the compacted topic `kv`.
+//   PUT /colour      stores the body and returns the new version as ETag; 412 if If-Match is not the current version
+//   GET /colour      with ?after=VERSION, waits until this node has applied that version
 //   DELETE /colour
 import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
@@ -10,7 +10,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 
 export const TOPIC = 'kv';
 
-/** One partition: the versions of all keys are offsets of one log. */
+/** Creates the topic with one partition, so that the versions of all keys are offsets in the same log. */
 export async function createTopic(client: BarnabasClient): Promise<void> {
   const configs = { 'cleanup.policy': 'compact', 'key.index.enable': 'true' };
   const creating = client.admin().createTopics([{ name: TOPIC, partitions: 1, configs }]);
@@ -22,13 +22,13 @@ export async function createTopic(client: BarnabasClient): Promise<void> {
 export async function makeNode(client: BarnabasClient): Promise<Server> {
   const table = await client.table(TOPIC);
   return createServer((request, response) => {
-    answer(table, request, response).catch((error: BarnabasError) => {
+    handle(table, request, response).catch((error: BarnabasError) => {
       response.writeHead(conflictOf(error) === undefined ? 500 : 412).end(`${error.message}\n`);
     });
   });
 }
 
-async function answer(table: Table, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function handle(table: Table, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { pathname, searchParams } = new URL(request.url ?? '/', 'http://node');
   const key = decodeURIComponent(pathname.slice(1));
   if (request.method === 'GET') {

@@ -1,4 +1,4 @@
-// One item of the warehouse: what can happen to it, what it is after that, and what may be decided. No input or output.
+// The domain model of a warehouse item: its events, state and commands. It performs no I/O.
 
 export type ItemEvent =
   | { readonly type: 'received'; readonly quantity: number }
@@ -10,10 +10,10 @@ export interface Item {
 
 export const NEW_ITEM: Item = { quantity: 0 };
 
-/** Decides on the item as it is: what happens, or a Refusal. */
+/** Validates a request against the item's current state. Returns the resulting events, or throws ValidationError. */
 export type Command = (item: Item) => readonly ItemEvent[];
 
-export class Refusal extends Error {}
+export class ValidationError extends Error {}
 
 export function apply({ quantity }: Item, event: ItemEvent): Item {
   return { quantity: event.type === 'received' ? quantity + event.quantity : quantity - event.quantity };
@@ -27,6 +27,6 @@ export const pick =
   (quantity: number, order: string): Command =>
   (item) => {
     if (item.quantity < quantity)
-      throw new Refusal(`order ${order} requests ${quantity}, but the stock is ${item.quantity}`);
+      throw new ValidationError(`order ${order} requests ${quantity}, but the stock is ${item.quantity}`);
     return [{ type: 'picked', quantity, order }];
   };

@@ -1,5 +1,5 @@
-// Starts the warehouse, lets two orders race for the same bolts, and goes on serving until Ctrl-C.
-// What it shows: docs/use-cases/event-sourcing.md
+// Starts the warehouse, sends two competing orders for the same stock, and keeps serving until Ctrl-C.
+// See docs/use-cases/event-sourcing.md
 import type { AddressInfo } from 'node:net';
 import { BarnabasClient } from '@barnabas/client';
 import { makeService } from './service.js';

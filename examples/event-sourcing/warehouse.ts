@@ -1,5 +1,5 @@
-// Keeps items as the events of their key. Of two commands that decide on the same state one is appended; the other
-// hears of the conflict and decides again.
+// Stores each item as a sequence of events with the item's id as the key. If two commands run against the same state,
+// only one append succeeds. The other command gets a conflict error and is retried against the new state.
 import { conflictOf } from '@barnabas/client';
 import type { BarnabasClient, Producer, Table } from '@barnabas/client';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -8,13 +8,13 @@ import type { Command, Item, ItemEvent } from './item.js';
 
 export const EVENTS = 'warehouse';
 const SNAPSHOTS = 'warehouse-snapshots';
-const EVENTS_IN_A_SNAPSHOT = 10;
+const EVENTS_PER_SNAPSHOT = 10;
 
-/** An item, and the offset of the last event that made it so; -1: there is none. */
+/** An item's state, and the offset of the last event applied to it (-1 if there is none). */
 export interface Version {
   readonly item: Item;
   readonly lastOffset: number;
-  /** Read since the snapshot. */
+  /** The number of events read after the snapshot. */
   readonly events: number;
 }
 
@@ -43,7 +43,7 @@ export class Warehouse {
     private readonly snapshots: Table,
   ) {}
 
-  /** From the last snapshot, and the events after it. */
+  /** Loads the latest snapshot and applies the events after it. */
   async load(id: string): Promise<Version> {
     const snapshot = this.snapshots.get(id);
     let { item, lastOffset }: Omit<Version, 'events'> =
@@ -60,15 +60,15 @@ export class Warehouse {
   async execute(id: string, command: Command): Promise<Item> {
     for (;;) {
       const { item, lastOffset, events } = await this.load(id);
-      const happened = command(item);
-      const records = happened.map((event) => ({ topic: EVENTS, key: id, value: JSON.stringify(event) }));
+      const newEvents = command(item);
+      const records = newEvents.map((event) => ({ topic: EVENTS, key: id, value: JSON.stringify(event) }));
       try {
         const written = await this.producer.append(records, { expectedLastOffset: lastOffset });
-        const now = { item: happened.reduce(apply, item), lastOffset: written.at(-1)?.offset ?? lastOffset };
-        if (events + happened.length >= EVENTS_IN_A_SNAPSHOT) await this.snapshots.set(id, JSON.stringify(now));
+        const now = { item: newEvents.reduce(apply, item), lastOffset: written.at(-1)?.offset ?? lastOffset };
+        if (events + newEvents.length >= EVENTS_PER_SNAPSHOT) await this.snapshots.set(id, JSON.stringify(now));
         return now.item;
       } catch (error) {
-        // Another command came first. Anything else is not for us to mend.
+        // Retry after a conflict with another command. Propagate all other errors.
         if (conflictOf(error as BarnabasError) === undefined) throw error;
       }
     }

@@ -1,5 +1,5 @@
-// Starts two programs and a Connect worker, follows and archives their logs, and answers searches until Ctrl-C.
-// What it shows: docs/use-cases/README.md#log-aggregation
+// Starts two programs and a Connect worker that tails and archives their logs. Serves searches until Ctrl-C.
+// See docs/use-cases/README.md#log-aggregation
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import fs from 'node:fs';
@@ -17,7 +17,7 @@ async function main(): Promise<void> {
 
   const programs = ['shop', 'mail'].map((name) => new Program(path.join(data, 'logs'), name));
   let order = 0;
-  const working = setInterval(() => {
+  const orderTimer = setInterval(() => {
     order += 1;
     for (const program of programs) program.serve(order);
   }, 20);
@@ -32,10 +32,10 @@ async function main(): Promise<void> {
   }
 
   const server = createServer((request, response) => {
-    const { searchParams: asked } = new URL(request.url ?? '', 'http://localhost');
-    const since = Date.now() - Number(asked.get('minutes') ?? 60) * 60_000;
-    search(client, { text: asked.get('text') ?? '', file: asked.get('file') ?? '', since }).then(
-      (found) => response.end(found.map(({ file, text }) => `${path.basename(file)}  ${text}\n`).join('')),
+    const { searchParams: query } = new URL(request.url ?? '', 'http://localhost');
+    const since = Date.now() - Number(query.get('minutes') ?? 60) * 60_000;
+    search(client, { text: query.get('text') ?? '', file: query.get('file') ?? '', since }).then(
+      (matches) => response.end(matches.map(({ file, text }) => `${path.basename(file)}  ${text}\n`).join('')),
       (error: Error) => response.writeHead(500).end(`${error.message}\n`),
     );
   });
@@ -58,7 +58,7 @@ async function main(): Promise<void> {
     await new Promise((resolve) => stop.signal.addEventListener('abort', resolve));
   }
 
-  clearInterval(working);
+  clearInterval(orderTimer);
   server.close();
   server.closeAllConnections();
   await worker.close();

@@ -1,9 +1,9 @@
-// Two programs that write log files as programs do: a line for each event, a stack trace now and then, and a new file
-// when one has become long.
+// A sample program that writes a typical log file: one line per event, occasional stack traces, and rotation when the
+// file is full.
 import fs from 'node:fs';
 import path from 'node:path';
 
-const LINES_IN_A_FILE = 100;
+const LINES_PER_FILE = 100;
 
 export class Program {
   #lines = 0;
@@ -15,7 +15,7 @@ export class Program {
     fs.mkdirSync(folder, { recursive: true });
   }
 
-  /** Serves an order, and fails with each tenth. */
+  /** Handles an order. Every tenth order fails. */
   serve(order: number): void {
     const time = new Date().toISOString();
     if (order % 10 !== 0) this.#write(`${time} INFO ${this.name}: order ${order} done`);
@@ -27,7 +27,7 @@ export class Program {
 
   #write(text: string): void {
     const file = path.join(this.folder, `${this.name}.log`);
-    if (this.#lines === LINES_IN_A_FILE) {
+    if (this.#lines === LINES_PER_FILE) {
       fs.renameSync(file, `${file}.1`);
       this.#lines = 0;
     }

@@ -1,13 +1,13 @@
-// Opens the shop, takes three orders while the bank has a bad moment, and goes on serving until Ctrl-C.
-// What it shows: docs/use-cases/messaging.md
+// Starts the shop, places three orders during a brief bank outage, and keeps serving until Ctrl-C.
+// See docs/use-cases/messaging.md
 import type { AddressInfo } from 'node:net';
 import { BarnabasClient, RejectRecord } from '@barnabas/client';
 import { makePage } from './page.js';
 import { QUEUES, Shop } from './shop.js';
 import type { Bank } from './shop.js';
 
-/** Does not answer for a second, and knows one card that was stolen. */
-function badBank(): Bank {
+/** A bank that is unavailable for the first second, and always rejects the card "stolen". */
+function unreliableBank(): Bank {
   let opensAt: number | undefined;
   return async ({ card }) => {
     if (card === 'stolen') throw new RejectRecord('the card was stolen');
@@ -18,7 +18,7 @@ function badBank(): Bank {
 
 async function main(): Promise<void> {
   const client = new BarnabasClient({ bootstrap: process.env['BARNABAS_BOOTSTRAP'] ?? '127.0.0.1:7600' });
-  const shop = new Shop(client, { bank: badBank(), say: console.log, reminderMs: 4_000 });
+  const shop = new Shop(client, { bank: unreliableBank(), log: console.log, reminderMs: 4_000 });
   shop.work();
   await shop.order({ id: 'order-1', customer: 'ann', amount: 30, card: 'good' });
   await shop.order({ id: 'order-2', customer: 'bob', amount: 12, card: 'stolen' });

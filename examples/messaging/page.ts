@@ -1,24 +1,24 @@
-// A page that shows how the queues are, and sends dead letters back: GET /, GET /queues, POST /redrive/payments
+// A status page for the queues, which can also redrive dead letters: GET /, GET /queues, POST /redrive/payments
 import { createServer } from 'node:http';
 import type { Server } from 'node:http';
 import type { BarnabasClient } from '@barnabas/client';
 
 export interface QueueState {
   readonly name: string;
-  /** Records that are not done with. */
+  /** The number of unfinished records. */
   readonly depth: number;
-  /** Of these: waiting for their time, or for another try. */
+  /** The number of unfinished records that are waiting for their delivery time or for a retry. */
   readonly waiting: number;
-  /** Of the oldest record that could be worked on. */
+  /** The age of the oldest record that is ready for processing. */
   readonly oldestSeconds: number;
   readonly deadLetters: number;
 }
 
-export async function stateOf(client: BarnabasClient, name: string): Promise<QueueState> {
+export async function describeQueue(client: BarnabasClient, name: string): Promise<QueueState> {
   const groups = client.admin().shareGroups();
   const [[group], [redriven]] = await Promise.all([
     groups.describe([name]),
-    // There is none before letters are sent back for the first time.
+    // This group does not exist until the first redrive.
     groups.describe([`${name}.redrive`]).catch(() => []),
   ]);
   const partitions = group?.partitions ?? [];
@@ -28,14 +28,15 @@ export async function stateOf(client: BarnabasClient, name: string): Promise<Que
   const ends = await client
     .admin()
     .listOffsets((dead?.partitions ?? []).map(({ partition }) => ({ topic, partition, spec: 'latest' as const })));
-  const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
+  const sum = (numbers: readonly number[]): number => numbers.reduce((total, value) => total + value, 0);
   return {
     name,
     depth: sum(partitions.map(({ depth }) => depth)),
     waiting: sum(partitions.map(({ waiting }) => waiting)),
     oldestSeconds: oldest.length === 0 ? 0 : Math.round((Date.now() - Math.min(...oldest)) / 1000),
     deadLetters:
-      sum(ends.map(({ offset }) => offset)) - sum((redriven?.partitions ?? []).map((one) => one.startOffset)),
+      sum(ends.map(({ offset }) => offset)) -
+      sum((redriven?.partitions ?? []).map((partition) => partition.startOffset)),
   };
 }
 
@@ -54,15 +55,18 @@ show(); setInterval(show, 1000);
 
 export function makePage(client: BarnabasClient, names: readonly string[]): Server {
   return createServer((request, response) => {
-    const answer = async (): Promise<[type: string, body: string]> => {
+    const handle = async (): Promise<[type: string, body: string]> => {
       const [, action, name = ''] = (request.url ?? '').split('/');
       if (request.method === 'POST' && action === 'redrive' && names.includes(name)) {
         return ['application/json', JSON.stringify({ sent: await client.admin().shareGroups().redrive(name) })];
       }
       if (action !== 'queues') return ['text/html', PAGE];
-      return ['application/json', JSON.stringify(await Promise.all(names.map((one) => stateOf(client, one))))];
+      return [
+        'application/json',
+        JSON.stringify(await Promise.all(names.map((queue) => describeQueue(client, queue)))),
+      ];
     };
-    answer().then(
+    handle().then(
       ([type, body]) => response.writeHead(200, { 'content-type': type }).end(body),
       (error: Error) => response.writeHead(500).end(error.message),
     );

@@ -1,4 +1,4 @@
-// A shop: orders are paid and shipped by workers, and customers who do not pay are reminded. Each step is a queue.
+// A shop with one queue per step: workers charge for orders, ship them, and remind customers who have not paid.
 import { RejectRecord } from '@barnabas/client';
 import type { BarnabasClient, Queue, QueueRecord } from '@barnabas/client';
 
@@ -9,13 +9,13 @@ export interface Order {
   readonly card: string;
 }
 
-/** Charges a card. Throws RejectRecord for a card that will never work, and any other error for what may pass. */
+/** Charges a card. Throws RejectRecord for a permanent failure, and any other error for a retriable one. */
 export type Bank = (order: Order) => Promise<void>;
 
 export interface ShopOptions {
   readonly bank: Bank;
-  readonly say: (text: string) => void;
-  /** Until a customer who has not paid is reminded. */
+  readonly log: (text: string) => void;
+  /** The delay before a customer who has not paid is reminded. */
   readonly reminderMs: number;
 }
 
@@ -36,41 +36,41 @@ export class Shop {
     this.#reminders = client.queue('reminders');
   }
 
-  /** The order is safe when this resolves, whatever becomes of this program. */
+  /** Places an order. Once this resolves, the order survives a crash of this program. */
   async order(order: Order): Promise<void> {
     const value = JSON.stringify(order);
-    // One customer's payments are made in order; others do not wait for them.
+    // Payments with the same key (customer) are processed in order, without blocking other customers.
     await this.#payments.send({ key: order.customer, value });
     await this.#reminders.send({ value, delayMs: this.options.reminderMs });
   }
 
-  /** Starts the workers. Any number of programs may do so. */
+  /** Starts the workers. Any number of processes can run them at the same time. */
   work(): void {
-    const { bank, say } = this.options;
+    const { bank, log } = this.options;
     this.#payments.process(
       async (record) => {
-        const order = orderOf(record);
+        const order = parseOrder(record);
         try {
           await bank(order);
         } catch (error) {
           const next = error instanceof RejectRecord ? 'rejected' : 'will retry';
-          say(`${order.id}: ${(error as Error).message}; ${next} (delivery ${record.deliveryCount})`);
+          log(`${order.id}: ${(error as Error).message}; ${next} (delivery ${record.deliveryCount})`);
           throw error;
         }
         this.#paid.add(order.id);
-        say(`${order.id}: paid by ${order.customer}`);
+        log(`${order.id}: paid by ${order.customer}`);
         await this.#shipping.send({ key: order.customer, value: JSON.stringify(order) });
       },
       { concurrency: 5 },
     );
-    this.#shipping.process((record) => say(`${orderOf(record).id}: shipped`));
+    this.#shipping.process((record) => log(`${parseOrder(record).id}: shipped`));
     this.#reminders.process((record) => {
-      const { id, customer } = orderOf(record);
-      if (!this.#paid.has(id)) say(`${id}: sent a payment reminder to ${customer}`);
+      const { id, customer } = parseOrder(record);
+      if (!this.#paid.has(id)) log(`${id}: sent a payment reminder to ${customer}`);
     });
   }
 }
 
-function orderOf(record: QueueRecord): Order {
+function parseOrder(record: QueueRecord): Order {
   return JSON.parse(String(record.value)) as Order;
 }

@@ -1,4 +1,4 @@
-// The page with the charts, and the events that keep it current: GET / and GET /events.
+// Serves the page with the charts (GET /) and the server-sent events that update it (GET /events).
 import { createServer } from 'node:http';
 import type { Server, ServerResponse } from 'node:http';
 import type { Minute } from './sample.js';
@@ -7,8 +7,8 @@ export type Update =
   | { readonly service: string; readonly start: number; readonly minute: Minute }
   | { readonly service: string; readonly alert: string };
 
-/** Minutes that a page sees when it is opened. */
-const KEPT = 500;
+/** The number of recent updates that are replayed to a newly opened page. */
+const MAX_REPLAYED_UPDATES = 500;
 
 export class Charts {
   readonly server: Server;
@@ -34,7 +34,7 @@ export class Charts {
     this.#newest.delete(id);
     this.#newest.set(id, update);
     for (const oldest of this.#newest.keys()) {
-      if (this.#newest.size <= KEPT) break;
+      if (this.#newest.size <= MAX_REPLAYED_UPDATES) break;
       this.#newest.delete(oldest);
     }
     for (const page of this.#pages) page.write(event(update));
@@ -62,7 +62,7 @@ const PAGE = `<!doctype html>
 <main></main>
 <script>
   const services = new Map();
-  const of = (name) => {
+  const serviceView = (name) => {
     if (services.has(name)) return services.get(name);
     const section = document.createElement('section');
     section.innerHTML = '<h2></h2><div class=alert></div><svg preserveAspectRatio=none></svg><div class=now></div>';
@@ -73,20 +73,20 @@ const PAGE = `<!doctype html>
   };
   new EventSource('/events').onmessage = ({ data }) => {
     const { service, start, minute, alert } = JSON.parse(data);
-    const { section, minutes } = of(service);
+    const { section, minutes } = serviceView(service);
     if (alert !== undefined) {
       section.querySelector('.alert').textContent = alert;
       return;
     }
     minutes.set(start, minute);
     const shown = [...minutes].sort(([a], [b]) => a - b).slice(-30);
-    const most = Math.max(...shown.map(([, { requests }]) => requests), 1);
+    const max = Math.max(...shown.map(([, { requests }]) => requests), 1);
     const bar = (kind, at, height) =>
       '<rect class=' + kind + ' x=' + at * 10 + ' width=9 y=' + (100 - height) + ' height=' + height + ' />';
     const svg = section.querySelector('svg');
     svg.setAttribute('viewBox', '0 0 300 100');
     svg.innerHTML = shown.map(([, { requests, errors }], at) =>
-      bar('requests', at, (100 * requests) / most) + bar('errors', at, (100 * errors) / most)).join('');
+      bar('requests', at, (100 * requests) / max) + bar('errors', at, (100 * errors) / max)).join('');
     const { cpuPercent, memoryMb, requests } = shown.at(-1)[1];
     section.querySelector('.now').textContent =
       requests + ' requests this minute, CPU ' + cpuPercent.toFixed(1) + ' %, memory ' + memoryMb.toFixed(0) + ' MB';

@@ -1,5 +1,5 @@
-// Starts five processes that report on themselves, the application that adds them up, and a page with charts.
-// What it shows: docs/use-cases/README.md#metrics
+// Starts five processes that report metrics, a streams application that aggregates them, and a page with charts.
+// See docs/use-cases/README.md#metrics
 import { fork } from 'node:child_process';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
@@ -19,8 +19,8 @@ const PROCESSES = ['checkout 1', 'checkout 2', 'search 1', 'search 2', 'mail 1']
 async function main(): Promise<void> {
   const connection = { bootstrap: process.env['BARNABAS_BOOTSTRAP'] ?? '127.0.0.1:7600' };
   const client = new BarnabasClient(connection);
-  const there = new Set((await client.admin().listTopics()).map(({ name }) => name));
-  await client.admin().createTopics(TOPICS.filter(({ name }) => !there.has(name)));
+  const existing = new Set((await client.admin().listTopics()).map(({ name }) => name));
+  await client.admin().createTopics(TOPICS.filter(({ name }) => !existing.has(name)));
   const streams = new Streams(metricsTopology(), {
     applicationId: 'metrics',
     client: connection,
@@ -43,7 +43,7 @@ async function main(): Promise<void> {
 
   const consumer = client.consumer({ autoOffsetReset: 'earliest' });
   await consumer.assign(['service-minutes', 'alerts'].map((topic) => ({ topic, partition: 0 })));
-  // Ends when the client is closed.
+  // The loop ends when the client is closed.
   for await (const { topic, key, value } of consumer) {
     const [name = '', start] = (key?.toString() ?? '').split('@');
     const text = value?.toString() ?? '';

@@ -1,4 +1,4 @@
-// What each process reports every second about itself.
+// The metrics that each process reports every second.
 export interface Sample {
   readonly host: string;
   readonly cpuPercent: number;
@@ -7,7 +7,7 @@ export interface Sample {
   readonly errors: number;
 }
 
-/** A process group's minute. */
+/** The samples of one service, aggregated over one minute. */
 export interface Minute {
   readonly samples: number;
   readonly cpuPercent: number;

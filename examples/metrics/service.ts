@@ -1,4 +1,4 @@
-// One of the processes that are watched: it works a little, and reports on itself every second.
+// A monitored process. It simulates some work and reports its metrics every second.
 //   node dist/service.js checkout 2
 import { setTimeout as pause } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
@@ -10,13 +10,13 @@ const host = `${service}-${instance}`;
 async function main(): Promise<void> {
   const client = new BarnabasClient({ bootstrap: process.env['BARNABAS_BOOTSTRAP'] ?? '127.0.0.1:7600' });
   const producer = client.producer();
-  let isOver = false;
-  process.once('SIGINT', () => (isOver = true));
-  process.once('disconnect', () => (isOver = true));
-  for (let second = 0, before = process.cpuUsage(); !isOver; second++) {
+  let isStopping = false;
+  process.once('SIGINT', () => (isStopping = true));
+  process.once('disconnect', () => (isStopping = true));
+  for (let second = 0, before = process.cpuUsage(); !isStopping; second++) {
     const requests = 10 + Math.round(10 * Math.random());
     for (let at = 0; at < requests * 10_000; at++) Math.sqrt(at);
-    // The database of one service is away for a while.
+    // Simulate a periodic database outage in one service.
     const isFailing = service === 'checkout' && second % 90 >= 10 && second % 90 < 40;
     const used = process.cpuUsage(before);
     before = process.cpuUsage();

@@ -1,14 +1,14 @@
-// process-metrics ─ by service, in minutes ─> service-minutes ─ too many errors? ─> alerts, when that changes
+// process-metrics ─ aggregate by service and minute ─> service-minutes ─ detect error rate changes ─> alerts
 import { Serdes, Stores, StreamsBuilder, TimeWindows } from '@barnabas/streams';
 import type { KeyValueStore, Processor, ProcessorContext, StreamRecord, Topology } from '@barnabas/streams';
 import type { Minute, Sample } from './sample.js';
 
 const MINUTE_MS = 60_000;
-/** Late samples count for so long. */
+/** The grace period for late samples. */
 const GRACE_MS = 10_000;
-/** An alert is raised when a larger part of a minute's requests fails. */
-const ERROR_RATE = 0.1;
-const FEWEST_REQUESTS = 20;
+/** An alert is raised when more than this fraction of a minute's requests fails. */
+const MAX_ERROR_RATE = 0.1;
+const MIN_REQUESTS = 20;
 
 const text = Serdes.string;
 export const samples = { key: text, value: Serdes.json<Sample>() };
@@ -35,7 +35,7 @@ export function metricsTopology(): Topology {
   return builder.build();
 }
 
-/** Averages of what is measured, sums of what is counted. */
+/** Averages CPU and memory usage, and sums the request and error counts. */
 function addSample(_service: string, sample: Sample, minute: Minute): Minute {
   const count = minute.samples + 1;
   const average = (before: number, value: number) => before + (value - before) / count;
@@ -58,12 +58,12 @@ class ErrorAlerts implements Processor<string, Minute, string, string> {
 
   process(record: StreamRecord<string, Minute>): void {
     const { requests, errors } = record.value;
-    if (requests < FEWEST_REQUESTS) return;
+    if (requests < MIN_REQUESTS) return;
     const raised = this.#context?.getStateStore<KeyValueStore<string, string>>('raised');
-    const [was, is] = [raised?.get(record.key) === 'yes', errors / requests > ERROR_RATE];
-    if (was === is) return;
-    raised?.put(record.key, is ? 'yes' : 'no', record.timestamp);
+    const [wasFailing, isFailing] = [raised?.get(record.key) === 'yes', errors / requests > MAX_ERROR_RATE];
+    if (wasFailing === isFailing) return;
+    raised?.put(record.key, isFailing ? 'yes' : 'no', record.timestamp);
     const rate = `${Math.round((100 * errors) / requests)}% of requests are failing`;
-    this.#context?.forward(record.withValue(is ? rate : 'recovered'));
+    this.#context?.forward(record.withValue(isFailing ? rate : 'recovered'));
   }
 }

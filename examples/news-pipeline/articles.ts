@@ -1,4 +1,4 @@
-// What the feeds of this example tell, in the order of publication. The text is a part of a web page, as feeds link to it.
+// The sample articles, in order of publication. `html` is a fragment of the web page that the feeds link to.
 export interface Article {
   readonly subject: string;
   readonly title: string;
@@ -48,7 +48,7 @@ export const ARTICLES: readonly Article[] = [
   },
 ];
 
-/** Two of the feeds carry what others have published too. */
+/** The subjects of each feed. They overlap, so the same article appears in more than one feed. */
 export const FEEDS: Readonly<Record<string, readonly string[]>> = {
   'iron-road': ['railways'],
   'green-thumb': ['gardens'],

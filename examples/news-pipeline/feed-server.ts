@@ -1,10 +1,10 @@
-// The web of this example: an RSS feed at /FEED.xml for each newspaper, and a page for each article.
+// A sample web server with an RSS feed for each newspaper (/FEED.xml) and a page for each article.
 import { createServer } from 'node:http';
 import type { Server } from 'node:http';
 import { ARTICLES, FEEDS } from './articles.js';
 
 export class FeedServer {
-  /** Articles that have been published. */
+  /** The number of articles published so far. */
   published = 0;
   readonly #server: Server;
 
@@ -46,7 +46,7 @@ export class FeedServer {
     return `<?xml version="1.0"?><rss version="2.0"><channel><title>${feed}</title>${items.join('')}</channel></rss>`;
   }
 
-  /** Every feed has links of its own to the same page. */
+  /** Each feed adds its own tracking parameters to the link. */
   #link(id: number, feed: string): string {
     return `${this.address}/articles/${id}?utm_source=${feed}&amp;utm_medium=rss`;
   }

@@ -1,5 +1,5 @@
-// Reads the feeds again and again, lets two people read what comes, and prints what is recommended to them, until Ctrl-C.
-// What it shows: docs/use-cases/README.md#stream-processing
+// Polls the feeds, simulates two readers, and prints their recommendations until Ctrl-C.
+// See docs/use-cases/README.md#stream-processing
 import { setTimeout as pause } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import { Streams } from '@barnabas/streams';
@@ -17,8 +17,8 @@ const READERS: Readonly<Record<string, string>> = {
 async function main(): Promise<void> {
   const connection = { bootstrap: process.env['BARNABAS_BOOTSTRAP'] ?? '127.0.0.1:7600' };
   const client = new BarnabasClient(connection);
-  const there = new Set((await client.admin().listTopics()).map(({ name }) => name));
-  const topics = ['feed-items', 'reads', 'articles', 'recommendations'].filter((name) => !there.has(name));
+  const existing = new Set((await client.admin().listTopics()).map(({ name }) => name));
+  const topics = ['feed-items', 'reads', 'articles', 'recommendations'].filter((name) => !existing.has(name));
   await client.admin().createTopics(topics.map((name) => ({ name, partitions: 4 })));
 
   const web = new FeedServer();
@@ -33,9 +33,9 @@ async function main(): Promise<void> {
   await streams.start();
 
   const producer = client.producer();
-  let isOver = false;
+  let isStopping = false;
   const crawl = async (): Promise<void> => {
-    while (!isOver) {
+    while (!isStopping) {
       web.published += 1;
       for (const feed of web.feeds) {
         for (const item of parseFeed(await get(feed))) {
@@ -47,14 +47,14 @@ async function main(): Promise<void> {
   };
   const crawling = crawl();
   process.once('SIGINT', () => {
-    isOver = true;
+    isStopping = true;
     void crawling.then(() => streams.close()).then(() => (web.close(), client.close()));
   });
 
   const consumer = client.consumer({ autoOffsetReset: 'earliest', isolationLevel: 'read_committed' });
   const partitions = (topic: string) => [0, 1, 2, 3].map((partition) => ({ topic, partition }));
   await consumer.assign([...partitions('articles'), ...partitions('recommendations')]);
-  // Ends when the client is closed.
+  // The loop ends when the client is closed.
   for await (const { topic, key, value } of consumer) {
     const text = value?.toString() ?? '';
     if (topic === 'recommendations') {

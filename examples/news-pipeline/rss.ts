@@ -1,4 +1,4 @@
-// Reading feeds and pages: just enough of RSS 2.0 and HTML for this example.
+// A minimal parser for the RSS 2.0 feeds and HTML pages of this example.
 export interface FeedItem {
   readonly title: string;
   readonly subject: string;
@@ -14,7 +14,7 @@ export function parseFeed(xml: string): readonly FeedItem[] {
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'", nbsp: ' ' };
 
-/** The words of a page, without scripts, styles and markup. */
+/** Extracts the text of a page, without scripts, styles and markup. */
 export function plainText(html: string): string {
   return html
     .replace(/<(script|style)\b.*?<\/\1>/gs, ' ')
@@ -24,7 +24,7 @@ export function plainText(html: string): string {
     .trim();
 }
 
-/** The same for every feed that links to the page. */
+/** Removes tracking parameters, so that all feeds yield the same URL for a page. */
 export function withoutTracking(link: string): string {
   const url = new URL(link);
   for (const name of [...url.searchParams.keys()]) if (name.startsWith('utm_')) url.searchParams.delete(name);

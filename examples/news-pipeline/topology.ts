@@ -1,4 +1,4 @@
-// feed-items ─ by article ─ first only ─ page fetched and cleansed ─> articles
+// feed-items ─ key by article ─ deduplicate ─ fetch the page and extract its text ─> articles
 // reads ─ joined with articles ─ readers of each subject
 // articles ─ joined with the readers of their subject ─> recommendations
 import { Serdes, Stores, StreamsBuilder } from '@barnabas/streams';
@@ -12,7 +12,7 @@ export interface NewsArticle extends FeedItem {
 
 const text = Serdes.string;
 const items = { key: text, value: Serdes.json<FeedItem>() };
-const articlesOf = { key: text, value: Serdes.json<NewsArticle>() };
+const articleSerdes = { key: text, value: Serdes.json<NewsArticle>() };
 
 export function newsPipeline(fetchPage: (link: string) => Promise<string>): Topology {
   const builder = new StreamsBuilder().addStateStore(Stores.keyValueStore('known', text, text));
@@ -21,15 +21,15 @@ export function newsPipeline(fetchPage: (link: string) => Promise<string>): Topo
     .stream('feed-items', items)
     .selectKey((_feed, { link }) => withoutTracking(link))
     .repartition({ ...items, name: 'by-article' })
-    .processValues(() => new FirstOnly(), { stores: ['known'] })
-    // Pages are fetched side by side, since each has a key of its own.
+    .processValues(() => new Deduplicator(), { stores: ['known'] })
+    // Pages are fetched concurrently, because each has a different key.
     .mapValues(async (item, link): Promise<NewsArticle> => ({ ...item, link, text: plainText(await fetchPage(link)) }));
-  articles.to('articles', articlesOf);
+  articles.to('articles', articleSerdes);
 
   const readersOfSubject = builder
     .stream('reads')
     .map((reader, link) => [link, reader])
-    .join(articles.toTable(articlesOf), (reader, { subject }) => ({ reader, subject }), { key: text, value: text })
+    .join(articles.toTable(articleSerdes), (reader, { subject }) => ({ reader, subject }), { key: text, value: text })
     .groupBy((_link, { subject }) => subject, { key: text, value: Serdes.json() })
     .aggregate<readonly string[]>(
       () => [],
@@ -39,14 +39,14 @@ export function newsPipeline(fetchPage: (link: string) => Promise<string>): Topo
 
   articles
     .selectKey((_link, { subject }) => subject)
-    .join(readersOfSubject, ({ title }, readers) => ({ title, readers }), articlesOf)
+    .join(readersOfSubject, ({ title }, readers) => ({ title, readers }), articleSerdes)
     .flatMap((_subject, { title, readers }) => readers.map((reader) => [reader, title] as const))
     .to('recommendations', { key: text, value: text });
   return builder.build();
 }
 
-/** Lets the first record of each key through. */
-class FirstOnly implements Processor<string, FeedItem, string, FeedItem> {
+/** Forwards only the first record of each key. */
+class Deduplicator implements Processor<string, FeedItem, string, FeedItem> {
   #context: ProcessorContext<string, FeedItem> | undefined;
 
   init(context: ProcessorContext<string, FeedItem>): void {

@@ -1,22 +1,22 @@
 /**
- * A policy for topics: teams name them `<team>.<name>`, ask for few partitions, and keep what is not compacted for a
- * stated time.
+ * A custom topic policy. Names must have the form `<team>.<name>`, the partition count is limited, and topics that are
+ * not compacted must set retention.ms.
  *
  *   barnabas start --set create.topic.policy.class.name=examples/policies/topics.cjs
  *
- * `validate` is called for each topic that a client asks for, by hand or by writing to it. The request has `topic`,
- * `numPartitions`, `replicationFactor` and `configs`, which holds what the client has set. What it throws is the
- * answer to the client. alter.config.policy.class.name names a module of the same kind, which gets `resource`
- * ({ type: 'topic' or 'broker', name }) and `configs` with what is changed; undefined there means back to the default.
+ * `validate` is called for each topic that a client creates, explicitly or automatically. The request has `topic`,
+ * `numPartitions`, `replicationFactor` and `configs` (the values that the client set). A thrown error is returned to
+ * the client. alter.config.policy.class.name takes a similar module, which receives `resource`
+ * ({ type: 'topic' or 'broker', name }) and the changed `configs`, in which undefined means "reset to the default".
  */
-const MOST_PARTITIONS = 48;
+const MAX_PARTITIONS = 48;
 
 exports.validate = ({ topic, numPartitions, configs }) => {
   if (!/^[a-z0-9-]+\.[a-z0-9.-]+$/.test(topic))
     throw new Error(`${topic}: the topic name must have the form <team>.<name>`);
-  if (numPartitions > MOST_PARTITIONS) {
+  if (numPartitions > MAX_PARTITIONS) {
     throw new Error(
-      `${topic}: ${numPartitions} partitions exceed the limit of ${MOST_PARTITIONS}. Ask the platform team.`,
+      `${topic}: ${numPartitions} partitions exceed the limit of ${MAX_PARTITIONS}. Ask the platform team.`,
     );
   }
   if (configs['cleanup.policy'] !== 'compact' && configs['retention.ms'] === undefined) {

@@ -1,4 +1,4 @@
-// Live counts of the last minutes, from the topics. Each copy of the site reads all records and so has all counts.
+// Live event counts for the last few minutes. Each instance of the site reads all partitions, so its counts are complete.
 import type { BarnabasClient, Consumer } from '@barnabas/client';
 import { TOPICS } from './events.js';
 import type { Event } from './events.js';
@@ -11,7 +11,7 @@ export interface Count {
 }
 
 export class LiveCounts {
-  /** By minute, then by what was done. */
+  /** Counts by minute, then by activity. */
   readonly #minutes = new Map<number, Map<string, number>>();
   readonly #done: Promise<void>;
 
@@ -26,11 +26,11 @@ export class LiveCounts {
       for (const { partition } of await consumer.partitionsFor(topic)) partitions.push({ topic, partition });
     }
     const position = { timestamp: Date.now() - MINUTES * 60_000 };
-    await consumer.assign(partitions.map((one) => ({ ...one, position })));
+    await consumer.assign(partitions.map((topicPartition) => ({ ...topicPartition, position })));
     return new LiveCounts(consumer);
   }
 
-  /** The highest first. */
+  /** Returns the counts in descending order. */
   top(): Count[] {
     const oldest = Math.floor(Date.now() / 60_000) - MINUTES;
     const totals = new Map<string, number>();

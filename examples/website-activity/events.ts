@@ -1,4 +1,4 @@
-// What pages may send. Each type has its topic, whose records are JSON with the visitor as key.
+// The events that pages send. Each type has its own topic, with JSON values and the visitor as the key.
 
 export const TOPICS = { view: 'page-views', search: 'searches', click: 'clicks' } as const;
 
@@ -8,11 +8,11 @@ export interface Event {
   readonly type: EventType;
   readonly visitor: string;
   readonly page: string;
-  /** Of a search: its words. Of a click: what was clicked. */
+  /** The query of a search, or the target of a click. */
   readonly what?: string;
 }
 
-/** A browser can send anything: undefined for what no page of ours does. */
+/** Parses untrusted input from a browser. Returns undefined if it is not a valid event. */
 export function readEvent(text: string): Event | undefined {
   let event: Partial<Record<keyof Event, unknown>>;
   try {

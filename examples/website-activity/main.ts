@@ -1,5 +1,5 @@
-// Opens the shop, sends some visitors through it, shows live counts and a report, and stays open until Ctrl-C.
-// What it shows: docs/use-cases/README.md#website-activity
+// Starts the shop, simulates visitors, prints live counts and a report, and keeps serving until Ctrl-C.
+// See docs/use-cases/README.md#website-activity
 import fs from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
@@ -27,7 +27,7 @@ async function main(): Promise<void> {
   const { name, config } = JSON.parse(fs.readFileSync(path.join(__dirname, '..', 'archive.json'), 'utf8'));
   await worker.operations.replace(name, config);
 
-  // Each visitor looks at some products; every fourth buys one.
+  // Each visitor searches for a product and views it. Every fourth visitor buys it.
   const send = async (event: Event): Promise<void> => {
     await fetch(`${url}/events`, { method: 'POST', body: JSON.stringify(event) });
   };
@@ -42,7 +42,7 @@ async function main(): Promise<void> {
 
   const stop = new AbortController();
   process.once('SIGINT', () => stop.abort());
-  const sales = await allSales(path.join(data, 'archive'), stop.signal);
+  const sales = await waitForSalesReport(path.join(data, 'archive'), stop.signal);
   if (sales !== undefined) {
     console.log('Activity in the last five minutes:');
     console.table(counts.top().slice(0, 5));
@@ -59,8 +59,11 @@ async function main(): Promise<void> {
   await client.close();
 }
 
-/** The report, once the archive has every visitor; undefined when interrupted. */
-async function allSales(archive: string, signal: AbortSignal): Promise<Record<string, unknown>[] | undefined> {
+/** Waits until the archive contains every visitor, and returns the report. Returns undefined if interrupted. */
+async function waitForSalesReport(
+  archive: string,
+  signal: AbortSignal,
+): Promise<Record<string, unknown>[] | undefined> {
   while (!signal.aborted) {
     await setTimeout(500);
     if (!['page-views', 'clicks'].every((topic) => fs.existsSync(path.join(archive, topic)))) continue;

@@ -1,4 +1,4 @@
-// The shop's pages. A few lines of script in each send what the visitor does; sendBeacon does so even while a page closes.
+// The shop's pages. A script in each page reports activity with sendBeacon, which works even while the page closes.
 
 const PRODUCTS = ['bolt', 'nut', 'washer'];
 
@@ -21,7 +21,7 @@ const layout = (title: string, body: string, script: string): string => `<!docty
 <style>body { font: 16px system-ui; max-width: 40rem; margin: 2rem auto } td { padding: 0 2rem 0 0 } td + td { text-align: right }</style>
 <nav><a href="/">Shop</a> · <a href="/live">Live counts</a></nav><h1>${title}</h1>${body}<script>${script}</script></html>`;
 
-/** The page at a path; undefined where there is none. */
+/** Returns the page at a path, or undefined if there is none. */
 export function pageAt(path: string, words: string): string | undefined {
   const links = (names: readonly string[]): string =>
     `<ul>${names.map((name) => `<li><a href="/products/${name}">${name}</a></li>`).join('')}</ul>`;

@@ -1,5 +1,5 @@
-// A report from the archive's Parquet files, made by DuckDB. Its package is no part of Barnabas: the first report installs
-// it from npm, into the clone's folder .cache.
+// Runs a DuckDB query on the archived Parquet files. DuckDB is not a dependency of Barnabas: the first report installs
+// it from npm into the repository's .cache directory.
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
@@ -31,7 +31,7 @@ function duckDb(folder: string): DuckDb {
   return createRequire(manifest)(PACKAGE) as DuckDb;
 }
 
-/** For each product: visitors who saw it, who bought it, and their share. */
+/** For each product: the number of visitors, the number of buyers, and the conversion rate. */
 export const SALES = `
   SELECT replace(page, '/products/', '') AS product,
          count(DISTINCT visitor) AS visitors,
@@ -41,8 +41,8 @@ export const SALES = `
   WHERE page LIKE '/products/%'
   GROUP BY ALL ORDER BY buyers DESC, product`;
 
-export async function report(archive: string, sql: string, installAt: string): Promise<Record<string, unknown>[]> {
-  const instance = await duckDb(installAt).DuckDBInstance.create(':memory:');
+export async function report(archive: string, sql: string, installDir: string): Promise<Record<string, unknown>[]> {
+  const instance = await duckDb(installDir).DuckDBInstance.create(':memory:');
   const connection = await instance.connect();
   try {
     return (

@@ -1,4 +1,4 @@
-// The site: pages, the place where they send events to, and the live counts.
+// The web server: it serves the pages, the endpoint that receives their events, and the live counts.
 import { createServer } from 'node:http';
 import type { IncomingMessage, Server } from 'node:http';
 import type { BarnabasClient } from '@barnabas/client';
@@ -7,7 +7,7 @@ import { LiveCounts } from './counts.js';
 import { TOPICS, readEvent } from './events.js';
 import { pageAt } from './pages.js';
 
-const MOST_BYTES = 2_000;
+const MAX_EVENT_BYTES = 2_000;
 
 export interface Site {
   readonly server: Server;
@@ -30,7 +30,7 @@ export async function openSite(client: BarnabasClient): Promise<Site> {
     let text = '';
     for await (const chunk of request) {
       text += String(chunk);
-      if (text.length > MOST_BYTES) return 413;
+      if (text.length > MAX_EVENT_BYTES) return 413;
     }
     const event = readEvent(text);
     if (event === undefined) return 400;

@@ -1,7 +1,7 @@
 /** examples/messaging: what its page promises. */
 import type { BarnabasClient } from '@barnabas/client';
 import { RejectRecord } from '@barnabas/client';
-import { stateOf } from '../../examples/messaging/page';
+import { describeQueue } from '../../examples/messaging/page';
 import { Shop } from '../../examples/messaging/shop';
 import { Nodes, until } from '../support/nodes';
 
@@ -20,7 +20,7 @@ test('the messaging example retries payments, dead-letters a stolen card, and se
     if (card === 'stolen') throw new RejectRecord('the card was stolen');
     if (++charges === 1) throw new Error('the bank is not responding');
   };
-  const shop = new Shop(client, { bank, say: (text) => void said.push(text), reminderMs: 50 });
+  const shop = new Shop(client, { bank, log: (text) => void said.push(text), reminderMs: 50 });
   shop.work();
   await shop.order({ id: 'order-1', customer: 'ann', amount: 30, card: 'good' });
   await shop.order({ id: 'order-2', customer: 'bob', amount: 12, card: 'stolen' });
@@ -28,6 +28,6 @@ test('the messaging example retries payments, dead-letters a stolen card, and se
   await until(async () => has('order-1: shipped') && has('order-2: sent a payment reminder to bob'));
   expect(said).toContain('order-1: the bank is not responding; will retry (delivery 1)');
   expect(said.indexOf('order-1: paid by ann')).toBeLessThan(said.indexOf('order-1: shipped'));
-  await until(async () => (await stateOf(client, 'payments')).depth === 0);
-  expect(await stateOf(client, 'payments')).toMatchObject({ depth: 0, waiting: 0, deadLetters: 1 });
+  await until(async () => (await describeQueue(client, 'payments')).depth === 0);
+  expect(await describeQueue(client, 'payments')).toMatchObject({ depth: 0, waiting: 0, deadLetters: 1 });
 }, 120_000);

@@ -1,4 +1,4 @@
-// How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-authentication).
+// Opens connections, with the TLS settings and credentials from the environment (../README.md#tls-and-authentication).
 #pragma once
 #include <cstdlib>
 #include <fstream>
@@ -30,7 +30,7 @@ inline std::string base64(const std::string& text) {
   return out;
 }
 
-// What every call sends as `authorization`.
+// The `authorization` header that is sent with every call.
 struct Header : grpc::MetadataCredentialsPlugin {
   explicit Header(std::string value) : value(std::move(value)) {}
   grpc::Status GetMetadata(grpc::string_ref, grpc::string_ref, const grpc::AuthContext&,
@@ -45,8 +45,8 @@ inline std::shared_ptr<grpc::ChannelCredentials> credentials() {
   const auto ca = variable("BARNABAS_CA"), certificate = variable("BARNABAS_CERTIFICATE");
   const auto login = variable("BARNABAS_LOGIN"), token = variable("BARNABAS_TOKEN");
   if (ca.empty()) return grpc::InsecureChannelCredentials();
-  const auto own = certificate.empty() ? "" : read(certificate);  // the private key is in it too
-  auto tls = grpc::SslCredentials({read(ca), own, own});
+  const auto identity = certificate.empty() ? "" : read(certificate);  // the file also contains the private key
+  auto tls = grpc::SslCredentials({read(ca), identity, identity});
   if (login.empty() && token.empty()) return tls;
   auto header = std::make_unique<Header>(token.empty() ? "Basic " + base64(login) : "Bearer " + token);
   return grpc::CompositeChannelCredentials(tls, grpc::MetadataCredentialsFromPlugin(std::move(header)));

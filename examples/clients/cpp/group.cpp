@@ -1,4 +1,4 @@
-// A member of a group: shares the partitions of a topic, prints their records, and acknowledges them.
+// A consumer group member: shares the partitions of a topic, prints their records, and acknowledges them.
 //
 //   group HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]
 #include <csignal>
@@ -25,9 +25,9 @@ class Member {
     start_.set_auto_commit_interval_ms(1000);
   }
 
-  // One stream, until we stop or it breaks.
+  // Runs one stream until it is stopped or fails.
   grpc::Status subscribe(const std::string& address) {
-    grpc::ChannelArguments arguments;  // a node that is gone without a word is noticed
+    grpc::ChannelArguments arguments;  // keepalive pings detect a node that fails silently
     arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10000);
     arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 5000);
     const auto stub = GroupService::NewStub(connection::open(address, arguments));
@@ -43,14 +43,14 @@ class Member {
     }
     for (SubscribeResponse response; stream->Read(&response);) {
       std::lock_guard lock(handling_);
-      if (!isStopping_) handle(response, address);  // what comes after that goes to another member
+      if (!isStopping_) handle(response, address);  // later records are redelivered to another member
     }
     std::lock_guard lock(handling_);
     stream_ = nullptr;
     return stream->Finish();
   }
 
-  // Closing our half in good order commits what is acknowledged, and leaves the group.
+  // A half-close commits the acknowledged records and leaves the group.
   void stop() {
     std::lock_guard lock(handling_);
     isStopping_ = true;
@@ -83,18 +83,18 @@ class Member {
     } else if (response.has_assigned()) {
       resume_.set_member_epoch(response.assigned().member_epoch());
       line << "assigned";
-      for (const auto& one : response.assigned().positions()) {
-        positions_[one.partition()] = one;
-        line << " " << one.partition() << "@" << one.offset();
+      for (const auto& entry : response.assigned().positions()) {
+        positions_[entry.partition()] = entry;
+        line << " " << entry.partition() << "@" << entry.offset();
       }
       line << "\n";
-    } else if (response.has_revoked()) {  // what we acknowledged is committed; others go on from there
-      gone(line << "revoked", response.revoked().partitions());
+    } else if (response.has_revoked()) {  // the next owner resumes from the committed offsets
+      removePartitions(line << "revoked", response.revoked().partitions());
     } else if (response.has_lost()) {
-      gone(line << "lost", response.lost().partitions());
+      removePartitions(line << "lost", response.lost().partitions());
     } else if (response.has_records()) {
       const auto& batch = response.records();
-      for (const auto& one : batch.records()) line << batch.partition() << " " << one.offset() << " " << one.value() << "\n";
+      for (const auto& entry : batch.records()) line << batch.partition() << " " << entry.offset() << " " << entry.value() << "\n";
       positions_[batch.partition()] = batch.position();
       SubscribeRequest request;
       *request.mutable_ack()->add_positions() = batch.position();
@@ -106,10 +106,10 @@ class Member {
   }
 
   template <typename Partitions>
-  void gone(std::ostream& line, const Partitions& partitions) {
-    for (const auto& one : partitions) {
-      positions_.erase(one.partition());
-      line << " " << one.partition();
+  void removePartitions(std::ostream& line, const Partitions& partitions) {
+    for (const auto& entry : partitions) {
+      positions_.erase(entry.partition());
+      line << " " << entry.partition();
     }
     line << "\n";
   }
@@ -118,11 +118,11 @@ class Member {
   bool isStopping_ = false;
   Stream* stream_ = nullptr;
   SubscribeStart start_;
-  SubscribeResume resume_;                      // who we are, to go on with when a stream breaks
-  std::map<int, SubscribePosition> positions_;  // of the partitions that are ours: where we are, as the node says it
+  SubscribeResume resume_;                      // the member's identity, used to resume after a stream fails
+  std::map<int, SubscribePosition> positions_;  // the last reported position of each assigned partition
 };
 
-bool isFinal(grpc::StatusCode code) {
+bool isNonRetriable(grpc::StatusCode code) {
   return code == grpc::INVALID_ARGUMENT || code == grpc::FAILED_PRECONDITION || code == grpc::UNIMPLEMENTED ||
          code == grpc::PERMISSION_DENIED || code == grpc::UNAUTHENTICATED;
 }
@@ -136,7 +136,7 @@ int main(int count, char** arguments) {
   sigemptyset(&signals);
   sigaddset(&signals, SIGINT);
   sigaddset(&signals, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);  // before gRPC starts threads: only the one below gets them
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);  // before gRPC starts its threads, so that only the thread below receives signals
 
   Member member(arguments[2], arguments[3], count > 4 ? arguments[4] : "");
   std::thread([&] {
@@ -154,7 +154,7 @@ int main(int count, char** arguments) {
     }
     const auto status = member.subscribe(address);
     if (member.isStopping()) return 0;
-    if (isFinal(status.error_code())) {
+    if (isNonRetriable(status.error_code())) {
       std::cerr << "refused: " << status.error_message() << "\n";
       return 1;
     }

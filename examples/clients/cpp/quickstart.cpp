@@ -1,4 +1,4 @@
-// Writes ten records to a topic and reads them back. Needs nothing but the code generated from proto/.
+// Writes ten records to a topic and reads them back. Requires only the code generated from proto/.
 #include <iostream>
 
 #include "barnabas/v1/log_service.grpc.pb.h"
@@ -18,10 +18,10 @@ int main(int count, char** arguments) {
     record->set_key("key-" + std::to_string(n % 3));
     record->set_value("hello " + std::to_string(n));
   }
-  ProduceResponse answer;
+  ProduceResponse response;
   grpc::ClientContext producing, consuming;
-  grpc::Status status = barnabas->Produce(&producing, request, &answer);
-  for (const auto& result : answer.results()) {
+  grpc::Status status = barnabas->Produce(&producing, request, &response);
+  for (const auto& result : response.results()) {
     if (result.has_error()) status = {grpc::StatusCode::ABORTED, result.error().message()};
     else std::cout << "wrote to partition " << result.partition() << " from offset " << result.base_offset() << "\n";
   }
@@ -33,8 +33,8 @@ int main(int count, char** arguments) {
   if (status.ok()) {
     const auto messages = barnabas->Consume(&consuming, wanted);
     for (ConsumeResponse message; messages->Read(&message);) {
-      for (const auto& one : message.records())
-        std::cout << one.partition() << " " << one.offset() << " " << one.key() << " " << one.value() << "\n";
+      for (const auto& record : message.records())
+        std::cout << record.partition() << " " << record.offset() << " " << record.key() << " " << record.value() << "\n";
     }
     status = messages->Finish();
   }

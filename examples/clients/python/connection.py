@@ -1,4 +1,4 @@
-"""How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-authentication)."""
+"""Opens connections, with the TLS settings and credentials from the environment (../README.md#tls-and-authentication)."""
 import base64
 import os
 
@@ -10,8 +10,8 @@ def connect(address, library=grpc, options=None):
     ca, certificate, login, token = (os.environ.get(f"BARNABAS_{name}") for name in ("CA", "CERTIFICATE", "LOGIN", "TOKEN"))
     if not ca:
         return library.insecure_channel(address, options)
-    own = read(certificate) if certificate else None  # the file has the private key too
-    credentials = grpc.ssl_channel_credentials(read(ca), own, own)
+    identity = read(certificate) if certificate else None  # the file also contains the private key
+    credentials = grpc.ssl_channel_credentials(read(ca), identity, identity)
     if login or token:
         header = f"Bearer {token}" if token else "Basic " + base64.b64encode(login.encode()).decode()
         sender = grpc.metadata_call_credentials(lambda _, send: send([("authorization", header)], None))

@@ -1,6 +1,6 @@
 """Copies a topic to another in upper case. Each record has exactly one result, even if the program is killed.
 
-python exactly_once.py HOST:PORT[,HOST:PORT...] NAME FROM TO    NAME differs between running instances.
+python exactly_once.py HOST:PORT[,HOST:PORT...] NAME FROM TO    NAME must be unique among running instances.
 """
 
 import sys

@@ -1,4 +1,4 @@
-"""Logs in by SCRAM, which sends no password, and prints a token for BARNABAS_TOKEN. The password is read from the standard input.
+"""Authenticates with SCRAM, which sends no password, and prints a token for BARNABAS_TOKEN. The password is read from stdin.
 
 python scram.py HOST:PORT USER < password.txt
 """
@@ -18,7 +18,7 @@ address, user = sys.argv[1:3]
 password = sys.stdin.readline().rstrip("\r\n")
 HASH = "sha512"
 sign = lambda key, text: hmac.digest(key, text.encode(), HASH)
-xor = lambda one, other: bytes(a ^ b for a, b in zip(one, other))
+xor = lambda left, right: bytes(a ^ b for a, b in zip(left, right))
 
 with connect(address) as channel:
     node = authentication_service_pb2_grpc.AuthenticationServiceStub(channel)
@@ -36,7 +36,7 @@ with connect(address) as channel:
     signed = f"{first},{challenge.message},{final}"
     proof = xor(key, sign(hashlib.new(HASH, key).digest(), signed))
     request.message, request.state = f"{final},p={base64.b64encode(proof).decode()}", challenge.state
-    answer = node.Authenticate(request)
-    if answer.message != "v=" + base64.b64encode(sign(sign(salted, "Server Key"), signed)).decode():
+    response = node.Authenticate(request)
+    if response.message != "v=" + base64.b64encode(sign(sign(salted, "Server Key"), signed)).decode():
         sys.exit("The server's SCRAM signature is invalid, so its identity cannot be verified")
-    print(answer.token)
+    print(response.token)

@@ -1,4 +1,4 @@
-# How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-authentication).
+# Opens connections, with the TLS settings and credentials from the environment (../README.md#tls-and-authentication).
 require 'base64'
 require 'grpc'
 
@@ -10,8 +10,8 @@ def credentials
   ca, certificate, login, token = %w[CA CERTIFICATE LOGIN TOKEN].map { |name| ENV["BARNABAS_#{name}"] }
   return :this_channel_is_insecure unless ca
 
-  own = certificate && File.read(certificate) # the private key is in it too
-  tls = GRPC::Core::ChannelCredentials.new(File.read(ca), own, own)
+  identity = certificate && File.read(certificate) # the file also contains the private key
+  tls = GRPC::Core::ChannelCredentials.new(File.read(ca), identity, identity)
   return tls unless login || token
 
   header = token ? "Bearer #{token}" : "Basic #{Base64.strict_encode64(login)}"

@@ -1,4 +1,4 @@
-# A member of a group: shares the partitions of a topic, prints their records, and acknowledges them.
+# A consumer group member: shares the partitions of a topic, prints their records, and acknowledges them.
 #
 #   ruby group.rb HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]
 require 'barnabas/v1/group_service_services_pb'
@@ -9,19 +9,19 @@ ADDRESSES, GROUP, TOPIC, INSTANCE = ARGV
 abort 'usage: group.rb HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]' unless TOPIC
 $stdout.sync = true
 
-# A node that is gone without a word is noticed.
+# Keepalive pings detect a node that fails without closing the connection.
 KEEPALIVE = { 'grpc.keepalive_time_ms' => 10_000, 'grpc.keepalive_timeout_ms' => 5_000 }.freeze
-FINAL = [GRPC::InvalidArgument, GRPC::FailedPrecondition, GRPC::Unimplemented, GRPC::PermissionDenied,
-         GRPC::Unauthenticated].freeze
+NON_RETRIABLE = [GRPC::InvalidArgument, GRPC::FailedPrecondition, GRPC::Unimplemented, GRPC::PermissionDenied,
+                 GRPC::Unauthenticated].freeze
 
 class Member
   def initialize
-    @positions = {} # of the partitions that are ours: where we are, as the node says it
+    @positions = {} # the last reported position of each assigned partition
     @requests = Queue.new
     @stopping = false
   end
 
-  # Closing our half in good order commits what is acknowledged, and leaves the group.
+  # A half-close commits the acknowledged records and leaves the group.
   def stop
     @stopping = true
     @requests.close
@@ -30,7 +30,7 @@ class Member
   def run
     ADDRESSES.split(',').cycle do |address|
       subscribe(address)
-    rescue *FINAL => error
+    rescue *NON_RETRIABLE => error
       abort "refused: #{error.details}"
     rescue GRPC::BadStatus => error
       warn "#{address}: #{error.details}"
@@ -42,14 +42,14 @@ class Member
 
   private
 
-  # One stream, until we stop or it breaks.
+  # Runs one stream until it is stopped or fails.
   def subscribe(address)
     @requests = Queue.new
     @requests << SubscribeRequest.new(start: start)
     @requests.close if @stopping
     requests = Enumerator.new { |out| while (request = @requests.pop) do out << request end }
     connect(GroupService, address, KEEPALIVE).subscribe(requests).each do |response|
-      handle(response, address) unless @stopping # what comes after that goes to another member
+      handle(response, address) unless @stopping # later records are redelivered to another member
     end
   end
 
@@ -65,31 +65,31 @@ class Member
   end
 
   def handle(response, address)
-    said = response.public_send(response.response)
+    message = response.public_send(response.response)
     case response.response
     when :joined
-      @joined = said # who we are, to go on with when a stream breaks
-      puts "joined #{said.member_id} #{address}"
+      @joined = message # the member's identity, used to resume after a stream fails
+      puts "joined #{message.member_id} #{address}"
     when :assigned
-      @joined.member_epoch = said.member_epoch
-      said.positions.each { |one| @positions[one.partition] = one }
-      puts ['assigned', *said.positions.map { |one| "#{one.partition}@#{one.offset}" }].join(' ')
-    when :revoked, :lost # what we acknowledged is committed; others go on from there
-      said.partitions.each { |one| @positions.delete(one.partition) }
-      puts [response.response, *said.partitions.map(&:partition)].join(' ')
+      @joined.member_epoch = message.member_epoch
+      message.positions.each { |entry| @positions[entry.partition] = entry }
+      puts ['assigned', *message.positions.map { |entry| "#{entry.partition}@#{entry.offset}" }].join(' ')
+    when :revoked, :lost # the next owner resumes from the committed offsets
+      message.partitions.each { |entry| @positions.delete(entry.partition) }
+      puts [response.response, *message.partitions.map(&:partition)].join(' ')
     when :records
-      said.records.each { |record| puts "#{said.partition} #{record.offset} #{record.value}" }
-      @positions[said.partition] = said.position
-      acknowledge(said.position)
+      message.records.each { |record| puts "#{message.partition} #{record.offset} #{record.value}" }
+      @positions[message.partition] = message.position
+      acknowledge(message.position)
     when :partition_error
-      warn said.error.message
+      warn message.error.message
     end
   end
 
   def acknowledge(position)
     @requests << SubscribeRequest.new(ack: SubscribeAck.new(positions: [position]))
   rescue ClosedQueueError
-    # We are stopping: another member gets the records again.
+    # This member is stopping, so the records are redelivered to another member.
   end
 end
 

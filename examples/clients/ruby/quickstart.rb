@@ -1,4 +1,4 @@
-# Writes ten records to a topic and reads them back. Needs nothing but the code generated from proto/.
+# Writes ten records to a topic and reads them back. Requires only the code generated from proto/.
 require 'barnabas/v1/log_service_services_pb'
 require_relative 'connection'
 include Barnabas::V1

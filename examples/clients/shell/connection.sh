@@ -1,4 +1,4 @@
-# Options of grpcurl: for a plain connection, or for TLS and a login, as variables say (../README.md#tls-and-authentication).
+# Sets grpcurl's options from the TLS settings and credentials in the environment (../README.md#tls-and-authentication).
 connection=(-plaintext)
 if [[ ${BARNABAS_CA:-} ]]; then
   connection=(-cacert "$BARNABAS_CA")
@@ -9,6 +9,6 @@ if [[ ${BARNABAS_CA:-} ]]; then
     AUTHORIZATION="Basic $(printf %s "$BARNABAS_LOGIN" | base64 | tr -d '\n')"
     export AUTHORIZATION
   fi
-  # grpcurl puts the variable in, so that no list of processes shows it.
+  # grpcurl expands the variable itself, so that the secret does not appear in the process list.
   [[ ${AUTHORIZATION:-} ]] && connection+=(-expand-headers -H 'authorization: ${AUTHORIZATION}')
 fi

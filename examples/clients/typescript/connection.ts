@@ -1,4 +1,4 @@
-/** How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-authentication). */
+/** Opens connections, with the TLS settings and credentials from the environment (../README.md#tls-and-authentication). */
 import { readFileSync } from 'node:fs';
 import { credentials, Metadata } from '@grpc/grpc-js';
 import type { ChannelCredentials } from '@grpc/grpc-js';
@@ -11,8 +11,8 @@ export function channelCredentials(): ChannelCredentials {
     BARNABAS_TOKEN: token,
   } = process.env;
   if (!ca) return credentials.createInsecure();
-  const own = certificate ? readFileSync(certificate) : null; // the file has the private key too
-  const tls = credentials.createSsl(readFileSync(ca), own, own);
+  const identity = certificate ? readFileSync(certificate) : null; // the file also contains the private key
+  const tls = credentials.createSsl(readFileSync(ca), identity, identity);
   if (!login && !token) return tls;
   const headers = new Metadata();
   headers.set('authorization', token ? `Bearer ${token}` : `Basic ${Buffer.from(login ?? '').toString('base64')}`);

@@ -1,5 +1,5 @@
 /**
- * A member of a group: shares the partitions of a topic, prints their records, and acknowledges them.
+ * A consumer group member: shares the partitions of a topic, prints their records, and acknowledges them.
  *
  *   node group.js HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]
  */
@@ -23,11 +23,11 @@ const definition = loadSync(file, {
 });
 const { barnabas } = loadPackageDefinition(definition) as unknown as ProtoGrpcType;
 
-/** Of the partitions that are ours: where we are, as the node says it. */
+/** The last position that the node reported for each assigned partition. */
 const positions = new Map<number, SubscribePosition>();
-/** Who we are, to go on with when a stream breaks. */
+/** The member's identity, used to resume after a stream fails. */
 const member = { memberId: '', memberEpoch: 0, incarnation: 0 };
-const FINAL = [
+const NON_RETRIABLE = [
   status.INVALID_ARGUMENT,
   status.FAILED_PRECONDITION,
   status.UNIMPLEMENTED,
@@ -38,9 +38,9 @@ const FINAL = [
 let isStopping = false;
 let stream: ClientDuplexStream<SubscribeRequest, SubscribeResponse> | undefined;
 
-/** One stream, until we stop or it breaks. */
+/** Runs one stream until it is stopped or fails. */
 function subscribe(address: string): Promise<ServiceError | undefined> {
-  // A node that is gone without a word is noticed.
+  // Keepalive pings detect a node that fails without closing the connection.
   const options = { 'grpc.keepalive_time_ms': 10_000, 'grpc.keepalive_timeout_ms': 5_000 };
   const client = new barnabas.v1.GroupService(address, channelCredentials(), options);
   const opened = client.Subscribe();
@@ -60,7 +60,7 @@ function subscribe(address: string): Promise<ServiceError | undefined> {
   });
   return new Promise<ServiceError | undefined>((resolve) => {
     opened.on('data', (response: SubscribeResponse) => {
-      if (!isStopping) handle(response, address); // what comes after that goes to another member
+      if (!isStopping) handle(response, address); // later records are redelivered to another member
     });
     opened.once('error', resolve);
     opened.once('end', () => resolve(undefined));
@@ -80,10 +80,10 @@ function handle(
     for (const position of assigned.positions) positions.set(position.partition, position);
     console.log(['assigned', ...assigned.positions.map(({ partition, offset }) => `${partition}@${offset}`)].join(' '));
   } else if (revoked ?? lost) {
-    // What we acknowledged is committed; others go on from there.
-    const gone = (revoked ?? lost)?.partitions.map(({ partition }) => partition) ?? [];
-    for (const partition of gone) positions.delete(partition);
-    console.log([revoked ? 'revoked' : 'lost', ...gone].join(' '));
+    // The acknowledged records are committed, and the next owner resumes after them.
+    const removed = (revoked ?? lost)?.partitions.map(({ partition }) => partition) ?? [];
+    for (const partition of removed) positions.delete(partition);
+    console.log([revoked ? 'revoked' : 'lost', ...removed].join(' '));
   } else if (records) {
     for (const { offset, value } of records.records) console.log(records.partition, offset, value?.toString());
     if (!records.position) return;
@@ -94,7 +94,7 @@ function handle(
   }
 }
 
-/** Closing our half in good order commits what is acknowledged, and leaves the group. */
+/** A half-close commits the acknowledged records and leaves the group. */
 function stop(): void {
   isStopping = true;
   stream?.end();
@@ -106,7 +106,7 @@ async function main(): Promise<void> {
     const address = addresses.split(',')[next % addresses.split(',').length] ?? '';
     const error = await subscribe(address);
     if (isStopping) return;
-    if (error && FINAL.includes(error.code)) throw error;
+    if (error && NON_RETRIABLE.includes(error.code)) throw error;
     console.error(`${address}: ${error?.details}`);
     await new Promise((resolve) => setTimeout(resolve, 100));
   }

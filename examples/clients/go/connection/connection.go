@@ -1,4 +1,4 @@
-// Package connection opens connections: plain ones, or with TLS and a login, as variables say (../../README.md#tls-and-authentication).
+// Package connection opens connections, with the TLS settings and credentials from the environment (../../README.md#tls-and-authentication).
 package connection
 
 import (
@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// Open is grpc.NewClient with the credentials that the variables give.
+// Open calls grpc.NewClient with the credentials from the environment.
 func Open(address string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	ca, certificate := os.Getenv("BARNABAS_CA"), os.Getenv("BARNABAS_CERTIFICATE")
 	if ca == "" {
@@ -26,11 +26,11 @@ func Open(address string, options ...grpc.DialOption) (*grpc.ClientConn, error) 
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM(trusted)
 	if certificate != "" {
-		own, err := tls.LoadX509KeyPair(certificate, certificate) // the file has the private key too
+		identity, err := tls.LoadX509KeyPair(certificate, certificate) // the file also contains the private key
 		if err != nil {
 			return nil, err
 		}
-		config.Certificates = []tls.Certificate{own}
+		config.Certificates = []tls.Certificate{identity}
 	}
 	options = append(options, grpc.WithTransportCredentials(credentials.NewTLS(config)))
 	if token := os.Getenv("BARNABAS_TOKEN"); token != "" {
@@ -41,7 +41,7 @@ func Open(address string, options ...grpc.DialOption) (*grpc.ClientConn, error) 
 	return grpc.NewClient(address, options...)
 }
 
-// What every call sends as `authorization`.
+// The `authorization` header that is sent with every call.
 type header string
 
 func (h header) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {

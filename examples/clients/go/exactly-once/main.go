@@ -1,5 +1,5 @@
 // Copies a topic to another in upper case. Each record has exactly one result, even if the program is killed.
-// NAME differs between running instances.
+// NAME must be unique among running instances.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// A member of a group: shares the partitions of a topic, prints their records, and acknowledges them.
+// A consumer group member: shares the partitions of a topic, prints their records, and acknowledges them.
 //
 //	go run ./group HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]
 package main
@@ -25,8 +25,8 @@ import (
 
 type member struct {
 	group, topic, instance string
-	positions              map[int32]*barnabas.SubscribePosition // of the partitions that are ours: where we are, as the node says it
-	id                     string                                // who we are, to go on with when a stream breaks
+	positions              map[int32]*barnabas.SubscribePosition // the last reported position of each assigned partition
+	id                     string                                // the member's identity, used to resume after a stream fails
 	epoch, incarnation     int32
 }
 
@@ -53,10 +53,10 @@ func main() {
 	}
 }
 
-// One stream, until we stop or it breaks.
+// Runs one stream until it is stopped or fails.
 func (m *member) subscribe(stopping context.Context, address string) error {
 	channel, err := connection.Open(address,
-		// A node that is gone without a word is noticed.
+		// Keepalive pings detect a node that fails without closing the connection.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}))
 	if err != nil {
 		return err
@@ -67,10 +67,10 @@ func (m *member) subscribe(stopping context.Context, address string) error {
 		return err
 	}
 	if err := stream.Send(&barnabas.SubscribeRequest{Request: &barnabas.SubscribeRequest_Start{Start: m.start()}}); err != nil {
-		_, err = stream.Recv() // says why
+		_, err = stream.Recv() // returns the cause
 		return err
 	}
-	// Closing our half in good order commits what is acknowledged, and leaves the group.
+	// A half-close commits the acknowledged records and leaves the group.
 	var handling sync.Mutex
 	defer context.AfterFunc(stopping, func() {
 		handling.Lock()
@@ -83,7 +83,7 @@ func (m *member) subscribe(stopping context.Context, address string) error {
 			return err
 		}
 		handling.Lock()
-		if stopping.Err() == nil { // what comes after that goes to another member
+		if stopping.Err() == nil { // later records are redelivered to another member
 			m.handle(response, stream, address)
 		}
 		handling.Unlock()
@@ -104,24 +104,24 @@ func (m *member) start() *barnabas.SubscribeStart {
 }
 
 func (m *member) handle(response *barnabas.SubscribeResponse, stream barnabas.GroupService_SubscribeClient, address string) {
-	switch said := response.Response.(type) {
+	switch message := response.Response.(type) {
 	case *barnabas.SubscribeResponse_Joined:
-		m.id, m.epoch, m.incarnation = said.Joined.MemberId, said.Joined.MemberEpoch, said.Joined.Incarnation
+		m.id, m.epoch, m.incarnation = message.Joined.MemberId, message.Joined.MemberEpoch, message.Joined.Incarnation
 		fmt.Println("joined", m.id, address)
 	case *barnabas.SubscribeResponse_Assigned:
-		m.epoch = said.Assigned.MemberEpoch
+		m.epoch = message.Assigned.MemberEpoch
 		line := "assigned"
-		for _, one := range said.Assigned.Positions {
-			m.positions[one.Partition] = one
-			line += fmt.Sprintf(" %d@%d", one.Partition, one.Offset)
+		for _, entry := range message.Assigned.Positions {
+			m.positions[entry.Partition] = entry
+			line += fmt.Sprintf(" %d@%d", entry.Partition, entry.Offset)
 		}
 		fmt.Println(line)
-	case *barnabas.SubscribeResponse_Revoked: // what we acknowledged is committed; others go on from there
-		m.gone("revoked", said.Revoked.Partitions)
+	case *barnabas.SubscribeResponse_Revoked: // the next owner resumes from the committed offsets
+		m.removePartitions("revoked", message.Revoked.Partitions)
 	case *barnabas.SubscribeResponse_Lost:
-		m.gone("lost", said.Lost.Partitions)
+		m.removePartitions("lost", message.Lost.Partitions)
 	case *barnabas.SubscribeResponse_Records:
-		batch := said.Records
+		batch := message.Records
 		for _, record := range batch.Records {
 			fmt.Println(batch.Partition, record.Offset, string(record.Value))
 		}
@@ -129,14 +129,14 @@ func (m *member) handle(response *barnabas.SubscribeResponse, stream barnabas.Gr
 		ack := &barnabas.SubscribeAck{Positions: []*barnabas.SubscribePosition{batch.Position}}
 		stream.Send(&barnabas.SubscribeRequest{Request: &barnabas.SubscribeRequest_Ack{Ack: ack}})
 	case *barnabas.SubscribeResponse_PartitionError:
-		log.Print(said.PartitionError.Error.Message)
+		log.Print(message.PartitionError.Error.Message)
 	}
 }
 
-func (m *member) gone(how string, partitions []*barnabas.GroupPartition) {
-	for _, one := range partitions {
-		delete(m.positions, one.Partition)
-		how += fmt.Sprintf(" %d", one.Partition)
+func (m *member) removePartitions(line string, partitions []*barnabas.GroupPartition) {
+	for _, entry := range partitions {
+		delete(m.positions, entry.Partition)
+		line += fmt.Sprintf(" %d", entry.Partition)
 	}
-	fmt.Println(how)
+	fmt.Println(line)
 }

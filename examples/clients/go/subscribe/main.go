@@ -1,4 +1,4 @@
-// A member of a group. It commits and leaves after ten records, or on SIGTERM.
+// A consumer group member. It commits and leaves after ten records, or on SIGTERM.
 package main
 
 import (

@@ -11,8 +11,8 @@ pub fn endpoint(address: &str) -> Result<Endpoint, Box<dyn Error>> {
     };
     let mut tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read(ca)?));
     if let Ok(certificate) = env::var("BARNABAS_CERTIFICATE") {
-        let own = read(certificate)?; // the file has the private key too
-        tls = tls.identity(Identity::from_pem(&own, &own));
+        let identity = read(certificate)?; // the file also contains the private key
+        tls = tls.identity(Identity::from_pem(&identity, &identity));
     }
     Ok(Endpoint::from_shared(format!("https://{address}"))?.tls_config(tls)?)
 }

@@ -1,4 +1,4 @@
-//! A member of a group: shares the partitions of a topic, prints their records, and acknowledges them.
+//! A consumer group member: shares the partitions of a topic, prints their records, and acknowledges them.
 //!
 //!     cargo run -- HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]
 
@@ -60,7 +60,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
                 Err(status) => break status,
             }
         };
-        if status.metadata().get("barnabas-error-code").is_some_and(|code| MEMBERSHIP_ERRORS.iter().any(|one| code == one)) {
+        if status.metadata().get("barnabas-error-code").is_some_and(|code| MEMBERSHIP_ERRORS.iter().any(|entry| code == entry)) {
             print("lost", member.positions.keys());
             member = Member::new(member.start);
         } else if !connection::is_retriable(&status) {
@@ -183,10 +183,10 @@ impl Member {
             }
             Response::Assigned(assigned) => {
                 self.epoch = assigned.member_epoch;
-                print("assigned", assigned.positions.iter().map(|one| format!("{}@{}", one.partition, one.offset)));
-                self.positions.extend(assigned.positions.into_iter().map(|one| (one.partition, one)));
+                print("assigned", assigned.positions.iter().map(|entry| format!("{}@{}", entry.partition, entry.offset)));
+                self.positions.extend(assigned.positions.into_iter().map(|entry| (entry.partition, entry)));
             }
-            Response::Sought(sought) => self.positions.extend(sought.positions.into_iter().map(|one| (one.partition, one))),
+            Response::Sought(sought) => self.positions.extend(sought.positions.into_iter().map(|entry| (entry.partition, entry))),
             // The gateway commits and releases a revoked partition once all its records are acknowledged.
             Response::Revoked(revoked) => self.remove("revoked", revoked.partitions),
             Response::Lost(lost) => self.remove("lost", lost.partitions),
@@ -234,5 +234,5 @@ async fn process_all(batch: SubscribeRecords, outbox: &mut Outbox) -> Result<(),
 }
 
 fn print(what: &str, partitions: impl Iterator<Item = impl Display>) {
-    println!("{what}{}", partitions.map(|one| format!(" {one}")).collect::<String>());
+    println!("{what}{}", partitions.map(|entry| format!(" {entry}")).collect::<String>());
 }

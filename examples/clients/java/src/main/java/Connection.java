@@ -38,7 +38,7 @@ class Connection {
     String login = System.getenv("BARNABAS_LOGIN"), token = System.getenv("BARNABAS_TOKEN");
     if (ca == null) return InsecureChannelCredentials.create();
     var tls = TlsChannelCredentials.newBuilder().trustManager(new File(ca));
-    if (certificate != null) tls.keyManager(new File(certificate), new File(certificate)); // the private key is in it too
+    if (certificate != null) tls.keyManager(new File(certificate), new File(certificate)); // the file also contains the private key
     if (token != null) return CompositeChannelCredentials.create(tls.build(), header("Bearer " + token));
     if (login == null) return tls.build();
     var basic = "Basic " + Base64.getEncoder().encodeToString(login.getBytes());

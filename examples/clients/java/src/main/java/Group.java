@@ -5,7 +5,7 @@ import java.util.concurrent.*;
 import java.util.stream.Collectors;
 
 /**
- * A member of a group: shares the partitions of a topic, prints their records, and acknowledges them.
+ * A consumer group member: shares the partitions of a topic, prints their records, and acknowledges them.
  *
  * <pre>java -jar target/group.jar HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]</pre>
  */
@@ -101,13 +101,13 @@ public class Group {
       case ASSIGNED -> {
         epoch = response.getAssigned().getMemberEpoch();
         var assigned = response.getAssigned().getPositionsList();
-        for (var one : assigned) positions.put(one.getPartition(), one);
-        print("assigned", assigned.stream().map(one -> one.getPartition() + "@" + one.getOffset()).toList());
+        for (var entry : assigned) positions.put(entry.getPartition(), entry);
+        print("assigned", assigned.stream().map(entry -> entry.getPartition() + "@" + entry.getOffset()).toList());
       }
       // The gateway commits and releases a revoked partition once all its records are acknowledged.
       case REVOKED -> remove("revoked", response.getRevoked().getPartitionsList());
       case LOST -> remove("lost", response.getLost().getPartitionsList());
-      case SOUGHT -> response.getSought().getPositionsList().forEach(one -> positions.put(one.getPartition(), one));
+      case SOUGHT -> response.getSought().getPositionsList().forEach(entry -> positions.put(entry.getPartition(), entry));
       case RECORDS -> {
         var batch = response.getRecords();
         isProcessing = true;
@@ -131,11 +131,11 @@ public class Group {
   }
 
   private void remove(String how, List<GroupPartition> partitions) {
-    for (var one : partitions) positions.remove(one.getPartition());
+    for (var entry : partitions) positions.remove(entry.getPartition());
     print(how, partitions.stream().map(GroupPartition::getPartition).toList());
   }
 
   private static void print(String what, List<?> partitions) {
-    System.out.println(what + partitions.stream().map(one -> " " + one).collect(Collectors.joining()));
+    System.out.println(what + partitions.stream().map(entry -> " " + entry).collect(Collectors.joining()));
   }
 }

@@ -70,7 +70,7 @@ public class Producer {
   private Optional<String> attempt(ProduceRequest request) throws IOException {
     try {
       var log = LogServiceGrpc.newBlockingStub(channels.get(current)).withDeadlineAfter(10, TimeUnit.SECONDS);
-      var errors = log.produce(request).getResultsList().stream().filter(one -> one.hasError()).map(one -> one.getError()).toList();
+      var errors = log.produce(request).getResultsList().stream().filter(entry -> entry.hasError()).map(entry -> entry.getError()).toList();
       for (var error : errors) if (!error.getRetriable()) throw new IOException(error.getMessage());
       return errors.stream().map(error -> error.getMessage()).findFirst();
     } catch (StatusRuntimeException error) {

@@ -7,7 +7,7 @@ import javax.crypto.*;
 import javax.crypto.spec.*;
 
 /**
- * Logs in by SCRAM, which sends no password, and prints a token for BARNABAS_TOKEN. The password is read from the
+ * Authenticates with SCRAM, which sends no password, and prints a token for BARNABAS_TOKEN. The password is read from
  * standard input.
  *
  * <pre>java -cp target/group.jar Scram HOST:PORT USER &lt; password.txt</pre>
@@ -36,12 +36,12 @@ public class Scram {
       var signature = sign(MessageDigest.getInstance("SHA-512").digest(proof), signed);
       for (int index = 0; index < proof.length; index++) proof[index] ^= signature[index];
       request.setMessage(last + ",p=" + Base64.getEncoder().encodeToString(proof)).setState(challenge.getState());
-      var answer = node.authenticate(request.build());
+      var response = node.authenticate(request.build());
       var expected = Base64.getEncoder().encodeToString(sign(sign(salted, "Server Key"), signed));
-      if (!answer.getMessage().equals("v=" + expected)) {
+      if (!response.getMessage().equals("v=" + expected)) {
         throw new SecurityException("The server's SCRAM signature is invalid, so its identity cannot be verified");
       }
-      System.out.println(answer.getToken());
+      System.out.println(response.getToken());
     } finally {
       channel.shutdownNow();
     }

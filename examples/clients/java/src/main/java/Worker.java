@@ -4,7 +4,7 @@ import java.util.*;
 import java.util.concurrent.*;
 
 /**
- * A worker of a queue: shares the records of a topic with others, and accepts or releases each. Records that begin with
+ * A queue worker: shares the records of a topic with other workers, and accepts or releases each. Records that begin with
  * "bad" fail. Handlers run on a pool, while the main thread renews their locks and owns all state.
  *
  * <pre>java -cp target/group.jar Worker HOST:PORT[,HOST:PORT...] QUEUE [GROUP]</pre>
@@ -72,7 +72,7 @@ public class Worker {
       var response = link.receive();
       if (response != null && response.hasAcknowledged()) onAcknowledged(response.getAcknowledged());
       // Records that arrive after the drain are returned by the half-close, and do not count as delivered.
-      if (response != null && !isDraining) response.getRecords().getRecordsList().forEach(one -> begin(one.getRecord()));
+      if (response != null && !isDraining) response.getRecords().getRecordsList().forEach(entry -> begin(entry.getRecord()));
       for (var outcome = finished.poll(); outcome != null; outcome = finished.poll()) {
         running.remove(outcome.toBuilder().setType(AcknowledgeType.ACKNOWLEDGE_TYPE_RENEW).clearReason().build());
         unanswered.put(++correlationId, outcome);
@@ -102,7 +102,7 @@ public class Worker {
     // If this stream breaks, the next one has its records released at once.
     start.setReplacesMemberId(response.getStarted().getMemberId());
     // The locks of an earlier stream have ended. Only ACCEPT is valid without one.
-    unanswered.values().removeIf(one -> one.getType() != AcknowledgeType.ACKNOWLEDGE_TYPE_ACCEPT);
+    unanswered.values().removeIf(entry -> entry.getType() != AcknowledgeType.ACKNOWLEDGE_TYPE_ACCEPT);
     unanswered.forEach((id, outcome) -> send(outcome, id));
     return response.getStarted();
   }
