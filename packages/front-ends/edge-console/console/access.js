@@ -1,11 +1,11 @@
-/** Users, access rules and quotas. */
+/** The pages for users, ACLs and quotas. */
 import { choice, confirmByName, dialog, field, labelled } from './dialog.js';
-import { badge, button, bytes, count, element, heading, partOr, table } from './elements.js';
-import { ask, change } from './gateway.js';
+import { badge, button, bytes, count, element, heading, renderPart, table } from './elements.js';
+import { fetchJson, change } from './gateway.js';
 
 export async function accessPage(_, { signal, reload }) {
-  const { users, rules, quotas } = await ask('access', {}, signal);
-  const after = (work) => async () => (await work()) !== undefined && void reload();
+  const { users, rules, quotas } = await fetchJson('access', {}, signal);
+  const after = (task) => async () => (await task()) !== undefined && void reload();
   const section = (title, text, action, ...content) => [
     element(
       'div',
@@ -21,19 +21,19 @@ export async function accessPage(_, { signal, reload }) {
       'Users',
       'Set password',
       () => passwordDialog(),
-      partOr(users, (all) => userTable(all, after)),
+      renderPart(users, (all) => userTable(all, after)),
     ),
     section(
       'ACLs',
       'Add ACL',
       ruleDialog,
-      partOr(rules, (all) => ruleTable(all, after)),
+      renderPart(rules, (all) => ruleTable(all, after)),
     ),
     section(
       'Quotas',
       'Set quota',
       () => quotaDialog(),
-      partOr(quotas, (all) => quotaTable(all, after)),
+      renderPart(quotas, (all) => quotaTable(all, after)),
     ),
   ];
 }
@@ -87,7 +87,7 @@ const passwordDialog = (name) =>
       ]),
     ],
     action: 'Save',
-    send: (given) => change('set-password', given),
+    send: (input) => change('set-password', input),
   });
 
 function ruleTable(rules, after) {
@@ -124,7 +124,7 @@ function ruleTable(rules, after) {
 const onText = ({ resourceType, resourceName, patternType }) =>
   `${resourceType} ${resourceName}${patternType === 'PREFIXED' ? '…' : ''}`;
 
-const same = (words) => words.map((word) => [word, word]);
+const asChoices = (words) => words.map((word) => [word, word]);
 
 const ruleDialog = () =>
   dialog({
@@ -138,7 +138,7 @@ const ruleDialog = () =>
       choice(
         'Operation',
         'operation',
-        same([
+        asChoices([
           'READ',
           'WRITE',
           'CREATE',
@@ -151,7 +151,7 @@ const ruleDialog = () =>
           'ALL',
         ]),
       ),
-      choice('Resource type', 'resourceType', same(['TOPIC', 'GROUP', 'TRANSACTIONAL_ID', 'CLUSTER'])),
+      choice('Resource type', 'resourceType', asChoices(['TOPIC', 'GROUP', 'TRANSACTIONAL_ID', 'CLUSTER'])),
       field('Resource name', 'resourceName', {
         placeholder: '* for all',
         hint: 'Leave empty for the CLUSTER resource type',
@@ -210,18 +210,18 @@ function quotaTable(all, after) {
       ],
       [
         '',
-        (one) =>
+        (item) =>
           element(
             'div',
             { class: 'actions' },
             button(
               'Edit',
-              after(() => quotaDialog(one)),
+              after(() => quotaDialog(item)),
               'small',
             ),
             button(
               'Delete',
-              after(() => remove(one)),
+              after(() => remove(item)),
               'small',
             ),
           ),
@@ -232,7 +232,7 @@ function quotaTable(all, after) {
   );
 }
 
-function quotaDialog(one) {
+function quotaDialog(item) {
   const parts = [
     ['user', 'User'],
     ['clientId', 'Client ID'],
@@ -251,13 +251,13 @@ function quotaDialog(one) {
     ];
   });
   return dialog({
-    title: one === undefined ? 'Set quota' : `Quotas for ${entityText(one.entity)}`,
+    title: item === undefined ? 'Set quota' : `Quotas for ${entityText(item.entity)}`,
     text:
-      one === undefined
+      item === undefined
         ? 'A quota applies to a user, a client ID, a combination of both, or an IP address. Each broker enforces it separately.'
         : undefined,
     fields: [
-      one === undefined && chosen,
+      item === undefined && chosen,
       QUOTAS.map(([key, title]) =>
         labelled(
           title,
@@ -265,22 +265,22 @@ function quotaDialog(one) {
             name: key,
             type: 'text',
             placeholder: key.endsWith('byte_rate') ? '10MB' : undefined,
-            value: one?.quotas[key],
+            value: item?.quotas[key],
           }),
         ),
       ),
     ],
     action: 'Save',
-    send: (given) => {
+    send: (input) => {
       const named = parts.flatMap(([name]) => {
-        if (given[`${name}Default`] !== undefined) return [[name, null]];
-        return given[name] ? [[name, given[name]]] : [];
+        if (input[`${name}Default`] !== undefined) return [[name, null]];
+        return input[name] ? [[name, input[name]]] : [];
       });
-      const entity = one?.entity ?? Object.fromEntries(named);
+      const entity = item?.entity ?? Object.fromEntries(named);
       const quotas = QUOTAS.flatMap(([key]) => {
-        const value = given[key].trim();
-        // A field that was emptied takes its quota away.
-        if (value === '') return one?.quotas[key] === undefined ? [] : [[key, null]];
+        const value = input[key].trim();
+        // Clearing a field removes its quota.
+        if (value === '') return item?.quotas[key] === undefined ? [] : [[key, null]];
         return [[key, value]];
       });
       if (quotas.length === 0) throw new Error('Enter at least one quota.');

@@ -1,83 +1,83 @@
-/** What goes on: traffic, disks, the busiest topics, the groups that are furthest behind, and what has changed lately. */
+/** Cluster activity: traffic, disk usage, the busiest topics, the groups with the most lag, and recent changes. */
 import { sparkline, timeChart } from './chart.js';
-import { button, bytes, count, duration, element, link, many, notice, partOr } from './elements.js';
-import { ask } from './gateway.js';
-import { keepFresh } from './live.js';
+import { button, bytes, count, duration, element, link, pluralize, notice, renderPart } from './elements.js';
+import { fetchJson } from './gateway.js';
+import { refreshPeriodically } from './live.js';
 import { time, zone } from './times.js';
 
 const REFRESH_MS = 10_000;
-const SHORTEST_MS = 2 * 60_000;
+const MIN_RANGE_MS = 2 * 60_000;
 const RANGES = [
   [15, '15 min'],
   [60, '1 hour'],
   [360, '6 hours'],
 ];
-/** Kept while the tab shows the console. */
+/** Preserved across page changes within the tab. */
 let minutes = 60;
 
 export const perSecond = (value) => `${rate(value)}/s`;
 export const bytesPerSecond = Object.assign((value) => `${bytes(value)}/s`, { base: 1024 });
 
-/** Below ten the first decimal tells something. */
+/** Show one decimal for values below ten. */
 export function rate(value) {
   if (value === 0) return '0';
   if (value < 0.1) return '<0.1';
   return value < 10 ? value.toFixed(1).replace(/\.0$/, '') : count(Math.round(value));
 }
 
-/** The switch for how much is shown, and the parts that it is about. */
+/** The time range selector, and the sections that it controls. */
 export async function activity(signal) {
   const charts = trafficCharts();
   const lists = element('div', { class: 'tiles lists' });
   const refresh = async () => {
-    const all = await ask('activity', { minutes }, signal);
+    const all = await fetchJson('activity', { minutes }, signal);
     charts.draw(all);
-    // What somebody is about to click stays where it is.
+    // Do not replace an element that the user is about to click.
     if (!lists.matches(':focus-within')) lists.replaceChildren(...listsOf(all));
   };
   const switches = RANGES.map(([value, text]) => {
-    const made = button(text, () => {
+    const control = button(text, () => {
       minutes = value;
       mark();
       void refresh().catch(() => {});
     });
-    return [value, made];
+    return [value, control];
   });
   const mark = () => {
-    for (const [value, made] of switches) made.setAttribute('aria-pressed', String(value === minutes));
+    for (const [value, control] of switches) control.setAttribute('aria-pressed', String(value === minutes));
   };
   mark();
-  await keepFresh(REFRESH_MS, signal, refresh);
+  await refreshPeriodically(REFRESH_MS, signal, refresh);
   const range = element(
     'div',
     { class: 'switch', role: 'group', 'aria-label': 'Time range' },
-    switches.map(([, made]) => made),
+    switches.map(([, control]) => control),
   );
   return { range, parts: [charts.element, lists] };
 }
 
-/** Records and bytes, written and read; in their place why the gateway does not give them. */
+/** Charts of the records and bytes produced and consumed, or the gateway's error if they are unavailable. */
 export function trafficCharts() {
   const records = timeChart('Records', perSecond);
   const volume = timeChart('Bytes', bytesPerSecond);
-  const place = element('div', { class: 'tiles charts' }, records.element, volume.element);
+  const container = element('div', { class: 'tiles charts' }, records.element, volume.element);
   return {
-    element: place,
+    element: container,
     draw({ now, traffic, sinceMs = 0 }) {
       if (!('value' in traffic)) {
-        place.replaceChildren(notice('info', `Charts are unavailable: ${traffic.message}`));
+        container.replaceChildren(notice('info', `Charts are unavailable: ${traffic.message}`));
         return;
       }
       const { startMs, intervalMs, recordsIn, recordsOut, bytesIn, bytesOut } = traffic.value;
-      // What is not known yet takes no room.
-      const range = { startMs, intervalMs, now, sinceMs: Math.max(sinceMs, Math.min(startMs, now - SHORTEST_MS)) };
-      records.draw({ ...range, lines: inAndOut(recordsIn, recordsOut) });
-      volume.draw({ ...range, lines: inAndOut(bytesIn, bytesOut) });
+      // Hide sections that have no data yet.
+      const range = { startMs, intervalMs, now, sinceMs: Math.max(sinceMs, Math.min(startMs, now - MIN_RANGE_MS)) };
+      records.draw({ ...range, lines: trafficLines(recordsIn, recordsOut) });
+      volume.draw({ ...range, lines: trafficLines(bytesIn, bytesOut) });
     },
   };
 }
 
-export const inAndOut = (written, read) => [
+export const trafficLines = (written, read) => [
   { name: 'produced', kind: 'in', values: written },
   { name: 'consumed', kind: 'out', values: read },
 ];
@@ -86,7 +86,7 @@ function tile(title, ...content) {
   return element('section', { class: 'tile' }, element('h2', {}, title), content);
 }
 
-/** Why the caller may not see some of them stands where the charts would be. */
+/** If the user is not authorized for some sections, the error is shown in place of the charts. */
 const listsOf = ({ now, traffic, disks, topics, groups, changes }) =>
   [
     ['Highest consumer lag', groups, slowest],
@@ -95,14 +95,16 @@ const listsOf = ({ now, traffic, disks, topics, groups, changes }) =>
     ['Recent changes', { value: changes }, (shown) => changeList(shown, now)],
   ]
     .filter(([, part]) => 'value' in part || part.message !== traffic.message)
-    .map(([title, part, show]) => tile(title, partOr(part, show)));
+    .map(([title, part, show]) => tile(title, renderPart(part, show)));
 
-const soft = (...text) => element('p', { class: 'soft' }, text);
+const mutedText = (...text) => element('p', { class: 'soft' }, text);
 
 function slowest({ shown, behind, all }) {
-  if (all === 0) return soft('No consumer group has consumed any records yet.');
+  if (all === 0) return mutedText('No consumer group has consumed any records yet.');
   if (shown.length === 0)
-    return soft(all === 1 ? 'The consumer group is up to date.' : `All ${count(all)} consumer groups are up to date.`);
+    return mutedText(
+      all === 1 ? 'The consumer group is up to date.' : `All ${count(all)} consumer groups are up to date.`,
+    );
   const rows = shown.map(({ groupId, lag, lags, verdict }) =>
     element(
       'li',
@@ -115,12 +117,12 @@ function slowest({ shown, behind, all }) {
   const more = behind - shown.length;
   return [
     element('ol', { class: 'rows' }, rows),
-    more > 0 && soft(link(`${many(more, 'more group')} with lag`, 'groups')),
+    more > 0 && mutedText(link(`${pluralize(more, 'more group')} with lag`, 'groups')),
   ];
 }
 
 function busiest(topics) {
-  if (topics.length === 0) return soft('No records were produced or consumed in the last few minutes.');
+  if (topics.length === 0) return mutedText('No records were produced or consumed in the last few minutes.');
   return element(
     'ol',
     { class: 'rows' },
@@ -138,14 +140,14 @@ function busiest(topics) {
 
 function diskList(disks) {
   const known = disks.filter(({ totalBytes, problem }) => totalBytes !== undefined || problem !== undefined);
-  if (known.length === 0) return soft('No disk usage has been reported yet.');
+  if (known.length === 0) return mutedText('No disk usage has been reported yet.');
   return element(
     'ol',
     { class: 'rows disks' },
     known.map(({ brokerId, directory, usedBytes, totalBytes, growth, problem }) => {
       if (problem !== undefined) {
-        const why = element('span', { class: 'warn', title: problem }, 'not responding');
-        return element('li', {}, element('div', {}, element('span', {}, `Broker ${brokerId}`), why));
+        const warning = element('span', { class: 'warn', title: problem }, 'not responding');
+        return element('li', {}, element('div', {}, element('span', {}, `Broker ${brokerId}`), warning));
       }
       const share = usedBytes / totalBytes;
       const kind = share > 0.9 ? 'bad' : share > 0.8 ? 'warn' : 'good';
@@ -179,7 +181,7 @@ function diskList(disks) {
 
 function changeList({ shown, sinceMs }, now) {
   if (shown.length === 0)
-    return soft(
+    return mutedText(
       `No changes since this gateway started${sinceMs === undefined ? '' : `, ${duration(now - sinceMs)} ago`}.`,
     );
   return element(
@@ -201,9 +203,12 @@ function changeList({ shown, sinceMs }, now) {
 }
 
 function subjectOf({ topics, moreTopics, broker, text }) {
-  const isGone = text === 'deleted';
+  const isDeleted = text === 'deleted';
   if (topics.length > 0) {
-    const names = topics.flatMap((topic, index) => [index > 0 && ', ', isGone ? topic : link(topic, 'topic', topic)]);
+    const names = topics.flatMap((topic, index) => [
+      index > 0 && ', ',
+      isDeleted ? topic : link(topic, 'topic', topic),
+    ]);
     return [names, moreTopics > 0 && ` and ${count(moreTopics)} more`];
   }
   return broker === undefined ? 'All brokers:' : link(`Broker ${broker}`, 'broker', broker);

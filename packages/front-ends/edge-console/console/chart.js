@@ -1,6 +1,6 @@
 /**
- * Lines over time. A chart stays in the page and is drawn again with newer values. A pointer, or the arrow keys, read
- * values off it. Values are null where nothing was measured.
+ * A time series chart. It stays in the page and is redrawn with new values. The pointer or the arrow keys select a time
+ * to inspect. A null value means that nothing was measured.
  */
 import { element, svg } from './elements.js';
 import { isLocalTime, time, zone } from './times.js';
@@ -14,34 +14,34 @@ const STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440].map((minutes) 
 export const clock = (at, withSeconds = false) => time(at).slice(11, withSeconds ? 19 : 16);
 
 /**
- * `say(value)` gives a value with its unit. Each line is `{ name, kind, values }`; kinds are `in` and `out`, which colour it.
- * `draw({ startMs, intervalMs, sinceMs, now, lines })` shows them; values before `sinceMs` are not there.
+ * `format(value)` formats a value with its unit. Each line is `{ name, kind, values }`; `in` or `out` sets its colour.
+ * `draw({ startMs, intervalMs, sinceMs, now, lines })` renders the lines, and omits values before `sinceMs`.
  */
-export function timeChart(title, say) {
+export function timeChart(title, format) {
   const legend = element('div', { class: 'legend' });
   const tip = element('div', { class: 'tip', hidden: true, 'aria-live': 'polite' });
   const canvas = svg('svg', { height: HEIGHT, tabindex: 0, role: 'img' });
-  const place = element('div', { class: 'plot' }, canvas, tip);
+  const container = element('div', { class: 'plot' }, canvas, tip);
   const whole = element(
     'figure',
     { class: 'chart' },
     element('figcaption', {}, element('h2', {}, title), legend),
-    place,
+    container,
   );
   const cursor = svg('g', { class: 'cursor' });
   let data;
-  let pointed;
+  let hoveredIndex;
 
-  const widthOf = () => Math.max(120, place.clientWidth || 480);
+  const widthOf = () => Math.max(120, container.clientWidth || 480);
   const xOf = (at, width) => ((at - data.sinceMs) / Math.max(1, data.now - data.sinceMs)) * width;
   const timeOf = (index) => Math.min(data.now, data.startMs + (index + 1) * data.intervalMs);
   let yOf = () => 0;
 
-  function paint() {
+  function render() {
     if (data === undefined) return;
     const width = widthOf();
     const values = data.lines.flatMap((line) => line.values.filter((value) => value !== null));
-    const ticks = valueTicks(Math.max(0, ...values), say.base);
+    const ticks = valueTicks(Math.max(0, ...values), format.base);
     const top = ticks.at(-1);
     yOf = (value) => TOP + (HEIGHT - TOP - AXIS) * (1 - value / top);
     canvas.setAttribute('viewBox', `0 0 ${width} ${HEIGHT}`);
@@ -54,12 +54,12 @@ export function timeChart(title, say) {
       canvas,
       ...ticks.map((tick) => svg('line', { class: 'grid', x1: 0, x2: width, y1: yOf(tick), y2: yOf(tick) })),
       ...data.lines.map((line, index) => paths(line, width, index === 0)).flat(),
-      ...ticks.slice(1).map((tick) => svg('text', { x: 2, y: yOf(tick) + 11 }, say(tick))),
+      ...ticks.slice(1).map((tick) => svg('text', { x: 2, y: yOf(tick) + 11 }, format(tick))),
       ...timeTicks(data.sinceMs, data.now, width).map((at) =>
         svg('text', { x: xOf(at, width), y: HEIGHT - 5, 'text-anchor': 'middle' }, clock(at)),
       ),
-      // Beside the last time, where there is room.
-      svg('text', { x: width, y: HEIGHT - 5, 'text-anchor': 'end' }, isFree(width) && zone()),
+      // Placed next to the last tick, if it fits.
+      svg('text', { x: width, y: HEIGHT - 5, 'text-anchor': 'end' }, hasSpace(width) && zone()),
       values.length === 0 && svg('text', { x: width / 2, y: HEIGHT / 2, 'text-anchor': 'middle' }, 'No data yet'),
       cursor,
     );
@@ -73,14 +73,14 @@ export function timeChart(title, say) {
         ),
       ),
     );
-    point(pointed);
+    point(hoveredIndex);
   }
 
-  const isFree = (width) => timeTicks(data.sinceMs, data.now, width).every((at) => xOf(at, width) < width - 50);
+  const hasSpace = (width) => timeTicks(data.sinceMs, data.now, width).every((at) => xOf(at, width) < width - 50);
 
   const newest = ({ values }) => {
     const last = values.findLast((value) => value !== null);
-    return last === undefined ? '–' : say(last);
+    return last === undefined ? '–' : format(last);
   };
 
   function paths({ kind, values }, width, isFilled) {
@@ -91,7 +91,7 @@ export function timeChart(title, say) {
       points = [];
     };
     values.forEach((value, index) => {
-      // A line goes on over a single gap.
+      // A line continues across a single missing value.
       if (value === null) return (values[index + 1] ?? null) === null ? end() : undefined;
       points.push([xOf(timeOf(index), width).toFixed(1), yOf(value).toFixed(1)]);
     });
@@ -107,38 +107,38 @@ export function timeChart(title, say) {
     });
   }
 
-  /** Shows the values of an interval; undefined: none. */
+  /** Shows the tooltip for an interval, or hides it if the argument is undefined. */
   function point(index) {
     const count = Math.max(0, ...(data?.lines.map((line) => line.values.length) ?? []));
-    pointed = index === undefined || count === 0 ? undefined : Math.min(count - 1, Math.max(0, index));
+    hoveredIndex = index === undefined || count === 0 ? undefined : Math.min(count - 1, Math.max(0, index));
     cursor.replaceChildren();
-    tip.hidden = pointed === undefined;
-    if (pointed === undefined) return;
+    tip.hidden = hoveredIndex === undefined;
+    if (hoveredIndex === undefined) return;
     const width = widthOf();
-    const x = xOf(timeOf(pointed), width);
-    const known = data.lines.filter((line) => (line.values[pointed] ?? null) !== null);
+    const x = xOf(timeOf(hoveredIndex), width);
+    const known = data.lines.filter((line) => (line.values[hoveredIndex] ?? null) !== null);
     cursor.append(
       svg('line', { x1: x, x2: x, y1: TOP, y2: HEIGHT - AXIS }),
       ...known.map((line) =>
-        svg('circle', { class: `dot-${line.kind}`, cx: x, cy: yOf(line.values[pointed]), r: 3.5 }),
+        svg('circle', { class: `dot-${line.kind}`, cx: x, cy: yOf(line.values[hoveredIndex]), r: 3.5 }),
       ),
     );
     tip.replaceChildren(
       element(
         'span',
         { class: 'soft' },
-        `${clock(timeOf(pointed), data.intervalMs < MINUTE)} ${zone()}${hereOf(timeOf(pointed))}`,
+        `${clock(timeOf(hoveredIndex), data.intervalMs < MINUTE)} ${zone()}${localTimeLabel(timeOf(hoveredIndex))}`,
       ),
       ...known.map((line) =>
         element(
           'span',
           { class: `line-${line.kind}` },
           element('span', { class: 'name' }, line.name),
-          element('b', {}, say(line.values[pointed])),
+          element('b', {}, format(line.values[hoveredIndex])),
         ),
       ),
     );
-    // A style set by a script is no inline style: the policy allows it.
+    // The Content-Security-Policy forbids inline styles, but allows styles set through the DOM.
     tip.style.left = `${Math.min(Math.max(0, x + 10), Math.max(0, width - tip.offsetWidth))}px`;
     if (x + 10 + tip.offsetWidth > width) tip.style.left = `${Math.max(0, x - tip.offsetWidth - 10)}px`;
   }
@@ -159,35 +159,35 @@ export function timeChart(title, say) {
     ];
     if (steps === undefined) return;
     event.preventDefault();
-    point((pointed ?? 1e9) + steps);
+    point((hoveredIndex ?? 1e9) + steps);
   });
-  new ResizeObserver(paint).observe(place);
+  new ResizeObserver(render).observe(container);
   return {
     element: whole,
-    draw(given) {
-      data = given;
-      paint();
+    draw(newData) {
+      data = newData;
+      render();
     },
   };
 }
 
-const fill = (place, ...children) => place.replaceChildren(...children.filter((child) => child !== false));
+const fill = (container, ...children) => container.replaceChildren(...children.filter((child) => child !== false));
 
-/** The same time as the visitor's clock shows it, where that is another. */
-function hereOf(at) {
-  const here = new Date(at);
-  if (isLocalTime() || here.getTimezoneOffset() === 0) return '';
-  return `, ${here.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' })} local time`;
+/** Formats the time in the browser's time zone, if that differs from the displayed zone. */
+function localTimeLabel(at) {
+  const localDate = new Date(at);
+  if (isLocalTime() || localDate.getTimezoneOffset() === 0) return '';
+  return `, ${localDate.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' })} local time`;
 }
 
-/** A small line without axes, beside a name. */
+/** A small chart without axes, shown next to a name. */
 export function sparkline(values, kind = 'in') {
   const [width, height] = [96, 24];
   const known = values.filter((value) => value !== null);
-  const most = Math.max(...known, 0) || 1;
+  const max = Math.max(...known, 0) || 1;
   const step = width / Math.max(1, values.length - 1);
   const points = values.flatMap((value, index) =>
-    value === null ? [] : [`${(index * step).toFixed(1)},${(height - 2 - (value / most) * (height - 4)).toFixed(1)}`],
+    value === null ? [] : [`${(index * step).toFixed(1)},${(height - 2 - (value / max) * (height - 4)).toFixed(1)}`],
   );
   return svg(
     'svg',
@@ -196,19 +196,19 @@ export function sparkline(values, kind = 'in') {
   );
 }
 
-/** From 0 to a round number at or above the highest value. Bytes are round in powers of 1024. */
-function valueTicks(most, base = 10) {
-  if (most <= 0) return [0, 1];
-  const unit = base === 1024 ? 1024 ** Math.floor(Math.log2(most) / 10) : 1;
-  const power = 10 ** Math.floor(Math.log10(most / unit)) * unit;
-  const step = power * [0.5, 1, 2, 5].find((one) => Math.ceil(most / (one * power)) <= 3);
-  return Array.from({ length: Math.ceil(most / step) + 1 }, (_, index) => index * step);
+/** Ticks from 0 to a round number at or above the highest value. Byte ticks use powers of 1024. */
+function valueTicks(max, base = 10) {
+  if (max <= 0) return [0, 1];
+  const unit = base === 1024 ? 1024 ** Math.floor(Math.log2(max) / 10) : 1;
+  const power = 10 ** Math.floor(Math.log10(max / unit)) * unit;
+  const step = power * [0.5, 1, 2, 5].find((item) => Math.ceil(max / (item * power)) <= 3);
+  return Array.from({ length: Math.ceil(max / step) + 1 }, (_, index) => index * step);
 }
 
-/** Round times, not too near to each other or to the edges. */
+/** Ticks at round times, spaced apart from each other and from the edges. */
 function timeTicks(from, to, width) {
-  const room = Math.max(2, Math.floor(width / 80));
-  const step = STEPS.find((one) => (to - from) / one <= room) ?? STEPS.at(-1);
+  const maxTicks = Math.max(2, Math.floor(width / 80));
+  const step = STEPS.find((step) => (to - from) / step <= maxTicks) ?? STEPS.at(-1);
   const ticks = [];
   for (let at = Math.ceil(from / step) * step; at <= to; at += step) {
     const x = ((at - from) / (to - from)) * width;

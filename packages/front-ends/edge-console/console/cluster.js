@@ -1,19 +1,19 @@
-/** The cluster as a whole: what is wrong, what goes on, brokers and controllers; and the configuration of brokers. */
+/** The cluster overview (health, activity, brokers and controllers) and the broker configuration page. */
 import { activity } from './activity.js';
 import { configTable } from './configs.js';
-import { badge, button, count, element, heading, link, many, notice, partOr, table } from './elements.js';
-import { ask, change } from './gateway.js';
+import { badge, button, count, element, heading, link, pluralize, notice, renderPart, table } from './elements.js';
+import { fetchJson, change } from './gateway.js';
 
 export async function overviewPage(_, { signal, reload }) {
-  const [all, { range, parts }] = await Promise.all([ask('overview', {}, signal), activity(signal)]);
+  const [all, { range, parts }] = await Promise.all([fetchJson('overview', {}, signal), activity(signal)]);
   const { offline, underReplicated, brokers, quorum, notPreferred } = all;
   const silent = brokers.filter((broker) => broker.fenced).map(({ id }) => id);
   const seesAll = 'value' in quorum || quorum.error !== 'CLUSTER_AUTHORIZATION_FAILED';
   const leaderless = 'value' in quorum && quorum.value.leaderId < 0;
   return [
     heading('Cluster', { within: element('span', { class: 'data' }, all.clusterId), actions: [range] }),
-    verdict({ offline, underReplicated, silent, leaderless, seesAll, brokers: brokers.length }, all),
-    all.topics === 0 && brokers.length > 0 && seesAll && firstSteps(),
+    healthBanner({ offline, underReplicated, silent, leaderless, seesAll, brokers: brokers.length }, all),
+    all.topics === 0 && brokers.length > 0 && seesAll && gettingStarted(),
     parts,
     element('h2', {}, 'Brokers'),
     table(
@@ -44,9 +44,9 @@ export async function overviewPage(_, { signal, reload }) {
       ],
     ),
     element('h2', {}, 'Self-healing'),
-    partOr(all.healing, healing),
+    renderPart(all.healing, healing),
     element('h2', {}, 'Controllers'),
-    partOr(quorum, ({ leaderId, voters, observers }) =>
+    renderPart(quorum, ({ leaderId, voters, observers }) =>
       table(
         [
           ['ID', ({ id }) => String(id), 'number'],
@@ -54,7 +54,7 @@ export async function overviewPage(_, { signal, reload }) {
           ['Role', ({ id, votes }) => (id === leaderId ? badge('good', 'leader') : votes ? 'voter' : 'observer')],
           ['Lag (entries)', ({ lag }) => count(lag), 'number'],
         ],
-        [...voters.map((one) => ({ ...one, votes: true })), ...observers],
+        [...voters.map((voter) => ({ ...voter, votes: true })), ...observers],
       ),
     ),
     'value' in all.nodes && [
@@ -81,7 +81,7 @@ function healing({ mode, status, moves, recentMoves, problems, manualPartitions 
       {},
       badge(mode === 'on' ? 'good' : 'warn', mode),
       ` ${status}`,
-      manualPartitions > 0 && ` Placed by hand, and never moved: ${many(manualPartitions, 'partition')}.`,
+      manualPartitions > 0 && ` Placed by hand, and never moved: ${pluralize(manualPartitions, 'partition')}.`,
     ),
     problems.map((problem) => notice('warn', problem)),
     rows.length > 0 &&
@@ -98,7 +98,7 @@ function healing({ mode, status, moves, recentMoves, problems, manualPartitions 
   );
 }
 
-function firstSteps() {
+function gettingStarted() {
   return element(
     'section',
     { class: 'tile first-steps' },
@@ -116,25 +116,25 @@ function firstSteps() {
   );
 }
 
-function verdict(state, { topics, ownPartitions }) {
-  const said = judgement(state);
+function healthBanner(state, { topics, ownPartitions }) {
+  const health = assessHealth(state);
   const facts = [
-    many(state.brokers, 'broker'),
-    link(many(topics, 'topic'), 'topics'),
-    many(ownPartitions, 'partition'),
+    pluralize(state.brokers, 'broker'),
+    link(pluralize(topics, 'topic'), 'topics'),
+    pluralize(ownPartitions, 'partition'),
   ];
-  said.classList.add('health');
-  said.append(
+  health.classList.add('health');
+  health.append(
     element(
       'span',
       { class: 'facts' },
       facts.map((fact) => element('span', {}, fact)),
     ),
   );
-  return said;
+  return health;
 }
 
-function judgement({ offline, underReplicated, silent, leaderless, seesAll, brokers }) {
+function assessHealth({ offline, underReplicated, silent, leaderless, seesAll, brokers }) {
   if (brokers === 0) return notice('bad', 'No broker has registered. Records cannot be produced or consumed.');
   if (leaderless)
     return notice('bad', 'The controller quorum has no leader. Topics and partition leaders cannot change.');
@@ -143,16 +143,16 @@ function judgement({ offline, underReplicated, silent, leaderless, seesAll, brok
       'bad',
       `${count(offline)} ${offline === 1 ? 'partition is' : 'partitions are'} offline. Start the brokers that host the replicas, or check their disks.`,
     );
-  const behind = `${many(underReplicated, 'partition')} ${underReplicated === 1 ? 'is' : 'are'}`;
+  const partitionPhrase = `${pluralize(underReplicated, 'partition')} ${underReplicated === 1 ? 'is' : 'are'}`;
   if (silent.length > 0) {
-    const who = silent.length === 1 ? `Broker ${silent[0]} is` : `Brokers ${silent.join(', ')} are`;
-    const what = underReplicated > 0 ? `, and ${behind} under-replicated` : '';
+    const brokerPhrase = silent.length === 1 ? `Broker ${silent[0]} is` : `Brokers ${silent.join(', ')} are`;
+    const suffix = underReplicated > 0 ? `, and ${partitionPhrase} under-replicated` : '';
     return notice(
       'warn',
-      `${who} not responding${what}. Restart ${silent.length === 1 ? 'it' : 'them'} or check the logs.`,
+      `${brokerPhrase} not responding${suffix}. Restart ${silent.length === 1 ? 'it' : 'them'} or check the logs.`,
     );
   }
-  if (underReplicated > 0) return notice('warn', `${behind} under-replicated.`);
+  if (underReplicated > 0) return notice('warn', `${partitionPhrase} under-replicated.`);
   if (!seesAll)
     return notice('good', 'Healthy: no problems in the part of the cluster that you are authorized to see.');
   return notice('good', 'Healthy: every partition has a leader, and all replicas are in sync.');
@@ -166,7 +166,7 @@ function brokerState({ fenced, inControlledShutdown, decommissioning }) {
 
 export async function brokerPage([id], { signal, reload }) {
   const isAll = id === 'all';
-  const entries = isAll ? await ask('all-brokers', {}, signal) : await ask('broker', { id }, signal);
+  const entries = isAll ? await fetchJson('all-brokers', {}, signal) : await fetchJson('broker', { id }, signal);
   const save = (changes) => change('broker-configs', { name: isAll ? '' : id, ...changes }).then(reload);
   return [
     heading(isAll ? 'Cluster-wide broker configuration' : `Broker ${id}`, { within: link('Cluster', '') }),

@@ -1,4 +1,4 @@
-/** A table of settings, each of which can be changed or given its default back. */
+/** A table of configuration entries, each of which can be changed or reset to its default. */
 import { area, dialog } from './dialog.js';
 import { badge, button, element, filtered, table } from './elements.js';
 
@@ -10,10 +10,10 @@ const SOURCES = {
 };
 const DYNAMIC = new Set(['DYNAMIC_TOPIC_CONFIG', 'DYNAMIC_BROKER_CONFIG', 'DYNAMIC_DEFAULT_BROKER_CONFIG']);
 
-/** `save` gets `{ set: { KEY: VALUE }, reset: [KEY] }`. */
+/** `save` receives `{ set: { KEY: VALUE }, reset: [KEY] }`. */
 export function configTable(entries, save) {
   const isSet = ({ source }) => source !== 'DEFAULT_CONFIG';
-  const sorted = [...entries].sort((one, other) => isSet(other) - isSet(one) || (one.key < other.key ? -1 : 1));
+  const sorted = [...entries].sort((a, b) => isSet(b) - isSet(a) || (a.key < b.key ? -1 : 1));
   const columns = [
     ['Key', ({ key }) => key, 'data', ({ key }) => key],
     [
@@ -31,7 +31,7 @@ export function configTable(entries, save) {
   ];
   const all = element('input', { type: 'checkbox' });
   const show = (rows) => {
-    // Who looks for a name finds it whether it is set or not.
+    // A search also matches keys that have their default value.
     const shown = all.checked || rows.length < sorted.length ? rows : rows.filter(isSet);
     const empty =
       sorted.some(isSet) || rows.length < sorted.length
@@ -50,9 +50,9 @@ function unitHint(key) {
 function edit({ key, value, sensitive, source, documentation }, save) {
   const reset = async () => {
     await save({ reset: [key] });
-    made?.closest('dialog')?.close();
+    node?.closest('dialog')?.close();
   };
-  const made =
+  const node =
     DYNAMIC.has(source) &&
     element(
       'p',
@@ -62,8 +62,8 @@ function edit({ key, value, sensitive, source, documentation }, save) {
   return dialog({
     title: key,
     text: documentation,
-    fields: [area('Value', 'value', { value: sensitive ? '' : value, rows: 2, hint: unitHint(key) }), made],
+    fields: [area('Value', 'value', { value: sensitive ? '' : value, rows: 2, hint: unitHint(key) }), node],
     action: 'Save',
-    send: (given) => save({ set: { [key]: given.value } }),
+    send: (input) => save({ set: { [key]: input.value } }),
   });
 }

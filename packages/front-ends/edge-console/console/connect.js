@@ -1,7 +1,7 @@
-/** Connectors and their tasks, as Connect's workers tell of them. */
+/** The pages for connectors and their tasks, as reported by the Connect workers. */
 import { area, choice, confirmByName, dialog, field } from './dialog.js';
 import { badge, button, count, element, filtered, heading, link, notice, table } from './elements.js';
-import { ask, change } from './gateway.js';
+import { fetchJson, change } from './gateway.js';
 
 const KINDS = { RUNNING: 'good', PAUSED: 'warn', STOPPED: 'info', UNASSIGNED: 'warn' };
 const stateBadge = (state) => badge(KINDS[state] ?? 'bad', state.toLowerCase());
@@ -12,13 +12,13 @@ const connectorBadge = ({ connector, tasks }) =>
   connector.state === 'RUNNING' && tasks.some(isWaiting) ? badge('warn', 'waiting') : stateBadge(connector.state);
 
 export async function connectPage(_, { signal, reload }) {
-  const { absent, connectors, plugins } = await ask('connectors', {}, signal);
+  const { absent, connectors, plugins } = await fetchJson('connectors', {}, signal);
   if (absent !== undefined) return [heading('Connect'), notice('info', absent)];
   const rows = Object.entries(connectors).map(([name, { info, status }]) => ({ name, info, status }));
   const failed = ({ tasks }) => tasks.filter(({ state }) => state === 'FAILED').length;
   const create = async () => {
-    const made = await configDialog({ title: 'Create connector', plugins });
-    if (made !== undefined) void reload();
+    const created = await configDialog({ title: 'Create connector', plugins });
+    if (created !== undefined) void reload();
   };
   const columns = [
     ['Connector', ({ name }) => link(name, 'connector', name), undefined, ({ name }) => name],
@@ -45,11 +45,11 @@ export async function connectPage(_, { signal, reload }) {
 }
 
 export async function connectorPage([name], { signal, reload }) {
-  const { info, status, topics } = await ask('connector', { name }, signal);
+  const { info, status, topics } = await fetchJson('connector', { name }, signal);
   const problem = element('div', { role: 'status' });
-  const act = (call, body) =>
+  const runAction = (call, body) =>
     change(call, body).then(reload, (error) => problem.replaceChildren(notice('bad', error.message)));
-  const to = (action, text) => button(text, () => void act('change-connector', { name, action }));
+  const to = (action, text) => button(text, () => void runAction('change-connector', { name, action }));
   const remove = async () => {
     const done = await confirmByName({
       ...{ title: 'Delete connector', name, action: 'Delete' },
@@ -82,7 +82,7 @@ export async function connectorPage([name], { signal, reload }) {
         ['Task', ({ id }) => String(id), 'number'],
         ['State', taskBadge],
         ['Worker', ({ worker_id: worker }) => worker, 'data'],
-        ['', ({ id }) => button('Restart', () => void act('restart-task', { name, task: id }), 'small')],
+        ['', ({ id }) => button('Restart', () => void runAction('restart-task', { name, task: id }), 'small')],
       ],
       status.tasks,
       'The connector has no tasks.',
@@ -109,7 +109,7 @@ export async function connectorPage([name], { signal, reload }) {
   ];
 }
 
-/** A configuration is JSON, as Connect's documentation has it. */
+/** The configuration is edited as JSON, the format that the Connect documentation uses. */
 function configDialog({ title, name, config = {}, plugins = [] }) {
   const classes = plugins.map((plugin) => [plugin.class, `${plugin.class} (${plugin.type})`]);
   const { name: _, ...shown } = config;
@@ -125,15 +125,15 @@ function configDialog({ title, name, config = {}, plugins = [] }) {
       }),
     ],
     action: 'Save',
-    send: (given) => {
-      const connector = name ?? given.name;
+    send: (input) => {
+      const connector = name ?? input.name;
       let read;
       try {
-        read = JSON.parse(given.config);
+        read = JSON.parse(input.config);
       } catch (error) {
         throw new Error(`The configuration is not valid JSON: ${error.message}`);
       }
-      const chosen = given.class === undefined ? {} : { 'connector.class': given.class };
+      const chosen = input.class === undefined ? {} : { 'connector.class': input.class };
       return change('set-connector', { name: connector, config: { ...chosen, ...read } });
     },
   });

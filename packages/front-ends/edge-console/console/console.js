@@ -1,10 +1,10 @@
-/** Shows the page that the address after # names. Pages end what they do when `signal` is aborted. */
+/** Routes to the page that the URL fragment names. A page cancels its work when `signal` is aborted. */
 import { accessPage } from './access.js';
 import { connectorPage, connectPage } from './connect.js';
 import { brokerPage, overviewPage } from './cluster.js';
 import { field } from './dialog.js';
 import { button, element, heading, notice, svg } from './elements.js';
-import { ask, change, signIn, SignInNeeded, signOut } from './gateway.js';
+import { fetchJson, change, signIn, SignInRequiredError, signOut } from './gateway.js';
 import { groupPage, groupsPage } from './groups.js';
 import { messagesPage } from './messages.js';
 import { mirrorsPage } from './mirrors.js';
@@ -36,7 +36,7 @@ const PAGES = {
   sql: sqlPage,
   access: accessPage,
 };
-/** `[page, title, pages within it, lines of its sign]`. */
+/** `[page, title, subpages, SVG path of its icon]`. */
 const NAVIGATION = [
   ['', 'Cluster', ['broker'], 'M2 13.5h12M3.5 11V7M8 11V3M12.5 11V5.5'],
   ['topics', 'Topics', ['topic', 'messages'], 'M2.5 4h11M2.5 8h11M2.5 12h7'],
@@ -69,13 +69,13 @@ async function show() {
   current = shown;
   const address = location.hash;
   const [path, query = ''] = address.replace(/^#\/?/, '').split('?');
-  const place = document.getElementById('page');
-  const fill = (...made) => {
-    place.replaceChildren(...made);
-    place.dataset.shows = address;
-    place.removeAttribute('aria-busy');
+  const container = document.getElementById('page');
+  const fill = (...children) => {
+    container.replaceChildren(...children);
+    container.dataset.shows = address;
+    container.removeAttribute('aria-busy');
   };
-  place.setAttribute('aria-busy', 'true');
+  container.setAttribute('aria-busy', 'true');
   try {
     const [name, ...rest] = path.split('/').map(decodeURIComponent);
     const page = Object.hasOwn(PAGES, name) ? PAGES[name] : undefined;
@@ -84,37 +84,37 @@ async function show() {
     mark(name);
     if (page === undefined) throw new Error(`Page ${name} does not exist.`);
     const context = { signal: shown.signal, query: new URLSearchParams(query), reload: show };
-    const made = await page(rest, context);
-    if (!shown.signal.aborted) fill(...made.flat(Infinity).filter(Boolean));
+    const children = await page(rest, context);
+    if (!shown.signal.aborted) fill(...children.flat(Infinity).filter(Boolean));
   } catch (error) {
     if (shown.signal.aborted) return;
-    if (!(error instanceof SignInNeeded)) {
+    if (!(error instanceof SignInRequiredError)) {
       fill(heading('Failed to load the page'), notice('bad', error.message), button('Try again', show));
       return;
     }
-    const methods = await ask('sign-in').catch(() => ({ password: true }));
+    const methods = await fetchJson('sign-in').catch(() => ({ password: true }));
     if (!shown.signal.aborted) fill(signInForm(error.message, methods));
   }
 }
 
 function mark(name) {
   const links = NAVIGATION.map(([target, title, more, lines]) => {
-    const isHere = target === name || more.includes(name);
-    const sign = svg(
+    const isCurrent = target === name || more.includes(name);
+    const icon = svg(
       'svg',
       { viewBox: '0 0 16 16', width: 16, height: 16, 'aria-hidden': 'true' },
       svg('path', { d: lines }),
     );
-    return element('a', { href: `#/${target}`, 'aria-current': isHere ? 'page' : undefined }, sign, title);
+    return element('a', { href: `#/${target}`, 'aria-current': isCurrent ? 'page' : undefined }, icon, title);
   });
-  const place = document.getElementById('nav');
-  const { scrollLeft } = place;
-  place.replaceChildren(...links);
-  // On a phone the pages are a row that is wider than the window.
-  place.scrollLeft = scrollLeft;
-  const { offsetLeft = 0, offsetWidth = 0 } = place.querySelector('[aria-current]') ?? {};
-  const isSeen = offsetLeft >= scrollLeft && offsetLeft + offsetWidth <= scrollLeft + place.clientWidth;
-  if (!isSeen) place.scrollLeft = offsetLeft - (place.clientWidth - offsetWidth) / 2;
+  const container = document.getElementById('nav');
+  const { scrollLeft } = container;
+  container.replaceChildren(...links);
+  // On a phone, the navigation is a row that scrolls horizontally.
+  container.scrollLeft = scrollLeft;
+  const { offsetLeft = 0, offsetWidth = 0 } = container.querySelector('[aria-current]') ?? {};
+  const isVisible = offsetLeft >= scrollLeft && offsetLeft + offsetWidth <= scrollLeft + container.clientWidth;
+  if (!isVisible) container.scrollLeft = offsetLeft - (container.clientWidth - offsetWidth) / 2;
 }
 
 /** The provider returns the browser to the current page. */
@@ -123,11 +123,11 @@ function signInAtProvider() {
 }
 
 function signInForm(rejection, { singleSignOn = false, password: hasPasswords }) {
-  const who = document.getElementById('who');
-  const hasExpired = singleSignOn && who.querySelector('button') !== null;
+  const userArea = document.getElementById('who');
+  const hasExpired = singleSignOn && userArea.querySelector('button') !== null;
   const problem = rejection === '' && hasExpired ? 'Your session has expired. Sign in again.' : rejection;
   signOut();
-  who.replaceChildren();
+  userArea.replaceChildren();
   const passwordFields = [
     field('User', 'user', { required: true, autocomplete: 'username', autofocus: !singleSignOn }),
     field('Password', 'password', { type: 'password', required: true, autocomplete: 'current-password' }),
@@ -150,9 +150,9 @@ function signInForm(rejection, { singleSignOn = false, password: hasPasswords })
   return form;
 }
 
-/** Who is signed in; then the page. */
+/** Loads the signed-in user, and then shows the page. */
 function start() {
-  ask('me').then(
+  fetchJson('me').then(
     ({ principal, isSignedIn }) => {
       const leave = async () => {
         signOut();
@@ -168,7 +168,7 @@ function start() {
       const name = element(
         'span',
         { title: principal },
-        // By a certificate, or a password that can be forgotten.
+        // The user is authenticated by a certificate, or by a password that signing out discards.
         principal === 'User:ANONYMOUS' ? 'not signed in' : principal.replace(/^User:/, ''),
       );
       document.getElementById('who').replaceChildren(name, ...(isSignedIn ? [button('Sign out', leave)] : []));
@@ -181,7 +181,7 @@ function start() {
 addEventListener('hashchange', async () => {
   for (const dialog of document.querySelectorAll('dialog')) dialog.close();
   await show();
-  // Readers of the page begin at the new one; a mouse sees nothing of it.
+  // Move the focus to the new page for screen readers, without a visible effect for mouse users.
   document.querySelector('#page h1')?.focus({ preventScroll: true });
   scrollTo(0, 0);
 });
@@ -194,7 +194,7 @@ addEventListener('keydown', (event) => {
   search.focus();
 });
 document.querySelector('.skip').addEventListener('click', (event) => {
-  // An address would be taken for a page.
+  // Following the link would change the URL fragment, which selects a page.
   event.preventDefault();
   document.querySelector('#page :is(h1, a, button, input)')?.focus();
 });

@@ -1,9 +1,9 @@
-/** Dialogs for changes: a form that stays open, with the reason, until the gateway has done what it says. */
+/** Form dialogs for changes. A dialog stays open and shows the error until the gateway accepts the change. */
 import { button, element, notice } from './elements.js';
 
 /**
- * Fields are made by the functions below. `send` gets their values by name; what it returns is handed back, and
- * undefined where the dialog is closed without a change.
+ * Create fields with the functions below. `send` receives their values by name. Resolves with the result of `send`, or
+ * with undefined if the dialog is cancelled.
  */
 export function dialog({ title, text, fields = [], action, isDangerous = false, send }) {
   return new Promise((resolve) => {
@@ -20,34 +20,34 @@ export function dialog({ title, text, fields = [], action, isDangerous = false, 
       element(
         'div',
         { class: 'actions' },
-        button('Cancel', () => made.close()),
+        button('Cancel', () => node.close()),
         submit,
       ),
     );
-    const made = element('dialog', {}, form);
+    const node = element('dialog', {}, form);
     form.addEventListener('submit', async (event) => {
       event.preventDefault();
       submit.disabled = true;
       problem.replaceChildren();
       try {
         result = (await send(Object.fromEntries(new FormData(form)))) ?? {};
-        made.close();
+        node.close();
       } catch (error) {
         problem.replaceChildren(notice('bad', error.message));
       } finally {
         submit.disabled = false;
       }
     });
-    made.addEventListener('close', () => {
-      made.remove();
+    node.addEventListener('close', () => {
+      node.remove();
       resolve(result);
     });
-    document.body.append(made);
-    made.showModal();
+    document.body.append(node);
+    node.showModal();
   });
 }
 
-/** For what cannot be undone: the name has to be typed. */
+/** Confirms an irreversible action by making the user type the resource's name. */
 export function confirmByName({ title, text, name, action, send }) {
   return dialog({
     title,
@@ -92,7 +92,7 @@ export function labelled(title, control, hint) {
   );
 }
 
-/** `key=value` on each line. */
+/** Parses one `key=value` pair per line. */
 export function pairsOf(text) {
   const lines = text
     .split('\n')
@@ -107,5 +107,5 @@ export function pairsOf(text) {
   );
 }
 
-/** A number that may be left out. */
-export const numberOr = (text) => (text === '' || text === undefined ? undefined : Number(text));
+/** Parses an optional number. */
+export const optionalNumber = (text) => (text === '' || text === undefined ? undefined : Number(text));

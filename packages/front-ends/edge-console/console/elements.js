@@ -1,12 +1,12 @@
 /**
- * Makes the elements of the page.
+ * Helpers that create DOM elements.
  *
- * Invariant: what comes from the cluster becomes a text node or an attribute that runs nothing. Nothing here or in other
- * files of the console reads text as HTML; the page's Content-Security-Policy (Trusted Types) refuses it, too.
+ * Invariant: data from the cluster only becomes text nodes or non-executable attributes. No console code parses text as
+ * HTML, and the page's Content-Security-Policy (Trusted Types) enforces this.
  */
 import { time } from './times.js';
 
-/** An attribute that is a function listens to the event of its name. Children that are undefined, null or false are left out. */
+/** A function attribute becomes a listener for the event of that name. Undefined, null and false children are skipped. */
 export function element(name, attributes = {}, ...children) {
   return filled(document.createElement(name), attributes, children);
 }
@@ -15,13 +15,13 @@ export function svg(name, attributes = {}, ...children) {
   return filled(document.createElementNS('http://www.w3.org/2000/svg', name), attributes, children);
 }
 
-function filled(made, attributes, children) {
+function filled(node, attributes, children) {
   for (const [key, value] of Object.entries(attributes)) {
-    if (typeof value === 'function') made.addEventListener(key, value);
-    else if (value !== undefined && value !== false) made.setAttribute(key, value === true ? '' : String(value));
+    if (typeof value === 'function') node.addEventListener(key, value);
+    else if (value !== undefined && value !== false) node.setAttribute(key, value === true ? '' : String(value));
   }
-  made.append(...children.flat(Infinity).filter((child) => child !== undefined && child !== null && child !== false));
-  return made;
+  node.append(...children.flat(Infinity).filter((child) => child !== undefined && child !== null && child !== false));
+  return node;
 }
 
 /** A link to a page of the console: `link('ann’s', 'topic', 'a/b')`. */
@@ -33,7 +33,7 @@ export function button(text, click, kind) {
   return element('button', { type: 'button', class: kind, click }, text);
 }
 
-/** The title of a page, where it belongs, and what can be done there. */
+/** A page heading, with its breadcrumb and action buttons. */
 export function heading(title, { within, actions = [] } = {}) {
   return element(
     'div',
@@ -67,12 +67,12 @@ const ROWS = 200;
 
 /**
  * Columns are `[title, cell of a row, kind, value to sort by]`; kinds are `number` and `data`. Long tables show their
- * first rows, and the rest when asked to. `onSort` receives the rows in their new order.
+ * first rows, and the rest on request. `onSort` receives the rows in their new order.
  */
 export function table(columns, rows, empty = 'Nothing to show.', onSort = () => {}) {
   if (rows.length === 0) return element('p', { class: 'empty' }, empty);
   const body = element('tbody');
-  const place = element('div', { class: 'panel' });
+  const container = element('div', { class: 'panel' });
   let [sorted, shown] = [rows, ROWS];
   const fill = () => {
     body.replaceChildren(
@@ -100,7 +100,7 @@ export function table(columns, rows, empty = 'Nothing to show.', onSort = () => 
       const isUp = head.getAttribute('aria-sort') !== 'ascending';
       for (const other of heads) other.removeAttribute('aria-sort');
       head.setAttribute('aria-sort', isUp ? 'ascending' : 'descending');
-      sorted = [...rows].sort((one, other) => compare(valueOf(one), valueOf(other)) * (isUp ? 1 : -1));
+      sorted = [...rows].sort((a, b) => compare(valueOf(a), valueOf(b)) * (isUp ? 1 : -1));
       onSort(sorted);
       fill();
     };
@@ -108,7 +108,7 @@ export function table(columns, rows, empty = 'Nothing to show.', onSort = () => 
     return head;
   });
   fill();
-  place.append(
+  container.append(
     element(
       'div',
       { class: 'scroll', tabindex: 0, role: 'region', 'aria-label': 'Table' },
@@ -116,20 +116,20 @@ export function table(columns, rows, empty = 'Nothing to show.', onSort = () => 
     ),
     rest,
   );
-  return place;
+  return container;
 }
 
-function compare(one, other) {
-  const [isUnknown, isOtherUnknown] = [one, other].map(
+function compare(a, b) {
+  const [isUnknown, isOtherUnknown] = [a, b].map(
     (value) => value === undefined || value === null || Number.isNaN(value),
   );
   if (isUnknown || isOtherUnknown) return isOtherUnknown - isUnknown;
-  if (typeof one === 'string') return one.localeCompare(other, 'en', { numeric: true });
-  return one < other ? -1 : Number(one > other);
+  if (typeof a === 'string') return a.localeCompare(b, 'en', { numeric: true });
+  return a < b ? -1 : Number(a > b);
 }
 
-/** What stands for a part of an answer: the part, or why the gateway does not give it. */
-export function partOr(part, show) {
+/** Renders one section of a response, or the error that the gateway returned for it. */
+export function renderPart(part, show) {
   return 'value' in part ? show(part.value) : notice('warn', part.message);
 }
 
@@ -137,8 +137,8 @@ export function count(number) {
   return number === undefined || number === null || number < 0 ? '?' : number.toLocaleString('en');
 }
 
-/** `many(2, 'record')` is `2 records`. */
-export function many(number, noun) {
+/** `pluralize(2, 'record')` is `2 records`. */
+export function pluralize(number, noun) {
   return `${count(number)} ${noun}${number === 1 ? '' : 's'}`;
 }
 
@@ -156,7 +156,7 @@ export function duration(ms) {
   return seconds < 172_800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
 }
 
-/** A button that opens a list below it; Escape and a click elsewhere close it. `fill` makes the list when it opens. */
+/** A dropdown button, closed by Escape or an outside click. `fill` builds the list when it opens. */
 export function menu(title, fill) {
   const list = element('div', { class: 'choices' });
   const whole = element('details', { class: 'menu' }, element('summary', {}, title), list);
@@ -175,22 +175,22 @@ export function menu(title, fill) {
   return whole;
 }
 
-/** A time whose date is left out on a phone. */
+/** A timestamp whose date is hidden on phones. */
 export function timeCell(ms) {
   const [date, rest] = time(ms).split(' ');
   return rest === undefined ? date : [element('span', { class: 'wide' }, `${date} `), rest];
 }
 
-/** Rows with a field above them for a part of their names, which is kept in view while `show` fills the rest. */
+/** A list with a name filter above it. The filter stays in place while `show` renders the matching rows. */
 export function filtered(rows, nameOf, show, ...more) {
-  const place = element('div');
+  const container = element('div');
   const filter = element('input', { type: 'search', placeholder: 'Filter by name', 'aria-label': 'Filter by name' });
   const fill = () => {
     const part = filter.value.toLowerCase();
-    place.replaceChildren(show(rows.filter((row) => nameOf(row).toLowerCase().includes(part))));
+    container.replaceChildren(show(rows.filter((row) => nameOf(row).toLowerCase().includes(part))));
   };
   const form = element('form', { class: 'filter', submit: (event) => event.preventDefault() }, filter, more);
   form.addEventListener('input', fill);
   fill();
-  return [form, place];
+  return [form, container];
 }

@@ -1,6 +1,6 @@
 /** Saves what a page shows as CSV or JSON Lines. */
-import { element, many, notice } from './elements.js';
-import { ask } from './gateway.js';
+import { element, pluralize, notice } from './elements.js';
+import { fetchJson } from './gateway.js';
 import { base64Of, copy } from './record.js';
 import { isoTime } from './times.js';
 
@@ -17,7 +17,7 @@ export async function exportRecords(topic, records, fields, kind, status) {
     const all = [];
     for (const record of [...records]) {
       const { partition, offset } = record;
-      all.push(isCut(record) ? await ask('record', { topic, partition, offset }) : record);
+      all.push(isCut(record) ? await fetchJson('record', { topic, partition, offset }) : record);
       bar.value += 1;
     }
     if (kind === 'csv') {
@@ -28,7 +28,7 @@ export async function exportRecords(topic, records, fields, kind, status) {
       if (kind === 'copy') await copy(lines.join('\n'));
       else saveJsonLines(topic, lines);
     }
-    status.replaceChildren(`${many(all.length, 'record')} ${kind === 'copy' ? 'copied as JSON lines' : 'saved'}.`);
+    status.replaceChildren(`${pluralize(all.length, 'record')} ${kind === 'copy' ? 'copied as JSON lines' : 'saved'}.`);
   } catch (error) {
     status.replaceChildren(notice('bad', error.message));
   }
@@ -41,7 +41,7 @@ export function exportResult(columns, rows, kind) {
     return;
   }
   const lineOf = (row) =>
-    columns.map(({ name, type }, at) => `${JSON.stringify(name)}:${jsonCell(row[at], type)}`).join(',');
+    columns.map(({ name, type }, index) => `${JSON.stringify(name)}:${jsonCell(row[index], type)}`).join(',');
   saveJsonLines(
     'result',
     rows.map((row) => `{${lineOf(row)}}`),
@@ -79,7 +79,7 @@ function save(name, type, text) {
   setTimeout(() => URL.revokeObjectURL(address), 60_000);
 }
 
-/** The bytes, which `barnabas produce --format json` reads back, and beside them what the page shows. */
+/** Exports the raw bytes, which `barnabas produce --format json` can read back, along with the displayed values. */
 function named(name, cell) {
   if (cell === null) return { [name]: null };
   const bytes = cell.text === undefined ? { [`${name}Base64`]: base64Of(cell.hex) } : { [name]: cell.text };

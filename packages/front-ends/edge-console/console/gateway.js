@@ -1,53 +1,56 @@
 /**
- * Calls to the gateway, as the user who has signed in. Credentials are kept for this tab only, and go into a header:
- * never into an address.
+ * Calls the gateway as the signed-in user. Credentials are stored for this tab only, and are sent in a header, never
+ * in a URL.
  */
-const STORED = 'barnabas.credentials';
-let credentials = sessionStorage.getItem(STORED) ?? undefined;
+const STORAGE_KEY = 'barnabas.credentials';
+let credentials = sessionStorage.getItem(STORAGE_KEY) ?? undefined;
 
-/** The gateway wants to know who asks. */
-export class SignInNeeded extends Error {}
+/** Thrown when the gateway requires authentication. */
+export class SignInRequiredError extends Error {}
 
 export function signIn(user, password) {
   const bytes = new TextEncoder().encode(`${user}:${password}`);
   credentials = `Basic ${btoa(String.fromCharCode(...bytes))}`;
-  sessionStorage.setItem(STORED, credentials);
+  sessionStorage.setItem(STORAGE_KEY, credentials);
 }
 
 export function signOut() {
   credentials = undefined;
-  sessionStorage.removeItem(STORED);
+  sessionStorage.removeItem(STORAGE_KEY);
 }
 
-/** The response to a question; rejects with what the gateway says is wrong. Parameters that are empty are left out. */
+/** Sends a GET request, omitting empty parameters. Resolves with the JSON response, or rejects with the gateway's error. */
 export async function open(name, parameters = {}, signal = undefined) {
-  const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== '');
-  const query = new URLSearchParams(given).toString();
+  const entries = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== '');
+  const query = new URLSearchParams(entries).toString();
   return send(`api/${name}${query === '' ? '' : `?${query}`}`, { signal });
 }
 
-export async function ask(name, parameters, signal) {
+export async function fetchJson(name, parameters, signal) {
   return (await open(name, parameters, signal)).json();
 }
 
-/** A change. Resolves with what the gateway tells of it. */
+/** Sends a mutation, and resolves with the gateway's response. */
 export async function change(name, body) {
   const headers = { 'content-type': 'application/json' };
   return (await send(`api/${name}`, { method: 'POST', headers, body: JSON.stringify(body) })).json();
 }
 
 async function send(address, { headers, ...options }) {
-  const own = { 'x-barnabas-console': '1', ...(credentials !== undefined && { authorization: credentials }) };
+  const consoleHeaders = {
+    'x-barnabas-console': '1',
+    ...(credentials !== undefined && { authorization: credentials }),
+  };
   let response;
   try {
-    response = await fetch(address, { ...options, headers: { ...own, ...headers } });
+    response = await fetch(address, { ...options, headers: { ...consoleHeaders, ...headers } });
   } catch (error) {
     if (error.name === 'AbortError') throw error;
     throw new Error('Cannot reach the gateway. Check that it is running.');
   }
   if (response.ok) return response;
-  const answer = await response.json().catch(() => ({}));
-  const message = answer.message ?? `The gateway returned HTTP status ${response.status}`;
-  if (response.status === 401) throw new SignInNeeded(credentials === undefined ? '' : message);
+  const responseBody = await response.json().catch(() => ({}));
+  const message = responseBody.message ?? `The gateway returned HTTP status ${response.status}`;
+  if (response.status === 401) throw new SignInRequiredError(credentials === undefined ? '' : message);
   throw new Error(message);
 }

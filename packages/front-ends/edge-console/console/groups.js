@@ -1,17 +1,17 @@
-/** Consumer groups: how far they are, where they read on, and what is forgotten. */
+/** The pages for consumer groups: lag, offset resets, and deletion of groups and offsets. */
 import { timeChart } from './chart.js';
-import { inAndOut, perSecond } from './activity.js';
-import { choice, confirmByName, dialog, field, numberOr } from './dialog.js';
+import { trafficLines, perSecond } from './activity.js';
+import { choice, confirmByName, dialog, field, optionalNumber } from './dialog.js';
 import { badge, button, cards, count, duration, element, filtered, heading, link, notice, table } from './elements.js';
-import { ask, change } from './gateway.js';
+import { fetchJson, change } from './gateway.js';
 import { TIME_EXAMPLES, typedTime, zone } from './times.js';
 
 const REFRESH_MS = 3_000;
-/** Groups whose lag is asked for at once. */
-const LAGS = 200;
+/** The maximum number of groups whose lag is fetched in one request. */
+const MAX_GROUPS_PER_LAG_REQUEST = 200;
 
 export async function groupsPage(_, { signal }) {
-  const groups = await ask('groups', {}, signal);
+  const groups = await fetchJson('groups', {}, signal);
   const columns = [
     ['Group', ({ groupId }) => link(groupId, 'group', groupId), undefined, ({ groupId }) => groupId],
     ['State', ({ state }) => groupState(state), undefined, ({ state }) => state],
@@ -21,9 +21,9 @@ export async function groupsPage(_, { signal }) {
     ['Coordinator', ({ coordinatorId }) => String(coordinatorId), 'number wide'],
     ['Assigned by', ({ protocolType }) => (protocolType ? `members (${protocolType})` : 'coordinator'), 'wide'],
   ];
-  const place = element('div');
+  const container = element('div');
   const fill = () =>
-    place.replaceChildren(
+    container.replaceChildren(
       ...filtered(
         groups,
         ({ groupId }) => groupId,
@@ -37,8 +37,8 @@ export async function groupsPage(_, { signal }) {
     );
   fill();
   const fillLags = async () => {
-    const names = groups.slice(0, LAGS).map(({ groupId }) => groupId);
-    const found = names.length === 0 ? {} : await ask('lags', { groups: JSON.stringify(names) }, signal);
+    const names = groups.slice(0, MAX_GROUPS_PER_LAG_REQUEST).map(({ groupId }) => groupId);
+    const found = names.length === 0 ? {} : await fetchJson('lags', { groups: JSON.stringify(names) }, signal);
     for (const group of groups.filter(({ groupId }) => Object.hasOwn(found, groupId))) {
       const lag = found[group.groupId];
       // The verdict comes from an older sample, and must not contradict the current lag.
@@ -48,41 +48,41 @@ export async function groupsPage(_, { signal }) {
     }
     fill();
   };
-  fillLags().catch((error) => signal.aborted || place.prepend(notice('warn', error.message)));
-  return [heading('Consumer groups'), place];
+  fillLags().catch((error) => signal.aborted || container.prepend(notice('warn', error.message)));
+  return [heading('Consumer groups'), container];
 }
 
 const groupState = (state) => badge(state === 'Stable' ? 'good' : state === 'Empty' ? 'info' : 'warn', state);
 
-/** Stays up to date, and draws how the lag goes. */
+/** Refreshes periodically, and charts the lag over time. */
 export async function groupPage([groupId], { signal, reload }) {
-  const place = element('div');
-  const why = element('div', { class: 'why' });
-  const behind = timeChart('Lag (records)', count);
-  const pace = timeChart('Records', perSecond);
-  const charts = element('div', { class: 'tiles charts' }, behind.element, pace.element);
+  const container = element('div');
+  const explanation = element('div', { class: 'why' });
+  const lagChart = timeChart('Lag (records)', count);
+  const rateChart = timeChart('Records', perSecond);
+  const charts = element('div', { class: 'tiles charts' }, lagChart.element, rateChart.element);
   const draw = ({ now, history }) => {
     charts.hidden = !('value' in history);
     if (charts.hidden) return;
     const { lags, written, read, startMs, ...more } = history.value;
-    // Brokers look at groups when an interval begins.
+    // Brokers sample groups at the start of each interval.
     const range = { ...more, startMs: startMs - more.intervalMs };
-    behind.draw({ ...range, now, lines: [{ name: 'lag', kind: 'out', values: lags }] });
-    pace.draw({ ...range, now, lines: inAndOut(written, read) });
+    lagChart.draw({ ...range, now, lines: [{ name: 'lag', kind: 'out', values: lags }] });
+    rateChart.draw({ ...range, now, lines: trafficLines(written, read) });
   };
   const refresh = async () => {
-    const group = await ask('group', { group: groupId }, signal);
+    const group = await fetchJson('group', { group: groupId }, signal);
     draw(group);
-    why.replaceChildren(...group.why.map(({ kind, text }) => notice(kind, text)));
-    place.replaceChildren(...groupParts(group, reload));
+    explanation.replaceChildren(...group.why.map(({ kind, text }) => notice(kind, text)));
+    container.replaceChildren(...groupParts(group, reload));
   };
   await refresh();
   const again = async () => {
     if (signal.aborted) return;
-    // What is selected or in use stays.
+    // Do not replace content that is selected or focused.
     const isBusy = document.hidden || document.querySelector('dialog[open]') || !getSelection().isCollapsed;
     if (!isBusy)
-      await refresh().catch((error) => signal.aborted || place.replaceChildren(notice('bad', error.message)));
+      await refresh().catch((error) => signal.aborted || container.replaceChildren(notice('bad', error.message)));
     setTimeout(again, REFRESH_MS);
   };
   setTimeout(again, REFRESH_MS);
@@ -98,18 +98,20 @@ export async function groupPage([groupId], { signal, reload }) {
     button('Reset offsets', async () => (await resetDialog(groupId)) && void reload()),
     button('Delete group', deleteGroup),
   ];
-  return [heading(groupId, { within: link('Consumer groups', 'groups'), actions }), why, charts, place];
+  return [heading(groupId, { within: link('Consumer groups', 'groups'), actions }), explanation, charts, container];
 }
 
 function groupParts({ groupId, state, assignor, members, partitions, lag, coordinatorId }, reload) {
   const oldest = Math.max(-1, ...partitions.map(({ lagMs }) => lagMs ?? -1));
   const topics = [...new Set(partitions.map(({ topic }) => topic))];
-  const forget = async (topic) => {
-    const own = partitions.filter((one) => one.topic === topic).map(({ partition }) => ({ topic, partition }));
+  const deleteOffsets = async (topic) => {
+    const topicPartitions = partitions
+      .filter((partition) => partition.topic === topic)
+      .map(({ partition }) => ({ topic, partition }));
     const changed = await confirmByName({
       ...{ title: 'Delete offsets', name: topic, action: 'Delete offsets' },
       text: `Deletes the offsets that group ${groupId} has committed for topic ${topic}.`,
-      send: () => change('delete-offsets', { group: groupId, partitions: own }),
+      send: () => change('delete-offsets', { group: groupId, partitions: topicPartitions }),
     });
     if (changed !== undefined) void reload();
   };
@@ -133,7 +135,7 @@ function groupParts({ groupId, state, assignor, members, partitions, lag, coordi
           'number wide',
         ],
         ['End offset', ({ logEndOffset }) => count(logEndOffset), 'number wide'],
-        ['Lag (records)', (one) => count(one.lag), 'number', (one) => one.lag],
+        ['Lag (records)', (item) => count(item.lag), 'number', (item) => item.lag],
         ['Lag (time)', ({ lagMs }) => duration(lagMs), 'number', ({ lagMs }) => lagMs],
         ['Member', ({ clientId, memberId, error }) => error ?? (clientId || memberId), 'wide'],
       ],
@@ -145,7 +147,7 @@ function groupParts({ groupId, state, assignor, members, partitions, lag, coordi
         'p',
         { class: 'soft' },
         'Delete offsets for: ',
-        topics.map((topic) => button(topic, () => void forget(topic), 'small')),
+        topics.map((topic) => button(topic, () => void deleteOffsets(topic), 'small')),
       ),
     element('h2', {}, 'Members'),
     table(
@@ -173,9 +175,9 @@ const TARGETS = [
   ['shift', 'shift: by a number of records (negative to go back)'],
 ];
 
-/** Shows where offsets go before they do. */
+/** Previews the new offsets before applying them. */
 async function resetDialog(group) {
-  const given = await dialog({
+  const input = await dialog({
     title: 'Reset offsets',
     text: 'Stop all members first, or their commits would overwrite the new offsets.',
     fields: [
@@ -188,13 +190,13 @@ async function resetDialog(group) {
     action: 'Preview',
     send: async ({ topic, partition, to, time, number }) => {
       const asked = {
-        ...{ group, partition: numberOr(partition), target: targetOf(to, time, number) },
+        ...{ group, partition: optionalNumber(partition), target: targetOf(to, time, number) },
         ...(topic !== '' && { topic }),
       };
       return { asked, ...(await change('reset-offsets', { ...asked, execute: false })) };
     },
   });
-  if (given === undefined) return false;
+  if (input === undefined) return false;
   const columns = [
     ['Partition', ({ topic, partition }) => `${topic}-${partition}`],
     ['Current offset', ({ committed }) => (committed === undefined ? 'none' : count(committed)), 'number'],
@@ -203,14 +205,14 @@ async function resetDialog(group) {
   const done = await dialog({
     title: `Reset offsets of ${group}`,
     fields: [
-      table(columns, given.offsets),
+      table(columns, input.offsets),
       field(`Type ${group} to confirm`, 'typed', { required: true, autocomplete: 'off' }),
     ],
     action: 'Reset offsets',
     isDangerous: true,
     send: ({ typed }) => {
       if (typed !== group) throw new Error('The name does not match.');
-      return change('reset-offsets', { ...given.asked, execute: true });
+      return change('reset-offsets', { ...input.asked, execute: true });
     },
   });
   return done !== undefined;

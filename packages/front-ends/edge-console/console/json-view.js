@@ -19,22 +19,22 @@ export function jsonView(text) {
   if (tokens.length > MAX_TOKENS) return undefined;
   const open = [element('code', { class: 'json' })];
   const newLine = () => `\n${'  '.repeat(open.length - 1)}`;
-  for (let at = 0; at < tokens.length; at++) {
-    const [token, next, place] = [tokens[at], tokens[at + 1], open.at(-1)];
-    if (Object.hasOwn(CLOSING, token) && next === CLOSING[token]) place.append(token + tokens[++at]);
+  for (let index = 0; index < tokens.length; index++) {
+    const [token, next, parent] = [tokens[index], tokens[index + 1], open.at(-1)];
+    if (Object.hasOwn(CLOSING, token) && next === CLOSING[token]) parent.append(token + tokens[++index]);
     else if (Object.hasOwn(CLOSING, token)) {
       if (open.length > MAX_DEPTH) return undefined;
       const content = element('span');
       open.push(content);
       content.append(newLine());
-      place.append(foldButton(token, content), content);
+      parent.append(foldButton(token, content), content);
     } else if (token === '}' || token === ']') {
       open.pop();
-      place.append(newLine());
+      parent.append(newLine());
       open.at(-1).append(token);
-    } else if (token === ',') place.append(`,${newLine()}`);
-    else if (token === ':') place.append(': ');
-    else place.append(scalar(token, next === ':'));
+    } else if (token === ',') parent.append(`,${newLine()}`);
+    else if (token === ':') parent.append(': ');
+    else parent.append(scalar(token, next === ':'));
   }
   return open[0];
 }
@@ -49,10 +49,10 @@ function scalar(token, isName) {
 function foldButton(bracket, content) {
   const toggle = () => {
     content.hidden = !content.hidden;
-    made.setAttribute('aria-expanded', String(!content.hidden));
+    toggleButton.setAttribute('aria-expanded', String(!content.hidden));
   };
   const label = bracket === '{' ? 'Collapse object' : 'Collapse array';
   const attributes = { type: 'button', class: 'fold', 'aria-expanded': 'true', 'aria-label': label, click: toggle };
-  const made = element('button', attributes, bracket);
-  return made;
+  const toggleButton = element('button', attributes, bracket);
+  return toggleButton;
 }

@@ -1,25 +1,25 @@
-/** Parts of a page that stay up to date. */
+/** Periodic refresh for parts of a page. */
 
-/** A broker that does not answer must not keep the page from being shown. */
-const PATIENCE_MS = 1_000;
+/** An unresponsive broker must not block the first render. */
+const FIRST_RENDER_TIMEOUT_MS = 1_000;
 
 /**
- * Runs the work now and then again, until the page is left. Resolves once it is done, or after a second. A tab that nobody
- * sees waits until it is looked at.
+ * Runs the task now and then periodically, until the user leaves the page. Resolves after the first run, or after one
+ * second. Refreshing pauses while the tab is hidden.
  */
-export async function keepFresh(ms, signal, work) {
-  const first = work();
-  const next = () => setTimeout(again, ms);
-  const again = async () => {
+export async function refreshPeriodically(ms, signal, task) {
+  const first = task();
+  const next = () => setTimeout(refresh, ms);
+  const refresh = async () => {
     if (signal.aborted) return;
     if (document.hidden) {
-      document.addEventListener('visibilitychange', again, { once: true, signal });
+      document.addEventListener('visibilitychange', refresh, { once: true, signal });
       return;
     }
-    // Without an answer the page keeps what it has; the next one may come.
-    await work().catch(() => {});
+    // If a refresh fails, keep the current content and try again at the next interval.
+    await task().catch(() => {});
     next();
   };
   first.then(next, next);
-  await Promise.race([first, new Promise((resolve) => setTimeout(resolve, PATIENCE_MS))]);
+  await Promise.race([first, new Promise((resolve) => setTimeout(resolve, FIRST_RENDER_TIMEOUT_MS))]);
 }

@@ -1,22 +1,22 @@
-/** Reads and searches the records of a topic. News come as lines of JSON while the gateway reads; aborting the request stops it. */
+/** Browses and searches a topic's records. The gateway streams results as JSON Lines; aborting the request stops it. */
 import { choice, field } from './dialog.js';
-import { button, count, element, heading, link, many, menu, notice } from './elements.js';
+import { button, count, element, heading, link, pluralize, menu, notice } from './elements.js';
 import { exportRecords } from './export.js';
-import { ask, open } from './gateway.js';
+import { fetchJson, open } from './gateway.js';
 import { produceDialog } from './produce.js';
 import { copy } from './record.js';
 import { recordTable } from './records.js';
 import { TIME_EXAMPLES, linkedTime, typedTime, zone } from './times.js';
 
 const FIELDS = ['order', 'partition', 'offset', 'since', 'until', 'key', 'text', 'where', 'limit'];
-/** Those that most people need stand open, the others are a click away. */
-const MORE = ['partition', 'offset', 'since', 'until', 'key'];
+/** The common search fields are always visible. These are shown on request. */
+const ADVANCED_FIELDS = ['partition', 'offset', 'since', 'until', 'key'];
 const LIVE_MS = 1_000;
-/** Shown at most while records come in. */
+/** The maximum number of records shown while following a topic. */
 const MAX_LIVE = 1_000;
 
 export async function messagesPage([topic], { signal, query }) {
-  const { partitions } = await ask('topic', { topic }, signal);
+  const { partitions } = await fetchJson('topic', { topic }, signal);
   const empty = element('p', { class: 'empty', hidden: true });
   const status = element('div', { class: 'status', role: 'status' });
   const stop = button('Stop', () => running?.abort());
@@ -27,7 +27,7 @@ export async function messagesPage([topic], { signal, query }) {
   let columns = columnsOf(query.get('columns') ?? undefined);
   const records = recordTable({
     ...{ topic, partitions: partitions.length, chosen: columns },
-    order: () => asked.order,
+    order: () => searchParameters.order,
     onColumns(chosen) {
       columns = chosen;
       remember();
@@ -42,13 +42,15 @@ export async function messagesPage([topic], { signal, query }) {
   let running;
   let next = {};
   let newer = {};
-  let asked = {};
+  let searchParameters = {};
 
-  /** The address shows the same to whoever opens it. */
+  /** Store the search in the URL, so that it can be shared. */
   function remember() {
-    const kept = new URLSearchParams(Object.entries(asked).filter(([name, value]) => value !== (DEFAULTS[name] ?? '')));
-    if (columns !== undefined) kept.set('columns', columns.map(encodeURIComponent).join(','));
-    const text = kept.toString();
+    const urlParameters = new URLSearchParams(
+      Object.entries(searchParameters).filter(([name, value]) => value !== (DEFAULTS[name] ?? '')),
+    );
+    if (columns !== undefined) urlParameters.set('columns', columns.map(encodeURIComponent).join(','));
+    const text = urlParameters.toString();
     history.replaceState(null, '', `#/messages/${encodeURIComponent(topic)}${text === '' ? '' : `?${text}`}`);
   }
 
@@ -60,30 +62,32 @@ export async function messagesPage([topic], { signal, query }) {
       status.replaceChildren(notice('bad', error.message));
       return;
     }
-    asked = Object.fromEntries(new FormData(form));
+    searchParameters = Object.fromEntries(new FormData(form));
     remember();
     records.clear();
     void read(undefined);
   });
   signal.addEventListener('abort', () => running?.abort());
 
-  /** Shows one search, of which there is one at a time. */
-  async function run(work) {
+  /** Runs a search and shows its results. Only one search runs at a time. */
+  async function run(task) {
     running?.abort();
-    const mine = new AbortController();
-    running = mine;
+    const controller = new AbortController();
+    running = controller;
     stop.disabled = false;
     more.hidden = true;
     empty.hidden = true;
     try {
-      await work(mine.signal);
+      await task(controller.signal);
     } catch (error) {
-      if (mine !== running) return;
+      if (controller !== running) return;
       status.replaceChildren(
-        mine.signal.aborted ? `Stopped. ${many(records.records.length, 'record')}.` : notice('bad', error.message),
+        controller.signal.aborted
+          ? `Stopped. ${pluralize(records.records.length, 'record')}.`
+          : notice('bad', error.message),
       );
     } finally {
-      if (mine === running) {
+      if (controller === running) {
         stop.disabled = true;
         live.disabled = false;
       }
@@ -97,24 +101,24 @@ export async function messagesPage([topic], { signal, query }) {
       status.replaceChildren(bar, text);
       let missingFields = [];
       let progress = { read: 0, total: 0 };
-      const said = () =>
-        `${many(records.records.length, 'record')}; ${count(progress.read)} of ${count(progress.total)} offsets read.`;
-      for await (const news of newsOf({ ...asked, topic, next: placesText(from) }, stopped)) {
-        if (news.records !== undefined) records.add(news.records);
-        if (news.progress !== undefined) {
-          progress = news.progress;
+      const statusText = () =>
+        `${pluralize(records.records.length, 'record')}; ${count(progress.read)} of ${count(progress.total)} offsets read.`;
+      for await (const event of searchEvents({ ...searchParameters, topic, next: formatPositions(from) }, stopped)) {
+        if (event.records !== undefined) records.add(event.records);
+        if (event.progress !== undefined) {
+          progress = event.progress;
           bar.max = Math.max(1, progress.total);
           bar.value = progress.read;
-          text.textContent = said();
+          text.textContent = statusText();
         }
-        if (news.end !== undefined) {
-          next = news.end.next;
-          missingFields = news.end.missingFields ?? [];
-          if (from === undefined) newer = news.end.newer;
+        if (event.end !== undefined) {
+          next = event.end.next;
+          missingFields = event.end.missingFields ?? [];
+          if (from === undefined) newer = event.end.newer;
         }
       }
       more.hidden = Object.keys(next).length === 0;
-      status.replaceChildren(said(), more.hidden ? ' Search complete.' : '');
+      status.replaceChildren(statusText(), more.hidden ? ' Search complete.' : '');
       if (missingFields.length > 0) {
         status.append(notice('warn', `None of the scanned records has the field ${missingFields.join(' or ')}.`));
       }
@@ -123,18 +127,18 @@ export async function messagesPage([topic], { signal, query }) {
         progress.total === 0 ? 'There are no records in this range.' : 'No records match the filters.';
     });
 
-  /** Shows what is written from now on, until it is stopped. */
+  /** Follows the topic, showing new records until stopped. */
   const follow = () =>
     run(async (stopped) => {
       live.disabled = true;
       status.replaceChildren(element('span', { class: 'pulse' }), 'Live: new records appear as they are written.');
-      const { partition, key, text, where } = asked;
+      const { partition, key, text, where } = searchParameters;
       for (;;) {
         const filters = { partition, key, text, where };
-        const parameters = { topic, ...filters, order: 'oldest', limit: MAX_LIVE, next: placesText(newer) };
-        for await (const news of newsOf(parameters, stopped)) {
-          if (news.records !== undefined) records.push(news.records, MAX_LIVE);
-          if (news.end !== undefined) newer = { ...newer, ...news.end.newer };
+        const parameters = { topic, ...filters, order: 'oldest', limit: MAX_LIVE, next: formatPositions(newer) };
+        for await (const event of searchEvents(parameters, stopped)) {
+          if (event.records !== undefined) records.push(event.records, MAX_LIVE);
+          if (event.end !== undefined) newer = { ...newer, ...event.end.newer };
         }
         await pause(LIVE_MS, stopped);
       }
@@ -145,7 +149,7 @@ export async function messagesPage([topic], { signal, query }) {
     await copy(location.href);
     status.replaceChildren('Copied a link to this view, including its filters and columns.');
   };
-  // The newest are shown at once; or what the address asks for.
+  // Start with the search in the URL, or with the newest records.
   form.dispatchEvent(new SubmitEvent('submit', { cancelable: true }));
   return [
     heading('Messages', {
@@ -176,10 +180,10 @@ export async function messagesPage([topic], { signal, query }) {
 const DEFAULTS = { order: 'newest', limit: '100' };
 
 function searchForm(partitions, query, actions) {
-  const given = (name) => (FIELDS.includes(name) ? (query.get(name) ?? undefined) : undefined);
-  const input = (title, name, type, more = {}) => field(title, name, { type, value: given(name), ...more });
+  const fromUrl = (name) => (FIELDS.includes(name) ? (query.get(name) ?? undefined) : undefined);
+  const input = (title, name, type, more = {}) => field(title, name, { type, value: fromUrl(name), ...more });
   const timeInput = (title, name) =>
-    input(title, name, 'text', { value: linkedTime(given(name)), placeholder: TIME_EXAMPLES });
+    input(title, name, 'text', { value: linkedTime(fromUrl(name)), placeholder: TIME_EXAMPLES });
   const every = Array.from({ length: partitions }, (_, partition) => [String(partition), String(partition)]);
   const orders = [
     ['newest', 'newest first'],
@@ -197,34 +201,34 @@ function searchForm(partitions, query, actions) {
         ...{ placeholder: "city = 'Praha' and total > 100", autocomplete: 'off', spellcheck: 'false' },
         title: 'An SQL condition. A value without quotes is compared ignoring case.',
       }),
-      choice('Order', 'order', orders, given('order')),
+      choice('Order', 'order', orders, fromUrl('order')),
       element('div', { class: 'actions' }, actions),
     ),
     element(
       'details',
-      { open: MORE.some((name) => given(name) !== undefined) },
+      { open: ADVANCED_FIELDS.some((name) => fromUrl(name) !== undefined) },
       element('summary', {}, 'More filters'),
       element(
         'div',
         { class: 'fields' },
         input('Key equals', 'key', 'search', { placeholder: 'exact key' }),
-        choice('Partition', 'partition', [['', 'all'], ...every], given('partition')),
+        choice('Partition', 'partition', [['', 'all'], ...every], fromUrl('partition')),
         input('From offset', 'offset', 'number', { min: 0 }),
         timeInput(`From time (${zone()})`, 'since'),
         timeInput('Until', 'until'),
-        choice('Records per page', 'limit', limits, given('limit')),
+        choice('Records per page', 'limit', limits, fromUrl('limit')),
       ),
     ),
   );
 }
 
-const placesText = (places) =>
-  places &&
-  Object.entries(places)
+const formatPositions = (positions) =>
+  positions &&
+  Object.entries(positions)
     .map(([partition, offset]) => `${partition}:${offset}`)
     .join(',');
 
-async function* newsOf(parameters, signal) {
+async function* searchEvents(parameters, signal) {
   const { body } = await open('messages', parameters, signal);
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
@@ -232,9 +236,9 @@ async function* newsOf(parameters, signal) {
     const lines = (rest + chunk.value).split('\n');
     rest = lines.pop();
     for (const line of lines) {
-      const news = JSON.parse(line);
-      if (news.error !== undefined) throw new Error(news.message);
-      yield news;
+      const event = JSON.parse(line);
+      if (event.error !== undefined) throw new Error(event.message);
+      yield event;
     }
   }
 }

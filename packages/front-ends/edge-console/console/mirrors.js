@@ -1,22 +1,23 @@
-/** Links to other clusters, and the topics that follow over them. */
+/** The page for cluster links and their mirror topics. */
 import { confirmByName } from './dialog.js';
 import { badge, button, count, duration, element, heading, link, notice, table } from './elements.js';
-import { ask, change } from './gateway.js';
+import { fetchJson, change } from './gateway.js';
 
 export async function mirrorsPage(_, { signal, reload }) {
-  const { links, topics } = await ask('mirrors', {}, signal);
+  const { links, topics } = await fetchJson('mirrors', {}, signal);
   const problem = element('div', { role: 'status' });
   const alter = (body) =>
     change('mirrors', body).then(reload, (error) => problem.replaceChildren(notice('bad', error.message)));
-  const promote = async (name, own) => {
+  const promote = async (name, linkTopics) => {
     const done = await confirmByName({
-      ...{ title: 'Promote', name: own ?? name, action: 'Promote' },
-      text: `${own === undefined ? 'All topics of the link will stop' : 'The topic will stop'} mirroring and will accept writes from producers on this cluster. Records that have not yet been replicated from the source will be missing.`,
-      send: () => change('mirrors', { link: name, topics: own === undefined ? [] : [own], action: 'promote' }),
+      ...{ title: 'Promote', name: linkTopics ?? name, action: 'Promote' },
+      text: `${linkTopics === undefined ? 'All topics of the link will stop' : 'The topic will stop'} mirroring and will accept writes from producers on this cluster. Records that have not yet been replicated from the source will be missing.`,
+      send: () =>
+        change('mirrors', { link: name, topics: linkTopics === undefined ? [] : [linkTopics], action: 'promote' }),
     });
     if (done !== undefined) void reload();
   };
-  const isFollowing = (name) => topics.some((one) => one.link === name && one.state !== 'promoted');
+  const isFollowing = (name) => topics.some((topic) => topic.link === name && topic.state !== 'promoted');
   return [
     heading('Mirrors'),
     problem,
@@ -38,7 +39,7 @@ export async function mirrorsPage(_, { signal, reload }) {
     table(
       [
         ['Topic', ({ topic }) => link(topic, 'topic', topic), undefined, ({ topic }) => topic],
-        ['Link', (one) => one.link],
+        ['Link', (item) => item.link],
         ['State', ({ state }) => badge(state === 'mirroring' ? 'good' : state === 'paused' ? 'warn' : 'info', state)],
         ['Lag (records)', ({ lag, state }) => (state === 'promoted' ? '' : count(lag)), 'number', ({ lag }) => lag],
         [

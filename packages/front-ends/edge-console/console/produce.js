@@ -1,4 +1,4 @@
-/** Writes a record by hand. */
+/** The dialog for producing a record manually. */
 import { area, choice, dialog, field } from './dialog.js';
 import { change } from './gateway.js';
 
@@ -8,14 +8,14 @@ const FORMS = [
   ['null', 'null'],
 ];
 
-/** `record`: what the form begins with, in the shape that the gateway shows records in. */
+/** `record` holds the form's initial values, in the format in which the gateway returns records. */
 export function produceDialog(topic, partitions, record) {
-  const each = Array.from({ length: partitions }, (_, partition) => [String(partition), String(partition)]);
+  const partitionChoices = Array.from({ length: partitions }, (_, partition) => [String(partition), String(partition)]);
   const headers = (record?.headers ?? []).map(([name, cell]) => `${name}=${cell?.text ?? ''}`);
   return dialog({
     title: `Produce to ${topic}`,
     fields: [
-      choice('Partition', 'partition', [['', 'by key'], ...each]),
+      choice('Partition', 'partition', [['', 'by key'], ...partitionChoices]),
       choice('Key format', 'keyForm', FORMS, record === undefined ? 'text' : formOf(record.key)),
       field('Key', 'key', { value: textOf(record?.key), autocomplete: 'off', spellcheck: 'false' }),
       choice('Value format', 'valueForm', FORMS, record === undefined ? 'text' : formOf(record.value)),
@@ -23,16 +23,16 @@ export function produceDialog(topic, partitions, record) {
       area('Headers', 'headers', { value: headers.join('\n'), rows: 2, hint: 'One NAME=VALUE per line' }),
     ],
     action: 'Produce',
-    send: async (given) => {
-      const made = {
+    send: async (input) => {
+      const created = {
         topic,
-        ...(given.partition !== '' && { partition: Number(given.partition) }),
-        // A key that is left empty is no key: an empty one is written in hexadecimal.
-        key: given.keyForm === 'text' && given.key === '' ? null : bytesOf(given.keyForm, given.key),
-        value: bytesOf(given.valueForm, given.value.replaceAll('\r\n', '\n')),
-        headers: headersOf(given.headers),
+        ...(input.partition !== '' && { partition: Number(input.partition) }),
+        // A blank field means a null key. To send an empty key, use hexadecimal.
+        key: input.keyForm === 'text' && input.key === '' ? null : bytesOf(input.keyForm, input.key),
+        value: bytesOf(input.valueForm, input.value.replaceAll('\r\n', '\n')),
+        headers: headersOf(input.headers),
       };
-      return change('produce', made);
+      return change('produce', created);
     },
   });
 }
@@ -45,7 +45,7 @@ function bytesOf(form, text) {
   return form === 'hex' ? { hex: text.replace(/\s/g, '') } : { text };
 }
 
-/** Names may repeat. */
+/** Header names may repeat. */
 function headersOf(text) {
   const lines = text.split(/\r?\n/).filter((line) => line.trim() !== '');
   return lines.map((line) => {

@@ -1,10 +1,22 @@
-/** Queues, which are share groups: depth, consumers, dead letters. */
+/** The pages for queues (share groups): depth, consumers and dead letters. */
 import { choice, confirmByName, dialog, field } from './dialog.js';
-import { button, cards, count, duration, element, filtered, heading, link, many, notice, table } from './elements.js';
-import { ask, change } from './gateway.js';
+import {
+  button,
+  cards,
+  count,
+  duration,
+  element,
+  filtered,
+  heading,
+  link,
+  pluralize,
+  notice,
+  table,
+} from './elements.js';
+import { fetchJson, change } from './gateway.js';
 
 export async function queuesPage(_, { signal }) {
-  const queues = await ask('queues', {}, signal);
+  const queues = await fetchJson('queues', {}, signal);
   const columns = [
     ['Share group', ({ groupId }) => link(groupId, 'queue', groupId), undefined, ({ groupId }) => groupId],
     ['Consumers', ({ consumers }) => count(consumers), 'number', ({ consumers }) => consumers],
@@ -18,10 +30,10 @@ export async function queuesPage(_, { signal }) {
 }
 
 export async function queuePage([groupId], { signal, reload }) {
-  const queue = await ask('queue', { group: groupId }, signal);
+  const queue = await fetchJson('queue', { group: groupId }, signal);
   const { partitions, members, deadLetterTopic, deadLetters } = queue;
-  const sum = (of) => partitions.reduce((total, one) => total + Math.max(0, one[of]), 0);
-  const oldest = Math.min(...partitions.map((one) => one.oldestTimestamp).filter((at) => at >= 0));
+  const sum = (field) => partitions.reduce((total, partition) => total + Math.max(0, partition[field]), 0);
+  const oldest = Math.min(...partitions.map((partition) => partition.oldestTimestamp).filter((at) => at >= 0));
   const letters = deadLetters !== undefined && 'value' in deadLetters ? deadLetters.value : undefined;
   return [
     heading(groupId, { within: link('Queues', 'queues'), actions: queueActions(queue, reload) }),
@@ -36,7 +48,7 @@ export async function queuePage([groupId], { signal, reload }) {
     element(
       'p',
       {},
-      `A record is delivered at most ${many(queue.deliveryCountLimit, 'time')} and is then `,
+      `A record is delivered at most ${pluralize(queue.deliveryCountLimit, 'time')} and is then `,
       deadLetterTopic === ''
         ? 'dropped, because the group has no dead letter topic.'
         : ['moved to the dead letter topic ', link(deadLetterTopic, 'messages', deadLetterTopic), '.'],
@@ -77,7 +89,7 @@ function queueActions({ groupId, deadLetterTopic }, reload) {
     });
     if (done === undefined) return;
     await reload();
-    document.querySelector('.heading')?.after(notice('good', `Sent ${many(done.sent, 'record')} back.`));
+    document.querySelector('.heading')?.after(notice('good', `Sent ${pluralize(done.sent, 'record')} back.`));
   };
   const reset = async () => {
     const done = await dialog({

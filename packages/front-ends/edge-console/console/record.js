@@ -1,9 +1,9 @@
-/** A record as a whole, and keys and values in the forms in which people read them. */
+/** The detail view of a record, and the display formats of keys and values. */
 import { button, bytes, element } from './elements.js';
 import { jsonView } from './json-view.js';
 import { time, zone } from './times.js';
 
-/** In a row of a table. */
+/** A shortened key or value for a table row. */
 export function shortCell(cell) {
   if (cell === null) return element('span', { class: 'soft' }, 'null');
   if (cell.decoded !== undefined) {
@@ -13,8 +13,8 @@ export function shortCell(cell) {
   return element('span', { class: 'short' }, cell.cut ? `${text}… (${bytes(cell.size)})` : text);
 }
 
-/** `way`: who has read it. */
-export function wholeRecord({ partition, offset, timestamp, key, value, headers }, sendAgain, way) {
+/** `readersView` is the element that lists the groups that have consumed the record. */
+export function recordDetails({ partition, offset, timestamp, key, value, headers }, resend, readersView) {
   return element(
     'div',
     { class: 'whole' },
@@ -22,16 +22,16 @@ export function wholeRecord({ partition, offset, timestamp, key, value, headers 
       'p',
       { class: 'soft' },
       `Partition ${partition}, offset ${offset}, ${time(timestamp)} ${zone()}`,
-      button('Edit and produce', sendAgain, 'small'),
+      button('Edit and produce', resend, 'small'),
     ),
-    way,
+    readersView,
     part('Key', key),
     part('Value', value),
     headers.map(([name, cell]) => part(`Header ${name}`, cell)),
   );
 }
 
-/** Text, laid out where it is JSON, or hexadecimal; the first that fits is shown. */
+/** Offers formatted JSON, text and hexadecimal views. The first applicable one is shown initially. */
 function part(title, cell) {
   if (cell === null) return element('section', {}, element('h3', {}, title), element('pre', { class: 'soft' }, 'null'));
   const json = cell.text === undefined ? undefined : jsonView(cell.text);
@@ -45,39 +45,39 @@ function part(title, cell) {
     ['Hex', () => hexLines(cell.hex ?? hexOf(cell.text))],
     cell.text === undefined && ['Base64', () => base64Of(cell.hex)],
   ].filter(Boolean);
-  const place = element('pre', {}, forms[0][1]());
+  const container = element('pre', {}, forms[0][1]());
   const buttons = forms.map(([name, textOf], index) => {
-    const made = button(name, () => {
-      place.replaceChildren(textOf());
-      for (const one of buttons) one.setAttribute('aria-pressed', String(one === made));
+    const node = button(name, () => {
+      container.replaceChildren(textOf());
+      for (const button of buttons) button.setAttribute('aria-pressed', String(button === node));
     });
-    made.setAttribute('aria-pressed', String(index === 0));
-    return made;
+    node.setAttribute('aria-pressed', String(index === 0));
+    return node;
   });
-  const copied = button('Copy', () => copy(place.textContent));
+  const copied = button('Copy', () => copy(container.textContent));
   return element(
     'section',
     {},
     element('h3', {}, title, element('span', { class: 'soft' }, ` ${bytes(cell.size)}`)),
     element('div', { class: 'forms' }, buttons, copied),
-    place,
+    container,
   );
 }
 
 const hexOf = (text) =>
   Array.from(new TextEncoder().encode(text), (byte) => byte.toString(16).padStart(2, '0')).join('');
 
-/** As hexdump -C has it: offset, 16 bytes, and what of them is text. */
+/** Formats bytes like hexdump -C: the offset, 16 bytes, and their printable characters. */
 function hexLines(hex) {
   const pairs = hex.match(/../g) ?? [];
   const lines = [];
-  for (let at = 0; at < pairs.length; at += 16) {
-    const line = pairs.slice(at, at + 16);
+  for (let index = 0; index < pairs.length; index += 16) {
+    const line = pairs.slice(index, index + 16);
     const text = line.map((byte) => {
       const code = Number.parseInt(byte, 16);
       return code >= 32 && code < 127 ? String.fromCharCode(code) : '.';
     });
-    lines.push(`${at.toString(16).padStart(8, '0')}  ${line.join(' ').padEnd(47)}  ${text.join('')}`);
+    lines.push(`${index.toString(16).padStart(8, '0')}  ${line.join(' ').padEnd(47)}  ${text.join('')}`);
   }
   return lines.join('\n');
 }
@@ -87,7 +87,7 @@ export function base64Of(hex) {
   return btoa(pairs.map((byte) => String.fromCharCode(Number.parseInt(byte, 16))).join(''));
 }
 
-/** Browsers give pages without TLS no clipboard, but let them copy what is selected. */
+/** The Clipboard API is unavailable without TLS, but copying the selection still works. */
 export async function copy(text) {
   if (navigator.clipboard !== undefined) return navigator.clipboard.writeText(text);
   const area = element('textarea', {}, text);

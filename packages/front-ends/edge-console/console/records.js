@@ -1,22 +1,22 @@
 /**
- * The records that were found, as a table: fields of JSON are columns, which people choose. A click shows the whole record
- * below its row, with the groups that have read it.
+ * The table of search results. Users choose which JSON fields are columns. Clicking a row expands the full record, with
+ * the groups that have consumed it.
  */
 import { button, count, element, link, menu, notice, timeCell } from './elements.js';
-import { ask } from './gateway.js';
+import { fetchJson } from './gateway.js';
 import { produceDialog } from './produce.js';
-import { shortCell, wholeRecord } from './record.js';
+import { shortCell, recordDetails } from './record.js';
 import { zone } from './times.js';
 
-/** Of the fields, where nobody has chosen. */
-const AUTOMATIC = 5;
-/** Stands for the whole value among the names of fields. */
+/** The number of fields shown as columns if the user has chosen none. */
+const DEFAULT_COLUMN_COUNT = 5;
+/** The pseudo-field that represents the whole value. */
 const VALUE = '';
-const READERS_MS = 15_000;
+const READERS_CACHE_MS = 15_000;
 
 /**
- * `chosen` are the columns of an earlier view, undefined for those that fit; `onColumns` is told of others, and `onField` of a
- * field by which somebody wants to filter.
+ * `chosen` holds previously selected columns, or undefined for automatic ones. `onColumns` is called when the selection
+ * changes, and `onField` when the user picks a field to filter by.
  */
 export function recordTable({ topic, partitions, order, chosen, onColumns, onField }) {
   const head = element('tr');
@@ -28,7 +28,7 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
   let numbers = new Set();
   const readers = readersOf(topic);
 
-  /** Fields by how many of the records have them. */
+  /** Field names, ordered by the number of records that have them. */
   const fieldsFound = () => {
     const found = new Map();
     for (const { record } of rows)
@@ -36,23 +36,23 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
     return found;
   };
 
-  function columnsNow() {
+  function currentColumns() {
     if (picked !== undefined) return picked;
     const found = [...fieldsFound()].filter(([, times]) => times * 2 > rows.length);
-    return found.length === 0 ? [VALUE] : found.slice(0, AUTOMATIC).map(([name]) => name);
+    return found.length === 0 ? [VALUE] : found.slice(0, DEFAULT_COLUMN_COUNT).map(([name]) => name);
   }
 
-  /** By the first record that has the field. */
+  /** Decided by the first record that has the field. */
   const isNumeric = (name) => {
     const values = rows.map(({ record }) => record.fields?.find(([known]) => known === name)?.[1]);
     return /^-?[\d.]+$/.test(values.find((value) => value !== undefined && value !== 'null'));
   };
 
-  /** Draws all rows again where the columns are others. */
-  function arrange() {
-    const wanted = columnsNow();
-    if (shown.join('\n') === wanted.join('\n') && head.childElementCount > 0) return false;
-    shown = wanted;
+  /** Redraws all rows if the columns have changed. */
+  function updateColumns() {
+    const requested = currentColumns();
+    if (shown.join('\n') === requested.join('\n') && head.childElementCount > 0) return false;
+    shown = requested;
     numbers = new Set(shown.filter(isNumeric));
     const title = (text, kind) => element('th', { scope: 'col', class: kind }, text);
     head.replaceChildren(
@@ -85,12 +85,12 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
     function change() {
       picked = names.filter((_, index) => boxes[index].checked);
       if (picked.length === 0) picked = [VALUE];
-      arrange();
+      updateColumns();
       onColumns(picked);
     }
     const reset = () => {
       picked = undefined;
-      arrange();
+      updateColumns();
       onColumns(undefined);
       names.forEach((name, index) => (boxes[index].checked = shown.includes(name)));
     };
@@ -113,17 +113,19 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
         opener.setAttribute('aria-expanded', 'false');
         return;
       }
-      const place = element('td', { colspan: 4 + shown.length }, 'Loading…');
-      details = element('tr', { class: 'details' }, place);
+      const container = element('td', { colspan: 4 + shown.length }, 'Loading…');
+      details = element('tr', { class: 'details' }, container);
       row.after(details);
       opener.setAttribute('aria-expanded', 'true');
       try {
-        const whole = await ask('record', { topic, partition, offset });
-        const way = element('p', { class: 'soft' });
-        place.replaceChildren(wholeRecord(whole, () => void produceDialog(topic, partitions, whole), way));
-        way.append(...(await readers(partition, offset)));
+        const whole = await fetchJson('record', { topic, partition, offset });
+        const readersView = element('p', { class: 'soft' });
+        container.replaceChildren(
+          recordDetails(whole, () => void produceDialog(topic, partitions, whole), readersView),
+        );
+        readersView.append(...(await readers(partition, offset)));
       } catch (error) {
-        place.append(notice('bad', error.message));
+        container.append(notice('bad', error.message));
       }
     };
     const opener = element('button', { type: 'button', class: 'opener', 'aria-expanded': 'false' }, String(offset));
@@ -153,7 +155,7 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
     get records() {
       return rows.map(({ record }) => record);
     },
-    /** The fields that have a column. */
+    /** The fields that are shown as columns. */
     get fields() {
       return shown.filter((name) => name !== VALUE);
     },
@@ -162,29 +164,28 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
       body.replaceChildren();
       head.replaceChildren();
     },
-    /** In the order of the search: one that comes late goes to its place. */
+    /** Inserts records in search order, even if they arrive out of order. */
     add(found) {
-      const lead = (one, other) =>
-        order() === 'newest' ? other.timestamp - one.timestamp : one.timestamp - other.timestamp;
+      const compareOrder = (a, b) => (order() === 'newest' ? b.timestamp - a.timestamp : a.timestamp - b.timestamp);
       for (const record of found) {
         let at = rows.length;
-        while (at > 0 && lead(record, rows[at - 1].record) < 0) at -= 1;
+        while (at > 0 && compareOrder(record, rows[at - 1].record) < 0) at -= 1;
         const row = { record, element: rowOf(record) };
         if (at === rows.length) body.append(row.element);
         else rows[at].element.before(row.element);
         rows.splice(at, 0, row);
       }
-      arrange();
+      updateColumns();
     },
-    /** New records come on top, and old ones make room. */
-    push(found, most) {
+    /** Prepends new records, and drops the oldest ones beyond the limit. */
+    push(found, maxRows) {
       for (const record of found) {
         const row = { record, element: rowOf(record) };
         rows.unshift(row);
         body.prepend(row.element);
       }
-      for (const row of rows.splice(most)) row.element.remove();
-      arrange();
+      for (const row of rows.splice(maxRows)) row.element.remove();
+      updateColumns();
     },
   };
 }
@@ -195,18 +196,18 @@ function fieldCell(known, name) {
   return element('span', { class: text === 'null' ? 'short soft' : 'short' }, text);
 }
 
-/** Which groups have read a record and which have not. They are asked for again after a while. */
+/** Reports which groups have consumed a record. The groups' offsets are cached briefly. */
 function readersOf(topic) {
-  let asked;
-  let askedAt = 0;
+  let cachedGroups;
+  let fetchedAt = 0;
   return async (partition, offset) => {
-    if (Date.now() - askedAt > READERS_MS) {
-      asked = ask('consumers', { topic });
-      askedAt = Date.now();
+    if (Date.now() - fetchedAt > READERS_CACHE_MS) {
+      cachedGroups = fetchJson('consumers', { topic });
+      fetchedAt = Date.now();
     }
-    const { groups } = await asked;
+    const { groups } = await cachedGroups;
     const isBehind = ({ committed }) => (committed.find(([at]) => at === partition)?.[1] ?? -1) <= offset;
-    const [read, unread] = [groups.filter((one) => !isBehind(one)), groups.filter(isBehind)];
+    const [read, unread] = [groups.filter((group) => !isBehind(group)), groups.filter(isBehind)];
     if (groups.length === 0) return ['No group has consumed this topic.'];
     return [
       ...(read.length > 0 ? ['Consumed by ', ...namesOf(read)] : ['No group has consumed this record']),

@@ -1,10 +1,10 @@
-/** Schemas of records: subjects, and the text of each version. */
-import { cards, count, element, filtered, heading, link, partOr, table } from './elements.js';
-import { ask } from './gateway.js';
+/** The pages for schemas: subjects, and the definition of each version. */
+import { cards, count, element, filtered, heading, link, renderPart, table } from './elements.js';
+import { fetchJson } from './gateway.js';
 import { jsonView } from './json-view.js';
 
 export async function schemasPage(_, { signal }) {
-  const subjects = await ask('schemas', {}, signal);
+  const subjects = await fetchJson('schemas', {}, signal);
   const columns = [
     ['Subject', ({ subject }) => link(subject, 'schema', subject), undefined, ({ subject }) => subject],
     ['Latest version', ({ version }) => count(version), 'number', ({ version }) => version],
@@ -16,11 +16,11 @@ export async function schemasPage(_, { signal }) {
 }
 
 export async function schemaPage([subject, version], { signal }) {
-  const { shown, versions, settings } = await ask('schema', { subject, version }, signal);
+  const { shown, versions, settings } = await fetchJson('schema', { subject, version }, signal);
   return [
     heading(subject, { within: link('Schemas', 'schemas') }),
     cards(['Version', String(shown.version)], ['ID', String(shown.id)], ['Type', shown.type]),
-    partOr(settings, ({ compatibility }) =>
+    renderPart(settings, ({ compatibility }) =>
       element('p', {}, `Compatibility level for new versions: ${compatibility}.`),
     ),
     element('pre', { class: 'panel' }, jsonView(shown.text) ?? shown.text),
@@ -29,14 +29,14 @@ export async function schemaPage([subject, version], { signal }) {
       table(
         [
           ['Name', ({ name }) => name, 'data'],
-          ['Subject', (one) => link(`${one.subject} ${one.version}`, 'schema', one.subject, String(one.version))],
+          ['Subject', (item) => link(`${item.subject} ${item.version}`, 'schema', item.subject, String(item.version))],
         ],
         shown.references,
       ),
     element('h2', {}, 'Versions'),
     table(
       [
-        ['Version', (one) => link(String(one.version), 'schema', subject, String(one.version)), 'number'],
+        ['Version', (item) => link(String(item.version), 'schema', subject, String(item.version)), 'number'],
         ['ID', ({ id }) => String(id), 'number'],
       ],
       [...versions].reverse(),

@@ -1,15 +1,15 @@
-/** Runs SQL. The statement stands in the page's address, so that it can be passed on; results do not. */
+/** The SQL page. The statement, but not its result, is stored in the URL so that it can be shared. */
 import { area } from './dialog.js';
-import { button, element, heading, many, menu, notice, table } from './elements.js';
+import { button, element, heading, pluralize, menu, notice, table } from './elements.js';
 import { exportResult } from './export.js';
 import { change } from './gateway.js';
 
 const EXAMPLES = ['SHOW STREAMS', 'SHOW TABLES', 'SHOW QUERIES', 'SHOW FUNCTIONS'];
 
 export async function sqlPage(_, { query }) {
-  const place = element('div', { role: 'status' });
+  const container = element('div', { role: 'status' });
   const run = element('button', { class: 'main' }, 'Run');
-  const given = {
+  const input = {
     value: query.get('sql') ?? '',
     rows: 8,
     spellcheck: 'false',
@@ -24,7 +24,7 @@ export async function sqlPage(_, { query }) {
   const form = element(
     'form',
     {},
-    area('Statements', 'sql', given),
+    area('Statements', 'sql', input),
     element('div', { class: 'actions' }, run, examples),
   );
   form.addEventListener('keydown', (event) => {
@@ -36,16 +36,16 @@ export async function sqlPage(_, { query }) {
     if (sql === '') return;
     history.replaceState(null, '', `#/sql?${new URLSearchParams({ sql })}`);
     run.disabled = true;
-    place.replaceChildren(element('progress'));
+    container.replaceChildren(element('progress'));
     try {
-      place.replaceChildren(...shown(await change('sql', { sql })));
+      container.replaceChildren(...shown(await change('sql', { sql })));
     } catch (error) {
-      place.replaceChildren(notice('bad', error.message));
+      container.replaceChildren(notice('bad', error.message));
     } finally {
       run.disabled = false;
     }
   });
-  return [heading('SQL'), form, place];
+  return [heading('SQL'), form, container];
 }
 
 const numberOf = (text) => (/^-?\d+$/.test(text) ? BigInt(text) : Number(text));
@@ -53,10 +53,10 @@ const numberOf = (text) => (/^-?\d+$/.test(text) ? BigInt(text) : Number(text));
 function shown({ results, messages, isCut }) {
   return [
     ...results.flatMap(({ columns, rows }) => {
-      const shape = columns.map(({ name, type }, at) => {
+      const shape = columns.map(({ name, type }, index) => {
         const isNumber = ['INTEGER', 'BIGINT', 'DOUBLE'].includes(type);
-        const valueOf = (row) => (isNumber && row[at] !== null ? numberOf(row[at]) : row[at]);
-        return [name, (row) => row[at] ?? element('i', {}, 'NULL'), isNumber ? 'number' : 'data', valueOf];
+        const valueOf = (row) => (isNumber && row[index] !== null ? numberOf(row[index]) : row[index]);
+        return [name, (row) => row[index] ?? element('i', {}, 'NULL'), isNumber ? 'number' : 'data', valueOf];
       });
       let sorted = rows;
       const save = (title, kind) => button(title, () => exportResult(columns, sorted, kind));
@@ -64,7 +64,7 @@ function shown({ results, messages, isCut }) {
         element(
           'div',
           { class: 'toolbar' },
-          element('p', { class: 'status' }, many(rows.length, 'row')),
+          element('p', { class: 'status' }, pluralize(rows.length, 'row')),
           rows.length > 0 && menu('Save', () => [save('CSV', 'csv'), save('JSON lines', 'json')]),
         ),
         table(shape, rows, 'No rows.', (reordered) => (sorted = reordered)),

@@ -1,9 +1,9 @@
-/** Applications of the streams library: groups that have changelogs or repartition topics. */
+/** The page for streams applications, which are groups that have changelog or repartition topics. */
 import { badge, count, element, heading, link, notice, table } from './elements.js';
-import { ask } from './gateway.js';
+import { fetchJson } from './gateway.js';
 
 export async function streamsPage(_, { signal }) {
-  const found = await ask('streams', {}, signal);
+  const found = await fetchJson('streams', {}, signal);
   if ('error' in found) return [heading('Streams applications'), notice('bad', found.message)];
   const parts = found.value.map(({ applicationId, state, lag, topics, instances }) => [
     element(

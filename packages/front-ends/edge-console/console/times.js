@@ -1,14 +1,14 @@
 /** Shows and reads times in UTC or in the browser's time zone. The browser remembers the choice. */
-const STORED = 'barnabas.time-zone';
+const STORAGE_KEY = 'barnabas.time-zone';
 
-export const isLocalTime = () => localStorage.getItem(STORED) === 'local';
+export const isLocalTime = () => localStorage.getItem(STORAGE_KEY) === 'local';
 
 export function setLocalTime(isLocal) {
-  if (isLocal) localStorage.setItem(STORED, 'local');
-  else localStorage.removeItem(STORED);
+  if (isLocal) localStorage.setItem(STORAGE_KEY, 'local');
+  else localStorage.removeItem(STORAGE_KEY);
 }
 
-/** For labels. */
+/** The name of the chosen zone, for labels. */
 export const zone = () => (isLocalTime() ? 'local' : 'UTC');
 
 /** Milliseconds that the chosen zone is ahead of UTC at that time. */

@@ -1,7 +1,7 @@
-/** All topics, and one of them: partitions, groups and settings; made, changed and deleted. */
+/** The topic list and the topic page (partitions, groups and configuration), with create, alter and delete actions. */
 import { rate, trafficCharts } from './activity.js';
 import { configTable } from './configs.js';
-import { area, choice, confirmByName, dialog, field, numberOr, pairsOf } from './dialog.js';
+import { area, choice, confirmByName, dialog, field, optionalNumber, pairsOf } from './dialog.js';
 import {
   badge,
   button,
@@ -12,53 +12,56 @@ import {
   filtered,
   heading,
   link,
-  many,
+  pluralize,
   notice,
-  partOr,
+  renderPart,
   table,
 } from './elements.js';
-import { ask, change } from './gateway.js';
-import { keepFresh } from './live.js';
+import { fetchJson, change } from './gateway.js';
+import { refreshPeriodically } from './live.js';
 import { produceDialog } from './produce.js';
 import { shortCell } from './record.js';
 
 const REFRESH_MS = 10_000;
-const COUNTED_AT_ONCE = 20;
-/** Topics that are counted because somebody looks at the page. */
+const COUNT_BATCH_SIZE = 20;
+/** The number of topics whose records are counted in one request. */
 const MAX_COUNTED = 100;
 
 export async function topicsPage(_, { signal }) {
-  const topics = await ask('topics', {}, signal);
+  const topics = await fetchJson('topics', {}, signal);
   const internal = element('input', { type: 'checkbox' });
   const cells = new Map();
-  /** Filled in when it is known. */
-  const later = (key, say) => (topic) => {
-    const place = element('span', {}, topic[key] === undefined ? '…' : say(topic[key]));
-    cells.set(`${key} ${topic.name}`, () => (place.textContent = topic[key] === undefined ? '?' : say(topic[key])));
-    return place;
+  /** A cell that is filled in once its value has loaded. */
+  const deferredCell = (key, format) => (topic) => {
+    const container = element('span', {}, topic[key] === undefined ? '…' : format(topic[key]));
+    cells.set(
+      `${key} ${topic.name}`,
+      () => (container.textContent = topic[key] === undefined ? '?' : format(topic[key])),
+    );
+    return container;
   };
-  const pace = (key, say) => (topic) => {
+  const rateCell = (key, format) => (topic) => {
     const value = topic.pace?.[key];
-    return value === undefined ? '?' : value === 0 ? element('span', { class: 'soft' }, '0') : say(value);
+    return value === undefined ? '?' : value === 0 ? element('span', { class: 'soft' }, '0') : format(value);
   };
   const columns = [
     ['Topic', ({ name }) => link(name, 'topic', name), 'name', ({ name }) => name],
-    ['Records/s', pace('records', rate), 'number', (topic) => topic.pace?.records],
-    ['Bytes/s', pace('bytes', bytes), 'number wide', (topic) => topic.pace?.bytes],
-    ['Records', later('records', count), 'number', ({ records }) => records],
-    ['Size', later('sizeBytes', bytes), 'number wide', ({ sizeBytes }) => sizeBytes],
+    ['Records/s', rateCell('records', rate), 'number', (topic) => topic.pace?.records],
+    ['Bytes/s', rateCell('bytes', bytes), 'number wide', (topic) => topic.pace?.bytes],
+    ['Records', deferredCell('records', count), 'number', ({ records }) => records],
+    ['Size', deferredCell('sizeBytes', bytes), 'number wide', ({ sizeBytes }) => sizeBytes],
     ['Partitions', ({ partitions }) => count(partitions), 'number wide', ({ partitions }) => partitions],
     ['Replicas', ({ replicas }) => count(replicas), 'number wide', ({ replicas }) => replicas],
     ['Health', topicHealth, undefined, ({ offline, underReplicated }) => offline * 1e6 + underReplicated],
     ['', ({ name }) => link('Messages', 'messages', name), 'wide'],
   ];
   const show = (found) => {
-    const shown = found.filter((one) => internal.checked || !one.internal);
-    const empty = topics.some((one) => !one.internal) ? 'No topic matches the filter.' : 'There are no topics yet.';
+    const shown = found.filter((item) => internal.checked || !item.internal);
+    const empty = topics.some((topic) => !topic.internal) ? 'No topic matches the filter.' : 'There are no topics yet.';
     return element(
       'div',
       {},
-      element('p', { class: 'soft' }, many(shown.length, 'topic')),
+      element('p', { class: 'soft' }, pluralize(shown.length, 'topic')),
       table(columns, shown, empty),
     );
   };
@@ -69,14 +72,14 @@ export async function topicsPage(_, { signal }) {
   ];
 }
 
-/** Brokers know the records of a topic once they have used it since their start. */
+/** Brokers report a topic's record count only if they have opened its logs since they started. */
 async function countRecords(topics, cells, signal) {
   const unknown = topics.filter(({ internal, records }) => !internal && records === undefined).slice(0, MAX_COUNTED);
-  for (let at = 0; at < unknown.length; at += COUNTED_AT_ONCE) {
-    const some = unknown.slice(at, at + COUNTED_AT_ONCE);
-    const found = await ask('topic-records', { topics: JSON.stringify(some.map(({ name }) => name)) }, signal);
-    for (const topic of some) Object.assign(topic, found[topic.name]);
-    for (const { name } of some) for (const key of ['records', 'sizeBytes']) cells.get(`${key} ${name}`)?.();
+  for (let index = 0; index < unknown.length; index += COUNT_BATCH_SIZE) {
+    const batch = unknown.slice(index, index + COUNT_BATCH_SIZE);
+    const found = await fetchJson('topic-records', { topics: JSON.stringify(batch.map(({ name }) => name)) }, signal);
+    for (const topic of batch) Object.assign(topic, found[topic.name]);
+    for (const { name } of batch) for (const key of ['records', 'sizeBytes']) cells.get(`${key} ${name}`)?.();
   }
 }
 
@@ -87,7 +90,7 @@ function topicHealth({ offline, underReplicated }) {
 }
 
 async function createTopic() {
-  const made = await dialog({
+  const created = await dialog({
     title: 'Create topic',
     fields: [
       field('Name', 'name', { required: true, maxlength: 249, autocomplete: 'off' }),
@@ -109,25 +112,27 @@ async function createTopic() {
     send: ({ name, partitions, replicationFactor, policy, configs }) =>
       change('create-topic', {
         name,
-        partitions: numberOr(partitions),
-        replicationFactor: numberOr(replicationFactor),
+        partitions: optionalNumber(partitions),
+        replicationFactor: optionalNumber(replicationFactor),
         configs: { ...(policy !== '' && { 'cleanup.policy': policy }), ...pairsOf(configs) },
       }),
   });
-  if (made !== undefined) location.hash = `#/topic/${encodeURIComponent(made.name)}`;
+  if (created !== undefined) location.hash = `#/topic/${encodeURIComponent(created.name)}`;
 }
 
 export async function topicPage([name], { signal, reload }) {
-  const topic = await ask('topic', { topic: name }, signal);
+  const topic = await fetchJson('topic', { topic: name }, signal);
   const { partitions } = topic;
-  const sum = (of) => partitions.reduce((total, one) => total + of(one), 0);
+  const sum = (of) => partitions.reduce((total, partition) => total + of(partition), 0);
   const sizes = partitions.every(({ sizeBytes }) => sizeBytes !== undefined);
   const isInSync = ({ isr, replicas }) => isr.length >= replicas.length;
   const offline = partitions.filter(({ isOffline }) => isOffline).length;
   const consumers = element('div', {}, element('p', { class: 'soft' }, 'Loading groups…'));
   void fillConsumers(consumers, topic, signal);
   const charts = trafficCharts();
-  await keepFresh(REFRESH_MS, signal, async () => charts.draw(await ask('topic-traffic', { topic: name }, signal)));
+  await refreshPeriodically(REFRESH_MS, signal, async () =>
+    charts.draw(await fetchJson('topic-traffic', { topic: name }, signal)),
+  );
   return [
     heading(name, { within: link('Topics', 'topics'), actions: topicActions(topic, reload) }),
     cards(
@@ -144,27 +149,28 @@ export async function topicPage([name], { signal, reload }) {
     element('h2', {}, 'Consumer groups'),
     consumers,
     element('h2', {}, 'Configuration'),
-    partOr(topic.configs, (entries) =>
+    renderPart(topic.configs, (entries) =>
       configTable(entries, (changes) => change('topic-configs', { name, ...changes }).then(reload)),
     ),
   ];
 }
 
-/** If one partition has far more than its share of the records: a notice, and the most frequent keys there. */
+/** If one partition has far more than its share of the records, shows a notice with its most frequent keys. */
 function skew(topic, partitions, signal) {
   const records = partitions.map(({ logStartOffset, highWatermark }) => Math.max(0, highWatermark - logStartOffset));
-  const all = records.reduce((sum, one) => sum + one, 0);
-  const most = Math.max(...records);
-  const fair = 1 / partitions.length;
-  if (partitions.length < 2 || all < 1_000 || most / all < Math.min(3 * fair, (1 + fair) / 2)) return undefined;
-  const { partition } = partitions[records.indexOf(most)];
-  const place = element('div', {}, element('p', { class: 'soft' }, 'Counting keys…'));
-  ask('hot-keys', { topic, partition }, signal).then(
-    (found) => place.replaceChildren(...hotKeys(topic, partition, found)),
-    (error) => place.replaceChildren(notice('warn', `Cannot count the keys: ${error.message}`)),
+  const all = records.reduce((sum, record) => sum + record, 0);
+  const max = Math.max(...records);
+  const evenShare = 1 / partitions.length;
+  if (partitions.length < 2 || all < 1_000 || max / all < Math.min(3 * evenShare, (1 + evenShare) / 2))
+    return undefined;
+  const { partition } = partitions[records.indexOf(max)];
+  const container = element('div', {}, element('p', { class: 'soft' }, 'Counting keys…'));
+  fetchJson('hot-keys', { topic, partition }, signal).then(
+    (found) => container.replaceChildren(...hotKeys(topic, partition, found)),
+    (error) => container.replaceChildren(notice('warn', `Cannot count the keys: ${error.message}`)),
   );
-  const text = `Partition ${partition} holds ${Math.round((most / all) * 100)}% of the records, and a single consumer in each group must read all of them.`;
-  return [notice('info', text), element('h2', {}, 'Hottest keys'), place];
+  const text = `Partition ${partition} holds ${Math.round((max / all) * 100)}% of the records, and a single consumer in each group must read all of them.`;
+  return [notice('info', text), element('h2', {}, 'Hottest keys'), container];
 }
 
 function hotKeys(topic, partition, { sampled, keys }) {
@@ -182,7 +188,7 @@ function hotKeys(topic, partition, { sampled, keys }) {
     element(
       'p',
       { class: 'soft' },
-      `Based on a sample of ${many(sampled, 'recent record')} from partition ${partition}.`,
+      `Based on a sample of ${pluralize(sampled, 'recent record')} from partition ${partition}.`,
     ),
     table(columns, keys, 'The partition is empty.'),
   ];
@@ -222,21 +228,21 @@ const lagging = (lags) =>
     .map(({ brokerId, lag }) => `${brokerId}: ${count(lag)}`)
     .join(', ');
 
-async function fillConsumers(place, { name }, signal) {
+async function fillConsumers(container, { name }, signal) {
   try {
-    const { groups, isComplete } = await ask('consumers', { topic: name }, signal);
+    const { groups, isComplete } = await fetchJson('consumers', { topic: name }, signal);
     const columns = [
       ['Group', ({ groupId }) => link(groupId, 'group', groupId), undefined, ({ groupId }) => groupId],
       ['State', ({ state }) => state],
       ['Members', ({ members }) => count(members), 'number'],
       ['Lag (records)', ({ lag }) => count(lag), 'number', ({ lag }) => lag],
     ];
-    place.replaceChildren(
+    container.replaceChildren(
       table(columns, groups, 'No group has committed offsets for this topic.'),
       isComplete ? '' : notice('warn', 'The list may be incomplete: there are too many groups to check them all.'),
     );
   } catch (error) {
-    if (!signal.aborted) place.replaceChildren(notice('warn', error.message));
+    if (!signal.aborted) container.replaceChildren(notice('warn', error.message));
   }
 }
 
@@ -256,12 +262,12 @@ function topicActions({ name, partitions }, reload) {
     if (changed !== undefined) void reload();
   };
   const deleteRecords = async () => {
-    const each = partitions.map(({ partition }) => [String(partition), String(partition)]);
+    const partitionChoices = partitions.map(({ partition }) => [String(partition), String(partition)]);
     const changed = await dialog({
       title: 'Delete records',
       text: 'Permanently deletes the oldest records. The topic and newer records remain.',
       fields: [
-        choice('Partition', 'partition', [['', 'all'], ...each]),
+        choice('Partition', 'partition', [['', 'all'], ...partitionChoices]),
         field('Before offset', 'beforeOffset', { type: 'number', min: 0, placeholder: 'all records' }),
         field(`Type ${name} to confirm`, 'typed', { required: true, autocomplete: 'off' }),
       ],
@@ -269,7 +275,7 @@ function topicActions({ name, partitions }, reload) {
       isDangerous: true,
       send: ({ partition, beforeOffset, typed }) => {
         if (typed !== name) throw new Error('The name does not match.');
-        const scope = { partition: numberOr(partition), beforeOffset: numberOr(beforeOffset) };
+        const scope = { partition: optionalNumber(partition), beforeOffset: optionalNumber(beforeOffset) };
         return change('delete-records', { topic: name, ...scope });
       },
     });

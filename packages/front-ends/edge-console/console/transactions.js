@@ -1,11 +1,11 @@
-/** Transactions, and those that hang. */
+/** The page for transactions, including hanging ones. */
 import { confirmByName, dialog, field } from './dialog.js';
 import { badge, button, count, element, filtered, heading, notice, table, duration } from './elements.js';
-import { ask, change } from './gateway.js';
+import { fetchJson, change } from './gateway.js';
 import { time, zone } from './times.js';
 
 export async function transactionsPage(_, { signal, reload }) {
-  const all = await ask('transactions', {}, signal);
+  const all = await fetchJson('transactions', {}, signal);
   const details = element('div');
   const columns = [
     ['Transactional ID', ({ transactionalId }) => transactionalId, undefined, ({ transactionalId }) => transactionalId],
@@ -20,14 +20,14 @@ export async function transactionsPage(_, { signal, reload }) {
     ['', ({ transactionalId }) => button('Details', () => void describe(transactionalId, reload), 'small')],
   ];
   const hanging = async () => {
-    const given = await dialog({
+    const input = await dialog({
       title: 'Find hanging transactions',
       text: 'Finds transactions that have been open in a topic for more than 15 minutes and that no coordinator knows about. They block read_committed consumers.',
       fields: [field('Topic', 'topic', { required: true })],
       action: 'Find',
-      send: async ({ topic }) => ({ topic, found: await ask('hanging', { topic }) }),
+      send: async ({ topic }) => ({ topic, found: await fetchJson('hanging', { topic }) }),
     });
-    if (given !== undefined) details.replaceChildren(...hangingParts(given, reload));
+    if (input !== undefined) details.replaceChildren(...hangingParts(input, reload));
   };
   return [
     heading('Transactions', { actions: [button('Find hanging transactions', hanging)] }),
@@ -46,20 +46,20 @@ export async function transactionsPage(_, { signal, reload }) {
 }
 
 async function describe(id, reload) {
-  const one = await ask('transaction', { id }).catch((error) => ({ error }));
-  const isOpen = one.startedMs !== undefined;
+  const item = await fetchJson('transaction', { id }).catch((error) => ({ error }));
+  const isOpen = item.startedMs !== undefined;
   const text = isOpen
-    ? `Open since ${time(one.startedMs)} ${zone()}. The transaction timeout is ${duration(one.timeoutMs)}.`
+    ? `Open since ${time(item.startedMs)} ${zone()}. The transaction timeout is ${duration(item.timeoutMs)}.`
     : 'No transaction is open.';
-  const places = [
-    ...(one.partitions ?? []).map(({ topic, partition }) => `${topic}-${partition}`),
-    ...(one.groups ?? []),
+  const locations = [
+    ...(item.partitions ?? []).map(({ topic, partition }) => `${topic}-${partition}`),
+    ...(item.groups ?? []),
   ];
   const changed = await dialog({
     title: id,
     fields: [
-      one.error ? notice('bad', one.error.message) : element('p', {}, text),
-      places.length > 0 && element('p', { class: 'data' }, places.join(', ')),
+      item.error ? notice('bad', item.error.message) : element('p', {}, text),
+      locations.length > 0 && element('p', { class: 'data' }, locations.join(', ')),
     ],
     action: isOpen ? 'Abort transaction' : 'Close',
     isDangerous: isOpen,
@@ -89,7 +89,7 @@ function hangingParts({ topic, found }, reload) {
         ['Producer ID', ({ producerId }) => String(producerId), 'number'],
         ['Start offset', ({ transactionStartOffset }) => count(transactionStartOffset), 'number'],
         [`Last record (${zone()})`, ({ lastTimestampMs }) => time(lastTimestampMs)],
-        ['', (one) => button('Abort', () => void abort(one), 'small')],
+        ['', (item) => button('Abort', () => void abort(item), 'small')],
       ],
       found,
     ),

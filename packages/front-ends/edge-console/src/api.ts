@@ -16,9 +16,9 @@ import * as topics from './api/topics.js';
 import * as transactions from './api/transactions.js';
 import type { Change, Page } from './pages.js';
 
-const PARTS = [cluster, activity, topics, records, groups, queues, schemas, sql, transactions, access, connect];
+const MODULES = [cluster, activity, topics, records, groups, queues, schemas, sql, transactions, access, connect];
 
-export const PAGES: ReadonlyMap<string, Page> = new Map(PARTS.flatMap(({ pages }) => Object.entries<Page>(pages)));
+export const PAGES: ReadonlyMap<string, Page> = new Map(MODULES.flatMap(({ pages }) => Object.entries<Page>(pages)));
 export const CHANGES: ReadonlyMap<string, Change> = new Map(
-  PARTS.flatMap(({ changes }) => Object.entries<Change>(changes)),
+  MODULES.flatMap(({ changes }) => Object.entries<Change>(changes)),
 );

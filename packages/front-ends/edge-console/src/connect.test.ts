@@ -30,7 +30,7 @@ function connectors(login: string | undefined, clusterId?: string): unknown {
   return pages['connectors']?.(view, undefined as never);
 }
 
-test('the console logs in to the Connect workers', async () => {
+test('the console authenticates to the Connect workers', async () => {
   expect(await connectors(LOGIN)).toEqual({
     connectors: ['/connectors?expand=status&expand=info'],
     plugins: ['/connector-plugins'],
@@ -40,7 +40,7 @@ test('the console logs in to the Connect workers', async () => {
 test.each([
   [undefined, /require a user name and password\. Set console\.connect\.basic\.auth\.user\.info/],
   ['admin:other', /rejected the user name and password/],
-])('it says what is missing with the login %s', async (login, message) => {
+])('reports an actionable error when Connect rejects the credentials %s', async (login, message) => {
   await expect(connectors(login)).rejects.toMatchObject({
     errorName: 'BROKER_NOT_AVAILABLE',
     message: expect.stringMatching(message),

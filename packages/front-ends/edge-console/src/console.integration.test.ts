@@ -1,4 +1,4 @@
-/** The console of a node whose clients log in with passwords: who gets in, what each sees, how records are read, and what is refused. */
+/** Tests the console's API on a node with password authentication: access control, reading records and input validation. */
 import { request } from 'node:http';
 import { ruleKey } from '@barnabas/broker';
 import { BarnabasClient } from '@barnabas/client';
@@ -37,8 +37,14 @@ beforeAll(async () => {
   const ops = [{ key, value: 'ALLOW' }];
   await admin.incrementalAlterConfigs([{ resource: { type: 'acl', name: '' }, ops }]);
   const producer = client.producer();
-  for (let at = 0; at < 10; at += 1) {
-    await producer.send({ topic: 'open', partition: at % 2, key: `k${at}`, value: `v${at}`, timestamp: 1_000 + at });
+  for (let index = 0; index < 10; index += 1) {
+    await producer.send({
+      topic: 'open',
+      partition: index % 2,
+      key: `k${index}`,
+      value: `v${index}`,
+      timestamp: 1_000 + index,
+    });
   }
   const headers = [{ key: HTML, value: Buffer.from(HTML) }];
   await producer.send({ topic: 'open', partition: 0, key: HTML, value: HTML, headers, timestamp: 2_000 });
@@ -50,21 +56,21 @@ afterAll(async () => {
   await node.stop(2_000);
 });
 
-interface Answer {
+interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly text: string;
 }
 
-/** As ann, unless other headers are given. */
+/** Sends a request, authenticated as ann unless other headers are given. */
 function get(
-  place: string,
-  headers: Readonly<Record<string, string>> = as('ann', 'b'),
+  route: string,
+  headers: Readonly<Record<string, string>> = basicAuth('ann', 'b'),
   method = 'GET',
   body?: unknown,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
-    const call = request({ host: '127.0.0.1', port: node.http?.port, path: `/console/${place}`, headers, method });
+    const call = request({ host: '127.0.0.1', port: node.http?.port, path: `/console/${route}`, headers, method });
     call.on('response', (response) => {
       const chunks: Buffer[] = [];
       response.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -78,42 +84,42 @@ function get(
   });
 }
 
-function as(user: string, password: string) {
+function basicAuth(user: string, password: string) {
   return { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}` };
 }
 
-const OWN = { 'content-type': 'application/json', 'x-barnabas-console': '1' };
-const change = async (name: string, body: unknown, headers = as('admin', 'a')) => {
-  const { status, text } = await get(`api/${name}`, { ...OWN, ...headers }, 'POST', body);
+const CONSOLE_HEADERS = { 'content-type': 'application/json', 'x-barnabas-console': '1' };
+const change = async (name: string, body: unknown, headers = basicAuth('admin', 'a')) => {
+  const { status, text } = await get(`api/${name}`, { ...CONSOLE_HEADERS, ...headers }, 'POST', body);
   return { status, ...JSON.parse(text) };
 };
 
-const json = async (place: string, headers?: Readonly<Record<string, string>>) =>
-  JSON.parse((await get(place, headers)).text);
+const json = async (route: string, headers?: Readonly<Record<string, string>>) =>
+  JSON.parse((await get(route, headers)).text);
 
-interface Found {
+interface FoundRecord {
   readonly offset: number;
   readonly partition: number;
   readonly value: { readonly text?: string } | null;
 }
 
-async function messages(query: string): Promise<{ found: Found[]; next: Record<string, number> }> {
+async function messages(query: string): Promise<{ found: FoundRecord[]; next: Record<string, number> }> {
   const { text } = await get(`api/messages?topic=open&${query}`);
-  const news = text
+  const events = text
     .trimEnd()
     .split('\n')
     .map((line) => JSON.parse(line));
-  return { found: news.flatMap(({ records = [] }) => records), next: news.at(-1).end.next };
+  return { found: events.flatMap(({ records = [] }) => records), next: events.at(-1).end.next };
 }
 
-const values = ({ found }: { found: readonly Found[] }) => found.map(({ value }) => value?.text?.slice(0, 3));
+const values = ({ found }: { found: readonly FoundRecord[] }) => found.map(({ value }) => value?.text?.slice(0, 3));
 
-test('lets in whom the gateway’s listener lets in, and shows each what it may see', async () => {
-  const refused = await get('api/me', {});
-  expect([refused.status, refused.headers['www-authenticate']]).toEqual([401, expect.stringContaining('Basic')]);
-  // The page has a form of its own: browsers must not open theirs.
+test('the console authenticates like the gateway’s listener, and shows only authorized resources', async () => {
+  const rejected = await get('api/me', {});
+  expect([rejected.status, rejected.headers['www-authenticate']]).toEqual([401, expect.stringContaining('Basic')]);
+  // The page has its own sign-in form, so the browser must not be prompted to open its Basic dialog.
   expect((await get('api/me', { 'x-barnabas-console': '1' })).headers['www-authenticate']).not.toContain('Basic');
-  expect((await get('api/topics', as('ann', 'wrong'))).status).toBe(401);
+  expect((await get('api/topics', basicAuth('ann', 'wrong'))).status).toBe(401);
   const page = await get('', {});
   expect([page.status, page.headers['content-security-policy']]).toEqual([
     200,
@@ -125,17 +131,17 @@ test('lets in whom the gateway’s listener lets in, and shows each what it may 
     (await json('api/topics', headers))
       .filter(({ internal }: { internal: boolean }) => !internal)
       .map(({ name }: { name: string }) => name);
-  expect(await seen(as('ann', 'b'))).toEqual(['open']);
-  expect(await seen(as('admin', 'a'))).toEqual(['open', 'secret']);
+  expect(await seen(basicAuth('ann', 'b'))).toEqual(['open']);
+  expect(await seen(basicAuth('admin', 'a'))).toEqual(['open', 'secret']);
   expect((await get('api/messages?topic=secret')).status).not.toBe(200);
   expect((await json('api/access')).rules).toMatchObject({ error: 'CLUSTER_AUTHORIZATION_FAILED' });
-  expect((await json('api/access', as('admin', 'a'))).rules.value).toMatchObject([{ principal: 'User:ann' }]);
+  expect((await json('api/access', basicAuth('admin', 'a'))).rules.value).toMatchObject([{ principal: 'User:ann' }]);
 });
 
-test('shows what goes on as soon as the page opens, and each no more than it may see', async () => {
-  const all = await json('api/activity', as('admin', 'a'));
-  const names = (of: readonly { topics: readonly string[]; text: string }[]) =>
-    of.flatMap(({ topics }) => topics).sort();
+test('the activity page has data on first load, and omits what the user is not authorized to see', async () => {
+  const all = await json('api/activity', basicAuth('admin', 'a'));
+  const names = (changes: readonly { topics: readonly string[]; text: string }[]) =>
+    changes.flatMap(({ topics }) => topics).sort();
   expect(all.traffic.value).toMatchObject({ intervalMs: 10_000, recordsIn: expect.any(Array) });
   expect(all.topics.value).toMatchObject([{ topic: 'open' }]);
   expect(all.groups.value).toEqual({ shown: [], behind: 0, all: 0 });
@@ -148,7 +154,7 @@ test('shows what goes on as soon as the page opens, and each no more than it may
   expect((await get('api/activity?minutes=361')).status).toBe(400);
 });
 
-test('reads the newest or the oldest first, page by page, without holes or repetition', async () => {
+test('pages through records newest-first or oldest-first, without gaps or duplicates', async () => {
   const first = await messages('order=oldest&limit=7');
   expect(values(first)).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'v5', 'v6']);
   const next = Object.entries(first.next).map((pair) => pair.join(':'));
@@ -175,7 +181,7 @@ test('finds records by partition, offset, time, key and content', async () => {
   expect(values(await messages(`where=${encodeURIComponent('key > k7 and key <= k9')}`))).toEqual(['v9', 'v8']);
 });
 
-test('HTML comes as text, bytes as hexadecimal, and long values in two steps', async () => {
+test('returns HTML as text and binary data as hexadecimal, and truncates long values in previews', async () => {
   const { found } = await messages('limit=3');
   const cell = { size: HTML.length, text: HTML };
   expect(found).toMatchObject([
@@ -191,10 +197,10 @@ test('HTML comes as text, bytes as hexadecimal, and long values in two steps', a
   ]);
 });
 
-test('refuses other sites, other names of this address, and bad input', async () => {
-  const ann = as('ann', 'b');
-  const status = async (place: string, headers = {}, method = 'GET') =>
-    (await get(place, { ...ann, ...headers }, method)).status;
+test('rejects cross-site requests, unknown Host headers and invalid parameters', async () => {
+  const ann = basicAuth('ann', 'b');
+  const status = async (route: string, headers = {}, method = 'GET') =>
+    (await get(route, { ...ann, ...headers }, method)).status;
   expect(await status('', { host: 'attacker.example' })).toBe(403);
   expect(await status('', { host: 'console.example:8443' })).toBe(200);
   expect(await status('api/topics', { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' })).toBe(403);
@@ -206,58 +212,60 @@ test('refuses other sites, other names of this address, and bad input', async ()
   expect(await status('api/__proto__')).toBe(404);
   expect(await status('api/topic')).toBe(400);
   expect(await status('api/topic?topic=a&topic=b')).toBe(400);
-  expect(await status('api/topic?topic=nowhere', as('admin', 'a'))).toBe(404);
+  expect(await status('api/topic?topic=nowhere', basicAuth('admin', 'a'))).toBe(404);
   for (const bad of ['partition=-1', 'limit=1001', 'order=up', 'next=1', 'since=1e3', 'where=key']) {
     expect([bad, await status(`api/messages?topic=open&${bad}`)]).toEqual([bad, 400]);
   }
   expect(await status('api/messages?topic=open&partition=7')).toBe(404);
 });
 
-test('changes what the caller may change, when the console’s own page asks', async () => {
+test('applies a mutation only if it is same-origin and the user is authorized', async () => {
   const topic = { name: 'made', partitions: 1, configs: { 'retention.ms': '60000' } };
   const status = async (headers: Readonly<Record<string, string>>) =>
-    (await get('api/create-topic', { ...as('admin', 'a'), ...headers }, 'POST', topic)).status;
+    (await get('api/create-topic', { ...basicAuth('admin', 'a'), ...headers }, 'POST', topic)).status;
   expect(await status({ 'content-type': 'application/json' })).toBe(403);
-  expect(await status({ ...OWN, 'content-type': 'text/plain' })).toBe(403);
-  expect(await status({ ...OWN, 'sec-fetch-site': 'same-site' })).toBe(403);
-  expect(await change('create-topic', topic, as('ann', 'b'))).toMatchObject({ error: 'TOPIC_AUTHORIZATION_FAILED' });
+  expect(await status({ ...CONSOLE_HEADERS, 'content-type': 'text/plain' })).toBe(403);
+  expect(await status({ ...CONSOLE_HEADERS, 'sec-fetch-site': 'same-site' })).toBe(403);
+  expect(await change('create-topic', topic, basicAuth('ann', 'b'))).toMatchObject({
+    error: 'TOPIC_AUTHORIZATION_FAILED',
+  });
   expect(await change('create-topic', topic)).toMatchObject({ status: 200, name: 'made', partitions: 1 });
   expect(await change('create-topic', topic)).toMatchObject({ error: 'TOPIC_ALREADY_EXISTS' });
 
   const record = { topic: 'made', key: { text: HTML }, value: { hex: '00ff' }, headers: [] };
-  expect(await change('produce', record, as('ann', 'b'))).toMatchObject({ status: 403 });
+  expect(await change('produce', record, basicAuth('ann', 'b'))).toMatchObject({ status: 403 });
   expect(await change('produce', record)).toMatchObject({ partition: 0, offset: 0 });
   expect(await change('produce', { ...record, value: { hex: 'f' } })).toMatchObject({ status: 400 });
   expect(await change('produce', { ...record, partition: 'x' })).toMatchObject({
     message: expect.stringContaining('partition'),
   });
-  expect(await json('api/record?topic=made&partition=0&offset=0', as('admin', 'a'))).toMatchObject({
+  expect(await json('api/record?topic=made&partition=0&offset=0', basicAuth('admin', 'a'))).toMatchObject({
     key: { text: HTML },
     value: { hex: '00ff' },
   });
   expect(await change('nothing', {})).toMatchObject({ status: 404 });
 });
 
-test('resets groups, sets quotas, and requires permission for connectors', async () => {
+test('resets group offsets, sets quotas, and requires authorization to change connectors', async () => {
   const offsets = { group: HTML, topic: 'open', partition: 0, target: { to: 'latest' }, execute: false };
   const planned = await change('reset-offsets', offsets);
   expect(planned.offsets).toEqual([{ topic: 'open', partition: 0, offset: 6 }]);
-  expect((await get(`api/group?group=${encodeURIComponent(HTML)}`, as('admin', 'a'))).status).toBe(404);
+  expect((await get(`api/group?group=${encodeURIComponent(HTML)}`, basicAuth('admin', 'a'))).status).toBe(404);
   await change('reset-offsets', { ...offsets, target: { to: 'shift', by: -2 }, execute: true });
   await change('reset-offsets', { ...offsets, target: { to: 'offset', offset: 2 }, execute: true });
-  const lags = await json(`api/lags?groups=${encodeURIComponent(JSON.stringify([HTML]))}`, as('admin', 'a'));
+  const lags = await json(`api/lags?groups=${encodeURIComponent(JSON.stringify([HTML]))}`, basicAuth('admin', 'a'));
   expect(lags).toEqual({ [HTML]: 4 });
 
   await change('set-quotas', { entity: { user: HTML }, quotas: { producer_byte_rate: '5kB' } });
-  const { quotas } = await json('api/access', as('admin', 'a'));
+  const { quotas } = await json('api/access', basicAuth('admin', 'a'));
   expect(quotas.value).toEqual([{ entity: { user: HTML }, quotas: { producer_byte_rate: 5_000 } }]);
-  expect(await change('change-connector', { name: 'a', action: 'pause' }, as('ann', 'b'))).toMatchObject({
+  expect(await change('change-connector', { name: 'a', action: 'pause' }, basicAuth('ann', 'b'))).toMatchObject({
     status: 403,
   });
 });
 
-test('records with a registered schema are shown as JSON, and subjects to who may see their topic', async () => {
-  const headers = { ...as('admin', 'a'), 'content-type': 'application/json' };
+test('decodes records with a registered schema as JSON, and shows subjects only to authorized users', async () => {
+  const headers = { ...basicAuth('admin', 'a'), 'content-type': 'application/json' };
   const registered = await fetch(`http://127.0.0.1:${node.http?.port}/subjects/typed-value/versions`, {
     method: 'POST',
     headers: { ...headers, connection: 'close' },
@@ -270,18 +278,21 @@ test('records with a registered schema are shown as JSON, and subjects to who ma
     await change('produce', { topic: 'typed', key: null, value: { hex }, headers: [] });
   }
   const decoded = { schema: 'typed-value 1', json: JSON.stringify({ html: HTML }) };
-  const record = (offset: number) => json(`api/record?topic=typed&partition=0&offset=${offset}`, as('admin', 'a'));
+  const record = (offset: number) =>
+    json(`api/record?topic=typed&partition=0&offset=${offset}`, basicAuth('admin', 'a'));
   expect((await record(0)).value).toMatchObject({ hex: encoded, decoded });
-  // What does not fit its schema, or has none that is there, is shown as it is.
+  // A record that does not match its schema, or has an unknown schema id, is shown undecoded.
   expect([(await record(1)).value, (await record(2)).value]).toEqual([
     { size: 6, hex: '0000000001ff' },
     { size: 5, hex: '0000000009' },
   ]);
-  const { text } = await get('api/messages?topic=typed', as('admin', 'a'));
+  const { text } = await get('api/messages?topic=typed', basicAuth('admin', 'a'));
   expect(text).toContain(JSON.stringify(decoded));
-  expect(await json('api/schemas', as('admin', 'a'))).toMatchObject([{ subject: 'typed-value', version: 1, id: 1 }]);
+  expect(await json('api/schemas', basicAuth('admin', 'a'))).toMatchObject([
+    { subject: 'typed-value', version: 1, id: 1 },
+  ]);
   expect(await json('api/schemas')).toEqual([]);
-  expect(await json('api/schema?subject=typed-value', as('admin', 'a'))).toMatchObject({
+  expect(await json('api/schema?subject=typed-value', basicAuth('admin', 'a'))).toMatchObject({
     shown: { type: 'AVRO', version: 1 },
     settings: { value: { compatibility: 'BACKWARD' } },
   });

@@ -28,8 +28,8 @@ export async function decodingOfTopic(client: BarnabasClient, topic: string): Pr
     .schemas()
     .list({ prefix: topic, includeDeleted: true })
     .catch(() => []);
-  const own = versions.filter(({ subject }) => subject === `${topic}-value` || subject === `${topic}-key`);
-  return decoding(client, new Set(own.slice(-MAX_LOADED).map(({ id }) => id)));
+  const topicVersions = versions.filter(({ subject }) => subject === `${topic}-value` || subject === `${topic}-key`);
+  return decoding(client, new Set(topicVersions.slice(-MAX_LOADED).map(({ id }) => id)));
 }
 
 export function decodingOfRecord(client: BarnabasClient, { key, value }: v1.ConsumedRecord): Promise<Decode> {

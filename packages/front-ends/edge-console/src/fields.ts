@@ -8,11 +8,11 @@ import { stringifyJson } from '@barnabas/protocol';
 export function valuesAt(value: unknown, path: string): readonly unknown[] {
   if (Array.isArray(value)) return value.flatMap((item) => valuesAt(item, path));
   if (!isObject(value)) return [];
-  const wanted = path.toLowerCase();
+  const requested = path.toLowerCase();
   return Object.entries(value).flatMap(([name, member]: [string, unknown]) => {
     const known = name.toLowerCase();
-    if (known === wanted) return [member];
-    return wanted.startsWith(`${known}.`) ? valuesAt(member, path.slice(name.length + 1)) : [];
+    if (known === requested) return [member];
+    return requested.startsWith(`${known}.`) ? valuesAt(member, path.slice(name.length + 1)) : [];
   });
 }
 

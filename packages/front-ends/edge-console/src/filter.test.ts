@@ -9,7 +9,7 @@ const VALUE =
 const RECORD = v1.ConsumedRecord.create({ value: Buffer.from(VALUE) });
 const matcher = (where: string) =>
   matcherOf({ key: undefined, text: undefined, where }, () => undefined, Date.UTC(2026, 2, 5));
-const meets = (where: string) => matcher(where).matches(RECORD);
+const matchesWhere = (where: string) => matcher(where).matches(RECORD);
 
 test.each([
   // SQL
@@ -35,7 +35,7 @@ test.each([
   'note = "" and order = "X and y" and name = o\'brien',
   '"city" = "Kraków"',
   'day = 2026-03-04 and day >= 2026-03-01 and type = price',
-])('%s matches', (text) => expect(meets(text)).toBe(true));
+])('the filter %s matches the record', (text) => expect(matchesWhere(text)).toBe(true));
 
 test.each([
   "city = 'kraków'",
@@ -50,7 +50,7 @@ test.each([
   'city > 5',
   'total < many',
   'price > total',
-])('%s does not match', (text) => expect(meets(text)).toBe(false));
+])('the filter %s does not match the record', (text) => expect(matchesWhere(text)).toBe(false));
 
 test.each([
   'city',
@@ -72,15 +72,17 @@ test.each([
   'city = praha && total > 5',
   'city = praha, total > 5',
   'total > nothing(1)',
-])('%s is a syntax error with a position', (text) => expect(() => meets(text)).toThrow(/^line 1, column \d+/));
+])('the filter %s is rejected with the position of its syntax error', (text) =>
+  expect(() => matchesWhere(text)).toThrow(/^line 1, column \d+/),
+);
 
-test('fields that no record has are reported', () => {
+test('reports filter fields that appear in no record', () => {
   const { matches, missingFields } = matcher('citty = praha or total > 5 or other is null');
   matches(RECORD);
   expect(missingFields()).toEqual(['citty', 'other']);
 });
 
-test('any text is evaluated or rejected as an invalid request', () => {
+test('arbitrary filter text is either evaluated or rejected as an invalid request', () => {
   const unit = fc.constantFrom(
     'city',
     'total',
@@ -105,7 +107,7 @@ test('any text is evaluated or rejected as an invalid request', () => {
   fc.assert(
     fc.property(fc.string({ unit, minLength: 1 }), (text) => {
       try {
-        meets(text);
+        matchesWhere(text);
       } catch (error) {
         expect(error).toBeInstanceOf(BarnabasError);
       }
@@ -114,7 +116,7 @@ test('any text is evaluated or rejected as an invalid request', () => {
   );
 });
 
-test('columns are the fields of nested objects, with all digits, and are limited', () => {
+test('flattens nested JSON into a limited number of columns, without losing numeric precision', () => {
   expect(fieldsOf(parseJson(VALUE)).slice(3, 8)).toEqual([
     ['id', '12345678901234567890'],
     ['customer.vip', 'true'],
@@ -122,7 +124,7 @@ test('columns are the fields of nested objects, with all digits, and are limited
     ['customer.home.town', 'New York'],
     ['items', '[{"sku":"B-1"},{"sku":"B-2"}]'],
   ]);
-  const many = Object.fromEntries(Array.from({ length: 100 }, (_, at) => [`f${at}`, 'x'.repeat(300)]));
+  const many = Object.fromEntries(Array.from({ length: 100 }, (_, index) => [`f${index}`, 'x'.repeat(300)]));
   expect([fieldsOf(many).length, fieldsOf(many)[0]?.[1].length, fieldsOf([1]), fieldsOf('a')]).toEqual([
     40,
     201,

@@ -15,7 +15,7 @@ export interface History {
   readonly series: ReadonlyMap<string, ReadonlyMap<string, Values>>;
 }
 
-export interface HistoryQuestion {
+export interface HistoryQuery {
   readonly subject: v1.HistorySubject;
   readonly names?: readonly string[];
   readonly sinceMs: number;
@@ -24,39 +24,36 @@ export interface HistoryQuestion {
 /** Skips brokers that do not respond, and fails only if none does. */
 export async function historyOf(
   view: Pick<CallerView, 'history'>,
-  { subject, names = [], sinceMs }: HistoryQuestion,
+  { subject, names = [], sinceMs }: HistoryQuery,
 ): Promise<History> {
   const request = v1.DescribeHistoryRequest.create({ subject, names: [...names], sinceMs });
   const { brokers } = await view.history.describeHistory(request, { timeoutMs: TIMEOUT_MS });
-  const answers = brokers.filter(({ error }) => error === undefined);
+  const responses = brokers.filter(({ error }) => error === undefined);
   const [failed] = brokers;
-  if (answers.length === 0 && failed?.error !== undefined) throw errorFromProto(failed.error);
-  if (answers.length === 0) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'No broker has registered yet');
+  if (responses.length === 0 && failed?.error !== undefined) throw errorFromProto(failed.error);
+  if (responses.length === 0) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'No broker has registered yet');
   const isCounted = subject === v1.HistorySubject.BROKER || subject === v1.HistorySubject.TOPIC;
-  return merged(answers, isCounted ? (one, other) => one + other : Math.max);
+  return merged(responses, isCounted ? (a, b) => a + b : Math.max);
 }
 
 /** Shorter than the page's timeout, so that one stalled broker does not delay the others. */
 const TIMEOUT_MS = 5_000;
 
-export function merged(
-  answers: readonly v1.BrokerHistory[],
-  together: (one: number, other: number) => number,
-): History {
-  const intervalMs = answers[0]?.intervalMs ?? 1;
-  const same = answers.filter((one) => one.intervalMs === intervalMs);
-  const startMs = Math.min(...same.map((one) => one.startMs));
+export function merged(responses: readonly v1.BrokerHistory[], combine: (a: number, b: number) => number): History {
+  const intervalMs = responses[0]?.intervalMs ?? 1;
+  const sameInterval = responses.filter((answer) => answer.intervalMs === intervalMs);
+  const startMs = Math.min(...sameInterval.map((item) => item.startMs));
   const series = new Map<string, Map<string, (number | null)[]>>();
-  for (const answer of same) {
-    const skipped = Math.round((answer.startMs - startMs) / intervalMs);
-    for (const { name, metric, values } of answer.series) {
+  for (const response of sameInterval) {
+    const skipped = Math.round((response.startMs - startMs) / intervalMs);
+    for (const { name, metric, values } of response.series) {
       const metrics = series.get(name) ?? new Map<string, (number | null)[]>();
       const all = metrics.get(metric) ?? [];
       for (const [index, value] of values.entries()) {
         const at = skipped + index;
         while (all.length <= at) all.push(null);
         const known = all[at] ?? null;
-        if (!Number.isNaN(value)) all[at] = known === null ? value : together(known, value);
+        if (!Number.isNaN(value)) all[at] = known === null ? value : combine(known, value);
       }
       series.set(name, metrics.set(metric, all));
     }
@@ -65,20 +62,20 @@ export function merged(
 }
 
 /** The minimum elapsed part of the current interval that gives a meaningful rate. */
-const SHORTEST_MS = 10_000;
+const MIN_INTERVAL_MS = 10_000;
 
 /**
- * Converts amounts to per-second rates, combining `every` intervals into one. `passedMs` is the time since the first
+ * Converts amounts to per-second rates, combining `every` intervals into one. `elapsedMs` is the time since the first
  * interval started.
  */
-export function ratesOf(values: Values, intervalMs: number, passedMs: number, every = 1): Values {
+export function ratesOf(values: Values, intervalMs: number, elapsedMs: number, every = 1): Values {
   const rates: (number | null)[] = [];
-  for (let at = 0; at < values.length; at += every) {
-    const some = values.slice(at, at + every);
-    const ms = Math.min(some.length * intervalMs, passedMs - at * intervalMs);
-    if (ms < Math.min(SHORTEST_MS, intervalMs)) break;
-    const known = some.filter((value) => value !== null);
-    const seconds = (ms * known.length) / some.length / 1_000;
+  for (let index = 0; index < values.length; index += every) {
+    const bucket = values.slice(index, index + every);
+    const ms = Math.min(bucket.length * intervalMs, elapsedMs - index * intervalMs);
+    if (ms < Math.min(MIN_INTERVAL_MS, intervalMs)) break;
+    const known = bucket.filter((value) => value !== null);
+    const seconds = (ms * known.length) / bucket.length / 1_000;
     rates.push(known.length === 0 ? null : known.reduce((sum, value) => sum + value, 0) / seconds);
   }
   return rates;

@@ -13,8 +13,8 @@ function record(value: string | Buffer, key = 'Ann-1', headers: Readonly<Record<
   });
 }
 
-const finds = (filters: Partial<Filters>, given: v1.ConsumedRecord) =>
-  matcherOf({ key: undefined, text: undefined, where: undefined, ...filters }, none, 0).matches(given);
+const matches = (filters: Partial<Filters>, consumed: v1.ConsumedRecord) =>
+  matcherOf({ key: undefined, text: undefined, where: undefined, ...filters }, none, 0).matches(consumed);
 
 test.each([
   ['PRAHA', 'in praha'],
@@ -22,29 +22,29 @@ test.each([
   [String.raw`$()*+./?[\]^{|}-`, String.raw`x$()*+./?[\]^{|}-x`],
   [String.raw`é$()*+./?[\]^{|}-`, String.raw`É$()*+./?[\]^{|}-`],
   ['\u202e', 'a\u202eb'],
-])('%s is found in %s', (text, value) => {
-  expect(finds({ text }, record(value))).toBe(true);
-  expect(finds({ text }, record('x', 'k', { [value]: 'y' }))).toBe(true);
-  expect(finds({ text }, record('another'))).toBe(false);
+])('a case-insensitive text search finds %s in %s', (text, value) => {
+  expect(matches({ text }, record(value))).toBe(true);
+  expect(matches({ text }, record('x', 'k', { [value]: 'y' }))).toBe(true);
+  expect(matches({ text }, record('another'))).toBe(false);
 });
 
-test('text is found in bytes, and a dot is a dot', () => {
-  expect(finds({ text: 'abc' }, record(Buffer.from([0, 255, 65, 66, 67, 200])))).toBe(true);
-  expect(finds({ text: 'a.c' }, record('abc'))).toBe(false);
+test('a text search matches inside binary values, and treats a dot literally', () => {
+  expect(matches({ text: 'abc' }, record(Buffer.from([0, 255, 65, 66, 67, 200])))).toBe(true);
+  expect(matches({ text: 'a.c' }, record('abc'))).toBe(false);
 });
 
-test('fields are those of the value, then the key and headers', () => {
-  const given = record('{"key":"of the value","n":7}', '{"id":5}', { Source: 'shop' });
-  const meets = (where: string) => finds({ where }, given);
-  expect(['key = "of the value"', 'key.id = 5', 'header.source = SHOP', 'n > 6'].map(meets)).toEqual(
+test('a filter resolves field names in the value first, then in the key and headers', () => {
+  const consumed = record('{"key":"of the value","n":7}', '{"id":5}', { Source: 'shop' });
+  const matchesWhere = (where: string) => matches({ where }, consumed);
+  expect(['key = "of the value"', 'key.id = 5', 'header.source = SHOP', 'n > 6'].map(matchesWhere)).toEqual(
     Array(4).fill(true),
   );
-  expect(['key = x', 'header.other = shop', 'n > 7'].map(meets)).toEqual([false, false, false]);
-  expect(finds({ where: 'key = ann-1' }, record('no JSON'))).toBe(true);
-  expect(() => finds({ where: 'nothing' }, given)).toThrow(/is not a condition/);
+  expect(['key = x', 'header.other = shop', 'n > 7'].map(matchesWhere)).toEqual([false, false, false]);
+  expect(matches({ where: 'key = ann-1' }, record('no JSON'))).toBe(true);
+  expect(() => matches({ where: 'nothing' }, consumed)).toThrow(/is not a condition/);
 });
 
-test('values that are no JSON have no columns', () => {
+test('a value that is not a non-empty JSON object has no columns', () => {
   const fieldsIn = (value: string) => withFields(showRecord(record(value), PREVIEW), record(value)).fields;
   expect(fieldsIn(' {"a":{"b":1}}')).toEqual([['a.b', '1']]);
   expect(['{"a":', 'text', '[1]', '{}', ''].map(fieldsIn)).toEqual(Array(5).fill(undefined));

@@ -2,31 +2,31 @@ import { Merge } from './merge.js';
 import type { Cursor, Order } from './merge.js';
 import type { ShownRecord } from './shapes.js';
 
-/** `times` in the order of the search, from offset 100 on. */
+/** Creates a cursor whose records have `times` in search order, with offsets counting down from 100. */
 function cursor(
   partition: number,
   times: readonly number[],
   left = 0,
   edgeMs: number | undefined = times.at(-1),
 ): Cursor {
-  const found = times.map((timestamp, at): ShownRecord => {
-    return { partition, offset: 100 - at, timestamp, key: null, value: null, headers: [] };
+  const found = times.map((timestamp, index): ShownRecord => {
+    return { partition, offset: 100 - index, timestamp, key: null, value: null, headers: [] };
   });
   return { partition, from: 0, to: left, found, edgeMs, turns: 0, ties: 0 };
 }
 
-const merged = (order: Order, cursors: readonly Cursor[], wanted = 10) => {
+const merged = (order: Order, cursors: readonly Cursor[], count = 10) => {
   const merge = new Merge(cursors, order);
-  const taken = merge.take(wanted).map(({ partition, timestamp }) => `${partition}@${timestamp}`);
+  const taken = merge.take(count).map(({ partition, timestamp }) => `${partition}@${timestamp}`);
   return { taken, unread: merge.unread.map(({ partition }) => partition), places: merge.places };
 };
 
-test('the newest come first, and those of one time from each partition in turns', () => {
+test('merges partitions newest-first, and alternates between partitions on equal timestamps', () => {
   const cursors = [cursor(0, [9, 9, 9, 4]), cursor(1, [9, 9, 5]), cursor(2, [9, 6])];
   expect(merged('newest', cursors, 8).taken).toEqual(['0@9', '1@9', '0@9', '2@9', '1@9', '0@9', '2@6', '1@5']);
 });
 
-test('a record waits until no partition can have one before it', () => {
+test('holds back a record until no other partition can have one that sorts before it', () => {
   // Partition 1 was read down to 8 and had no match.
   const behind = [cursor(0, [9, 7, 3], 50), cursor(1, [], 40, 8)];
   expect(merged('newest', behind)).toEqual({
@@ -42,7 +42,7 @@ test('a record waits until no partition can have one before it', () => {
   expect(merged('newest', done)).toEqual({ taken: ['0@9', '0@7'], unread: [], places: [] });
 });
 
-test('the oldest come first, too', () => {
+test('merges partitions oldest-first', () => {
   const cursors = [cursor(0, [1, 5]), cursor(1, [2], 0), cursor(2, [], 9, 4)];
   expect(merged('oldest', cursors)).toMatchObject({ taken: ['0@1', '1@2'], unread: [2] });
 });

@@ -35,20 +35,20 @@ export class Merge {
   ) {}
 
   /**
-   * Takes up to `wanted` records. If `inOrder` is false, does not wait for lagging partitions that may hold preceding
+   * Takes up to `count` records. If `inOrder` is false, does not wait for lagging partitions that may hold preceding
    * records.
    */
-  take(wanted: number, inOrder = true): ShownRecord[] {
+  take(count: number, inOrder = true): ShownRecord[] {
     const taken: ShownRecord[] = [];
     this.#countTies();
-    while (taken.length < wanted) {
+    while (taken.length < count) {
       const cursor = this.#next();
       const record = cursor?.found[0];
       if (cursor === undefined || record === undefined) break;
       if (inOrder && this.#blocking(record.timestamp).length > 0) break;
       if (record.timestamp !== this.#timeMs) {
         this.#timeMs = record.timestamp;
-        for (const one of this.cursors) one.turns = 0;
+        for (const cursor of this.cursors) cursor.turns = 0;
         this.#countTies();
       }
       cursor.turns += 1;
@@ -87,8 +87,9 @@ export class Merge {
     for (const cursor of this.cursors) {
       const [record, other] = [cursor.found[0], best?.found[0]];
       if (record === undefined) continue;
-      const lead = other === undefined ? 1 : this.#lead(record.timestamp, other.timestamp);
-      if (lead > 0 || (lead === 0 && best !== undefined && shareOf(cursor) < shareOf(best))) best = cursor;
+      const compareTimes = other === undefined ? 1 : this.#compareTimes(record.timestamp, other.timestamp);
+      if (compareTimes > 0 || (compareTimes === 0 && best !== undefined && shareOf(cursor) < shareOf(best)))
+        best = cursor;
     }
     return best;
   }
@@ -97,12 +98,12 @@ export class Merge {
   #blocking(timeMs: number | undefined): readonly Cursor[] {
     return this.cursors.filter(({ from, to, found, edgeMs }) => {
       if (found.length > 0 || from >= to) return false;
-      return timeMs === undefined || edgeMs === undefined || this.#lead(edgeMs, timeMs) > 0;
+      return timeMs === undefined || edgeMs === undefined || this.#compareTimes(edgeMs, timeMs) > 0;
     });
   }
 
   /** Positive if `oneMs` comes first in the search order. */
-  #lead(oneMs: number, otherMs: number): number {
-    return this.order === 'newest' ? oneMs - otherMs : otherMs - oneMs;
+  #compareTimes(aMs: number, bMs: number): number {
+    return this.order === 'newest' ? aMs - bMs : bMs - aMs;
   }
 }

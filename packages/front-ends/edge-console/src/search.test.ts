@@ -2,10 +2,10 @@ import { systemClock } from '@barnabas/common/node';
 import { v1 } from '@barnabas/protocol';
 import type { CallerView } from './access.js';
 import { search } from './search.js';
-import type { Search, SearchNews } from './search.js';
+import type { Search, SearchEvent } from './search.js';
 
 const END = 1_000_000;
-const ASKED: Search = {
+const CRITERIA: Search = {
   topic: 'big',
   partition: undefined,
   order: 'oldest',
@@ -19,35 +19,35 @@ const ASKED: Search = {
   next: undefined,
 };
 
-/** A gateway whose topic has one partition, and gives a record whenever it may: without a pause, for ever. */
+/** A fake gateway with a single-partition topic that delivers records continuously unless it is paused. */
 function endless(onRecord: (read: number) => void): CallerView {
   let read = 0;
   const consume = ({ start }: v1.ConsumeRequest, { signal }: { signal: AbortSignal }) => {
     let offset = start?.position?.$case === 'offset' ? start.position.offset : 0;
-    let [isPaused, isOver] = [false, false];
+    let [isPaused, isDone] = [false, false];
     let listener: { onMessage(message: unknown): void; onClose(error?: Error): void };
-    const give = (): void => {
-      if (isPaused || isOver) return;
+    const deliver = (): void => {
+      if (isPaused || isDone) return;
       onRecord((read += 1));
       const record = v1.ConsumedRecord.create({ offset, value: Buffer.from('x') });
       offset += 1;
       listener.onMessage({ records: [record] });
-      queueMicrotask(give);
+      queueMicrotask(deliver);
     };
     const end = () => {
-      isOver = true;
+      isDone = true;
       listener.onClose();
     };
     signal.addEventListener('abort', end);
     return {
-      handle(given: typeof listener) {
-        listener = given;
-        queueMicrotask(give);
+      handle(input: typeof listener) {
+        listener = input;
+        queueMicrotask(deliver);
       },
       pause: () => (isPaused = true),
       resume() {
         isPaused = false;
-        give();
+        deliver();
       },
       cancel: end,
     };
@@ -61,27 +61,27 @@ function endless(onRecord: (read: number) => void): CallerView {
   return { principal: '', client, log: { consume }, check() {}, close: async () => {} } as unknown as CallerView;
 }
 
-test('a search lets the rest of the process take turns, and ends when it is stopped', async () => {
+test('a record search yields to the event loop, and stops when it is aborted', async () => {
   const stop = new AbortController();
-  const news: SearchNews[] = [];
-  let most = 0;
+  const event: SearchEvent[] = [];
+  let recordsRead = 0;
   const view = endless((read) => {
-    most = read;
+    recordsRead = read;
     if (read === 5_000) throw new Error('the search was not stopped');
   });
   setImmediate(() => setImmediate(() => stop.abort()));
-  await search(view, ASKED, (one) => news.push(one), stop.signal);
-  expect(most).toBeLessThan(100);
-  expect(news).toEqual([{ progress: { read: 0, total: END } }]);
+  await search(view, CRITERIA, (item) => event.push(item), stop.signal);
+  expect(recordsRead).toBeLessThan(100);
+  expect(event).toEqual([{ progress: { read: 0, total: END } }]);
 });
 
-test('a search ends when its caller’s credentials do', async () => {
-  const refused = new Error('ended');
+test('a record search fails when the caller’s credentials expire', async () => {
+  const rejected = new Error('ended');
   const view = {
     ...endless(() => {}),
     check() {
-      throw refused;
+      throw rejected;
     },
   };
-  await expect(search(view, ASKED, () => {}, new AbortController().signal)).rejects.toBe(refused);
+  await expect(search(view, CRITERIA, () => {}, new AbortController().signal)).rejects.toBe(rejected);
 });

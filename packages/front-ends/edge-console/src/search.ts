@@ -18,7 +18,7 @@ import type { Decode } from './decoding.js';
 import { Merge } from './merge.js';
 import type { Cursor } from './merge.js';
 import { PREVIEW, showRecord } from './shapes.js';
-import type { Extent, ShownRecord } from './shapes.js';
+import type { TruncationLimits, ShownRecord } from './shapes.js';
 
 export interface Search extends Filters {
   readonly topic: string;
@@ -38,7 +38,7 @@ export interface Search extends Filters {
   readonly next: ReadonlyMap<number, number> | undefined;
 }
 
-export type SearchNews =
+export type SearchEvent =
   | { readonly records: readonly ShownRecord[] }
   /** The number of offsets scanned, and the total to scan. */
   | { readonly progress: { readonly read: number; readonly total: number } }
@@ -46,9 +46,15 @@ export type SearchNews =
    * Resume positions by partition. `next` continues this search, and is empty once everything has been read. `newer`
    * reads the records written from now on, oldest first.
    */
-  | { readonly end: { readonly next: Places; readonly newer: Places; readonly missingFields?: readonly string[] } };
+  | {
+      readonly end: {
+        readonly next: NextOffsets;
+        readonly newer: NextOffsets;
+        readonly missingFields?: readonly string[];
+      };
+    };
 
-type Places = Readonly<Record<string, number>>;
+type NextOffsets = Readonly<Record<string, number>>;
 
 /** A range of a partition that is read in one step. */
 interface Window {
@@ -56,102 +62,104 @@ interface Window {
   readonly to: number;
 }
 
-const FIRST_WINDOW = 1_000;
-const LARGEST_WINDOW = 100_000;
-const AT_ONCE = 4;
+const INITIAL_WINDOW = 1_000;
+const MAX_WINDOW = 100_000;
+const MAX_CONCURRENT_READS = 4;
 const PROGRESS_MS = 250;
 /** The maximum time that matches are held back for lagging partitions. */
-const PATIENCE_MS = 3_000;
+const MAX_ORDERING_DELAY_MS = 3_000;
 
 /** Resolves when the search ends or `signal` is aborted. Rejects if the topic cannot be read. */
 export async function search(
   view: CallerView,
-  asked: Search,
-  tell: (news: SearchNews) => void,
+  criteria: Search,
+  emit: (event: SearchEvent) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = view.client.router.environment;
-  const cursors = await cursorsOf(view.client, asked);
-  const isNewest = asked.order === 'newest';
+  const cursors = await cursorsOf(view.client, criteria);
+  const isNewest = criteria.order === 'newest';
   const ends = Object.fromEntries(cursors.map(({ partition, to }) => [partition, to]));
   const total = cursors.reduce((sum, { from, to }) => sum + to - from, 0);
-  const decode = await decodingOfTopic(view.client, asked.topic);
-  const { matches, missingFields } = matcherOf(asked, decode, clock.now());
-  const isFilter = asked.key !== undefined || asked.text !== undefined || asked.where !== undefined;
+  const decode = await decodingOfTopic(view.client, criteria.topic);
+  const { matches, missingFields } = matcherOf(criteria, decode, clock.now());
+  const isFilter = criteria.key !== undefined || criteria.text !== undefined || criteria.where !== undefined;
   const sizes = new Map<Cursor, number>();
-  let [read, wanted, toldAt, gaveAt] = [0, asked.limit, clock.monotonic(), clock.monotonic()];
+  let [read, wanted, lastProgressAt, lastResultAt] = [0, criteria.limit, clock.monotonic(), clock.monotonic()];
   const passed = (offsets: number) => {
     read += offsets;
-    if (clock.monotonic() - toldAt < PROGRESS_MS) return;
-    toldAt = clock.monotonic();
-    tell({ progress: { read: Math.min(read, total), total } });
+    if (clock.monotonic() - lastProgressAt < PROGRESS_MS) return;
+    lastProgressAt = clock.monotonic();
+    emit({ progress: { read: Math.min(read, total), total } });
   };
-  tell({ progress: { read, total } });
-  const merge = new Merge(cursors, asked.order);
+  emit({ progress: { read, total } });
+  const merge = new Merge(cursors, criteria.order);
   while (wanted > 0 && !signal.aborted) {
     const queue = [...merge.unread];
     const isDone = queue.length === 0;
     const work = async () => {
       for (let cursor = queue.shift(); cursor !== undefined && !signal.aborted; cursor = queue.shift()) {
         view.check();
-        const size = sizes.get(cursor) ?? (isFilter ? Math.max(asked.limit, FIRST_WINDOW) : asked.limit);
-        sizes.set(cursor, Math.min(size * 4, LARGEST_WINDOW));
-        await readWindow(view, asked, cursor, { size, wanted, matches, decode, passed, signal });
+        const size = sizes.get(cursor) ?? (isFilter ? Math.max(criteria.limit, INITIAL_WINDOW) : criteria.limit);
+        sizes.set(cursor, Math.min(size * 4, MAX_WINDOW));
+        await readWindow(view, criteria, cursor, { size, wanted, matches, decode, passed, signal });
       }
     };
-    await Promise.all(Array.from({ length: AT_ONCE }, work));
+    await Promise.all(Array.from({ length: MAX_CONCURRENT_READS }, work));
     if (signal.aborted) return;
-    const records = merge.take(wanted, clock.monotonic() - gaveAt < PATIENCE_MS);
+    const records = merge.take(wanted, clock.monotonic() - lastResultAt < MAX_ORDERING_DELAY_MS);
     wanted -= records.length;
     if (records.length > 0) {
-      tell({ records });
-      gaveAt = clock.monotonic();
+      emit({ records });
+      lastResultAt = clock.monotonic();
     }
     if (isDone && records.length === 0) break;
   }
   const next = Object.fromEntries(merge.places);
-  tell({ progress: { read: Object.keys(next).length === 0 ? total : Math.min(read, total), total } });
+  emit({ progress: { read: Object.keys(next).length === 0 ? total : Math.min(read, total), total } });
   const newer = isNewest
     ? ends
     : Object.fromEntries(cursors.map((cursor) => [cursor.partition, next[cursor.partition] ?? cursor.to]));
   const missing = missingFields();
-  tell({ end: { next, newer, ...(missing.length > 0 && { missingFields: missing }) } });
+  emit({ end: { next, newer, ...(missing.length > 0 && { missingFields: missing }) } });
 }
 
-async function cursorsOf(client: BarnabasClient, asked: Search): Promise<Cursor[]> {
-  const { topic, partition, since, until, next, order, fromOffset = 0 } = asked;
+async function cursorsOf(client: BarnabasClient, criteria: Search): Promise<Cursor[]> {
+  const { topic, partition, since, until, next, order, fromOffset = 0 } = criteria;
   const [described] = await client.admin().describeTopics([topic]);
-  const all = described?.partitions.map((one) => one.partition) ?? [];
+  const all = described?.partitions.map((partition) => partition.partition) ?? [];
   if (partition !== undefined && !all.includes(partition)) {
     throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} has no partition ${partition}`);
   }
-  const partitions = (partition === undefined ? all : [partition]).filter((one) => next?.has(one) !== false);
-  const ask = async (spec: 'earliest' | 'latest' | number) => {
-    const questions = partitions.map((one) => ({
+  const partitions = (partition === undefined ? all : [partition]).filter((item) => next?.has(item) !== false);
+  const listOffsets = async (spec: 'earliest' | 'latest' | number) => {
+    const queries = partitions.map((partition) => ({
       topic,
-      partition: one,
+      partition: partition,
       spec: typeof spec === 'number' ? { timestamp: spec } : spec,
     }));
-    return (await client.admin().listOffsets(questions)).map(({ offset }) => offset);
+    return (await client.admin().listOffsets(queries)).map(({ offset }) => offset);
   };
-  const [starts, ends, sinces, untils] = await Promise.all([
-    ask('earliest'),
-    ask('latest'),
-    since === undefined ? [] : ask(since),
-    until === undefined ? [] : ask(until),
+  const [starts, ends, sinceOffsets, untilOffsets] = await Promise.all([
+    listOffsets('earliest'),
+    listOffsets('latest'),
+    since === undefined ? [] : listOffsets(since),
+    until === undefined ? [] : listOffsets(until),
   ]);
-  return partitions.map((one, index) => {
+  return partitions.map((partition, index) => {
     const end = ends[index] ?? 0;
     // -1 means that no record is that recent.
-    const [first = 0, last = end] = [sinces[index], untils[index]].map((offset) => (offset === -1 ? end : offset));
-    const goesOnAt = next?.get(one);
-    const from = Math.max(starts[index] ?? 0, first, fromOffset, order === 'oldest' ? (goesOnAt ?? 0) : 0);
-    const to = Math.min(end, last, order === 'newest' ? (goesOnAt ?? end) : end);
-    return { partition: one, from, to: Math.max(from, to), found: [], edgeMs: undefined, turns: 0, ties: 0 };
+    const [first = 0, last = end] = [sinceOffsets[index], untilOffsets[index]].map((offset) =>
+      offset === -1 ? end : offset,
+    );
+    const resumeOffset = next?.get(partition);
+    const from = Math.max(starts[index] ?? 0, first, fromOffset, order === 'oldest' ? (resumeOffset ?? 0) : 0);
+    const to = Math.min(end, last, order === 'newest' ? (resumeOffset ?? end) : end);
+    return { partition: partition, from, to: Math.max(from, to), found: [], edgeMs: undefined, turns: 0, ties: 0 };
   });
 }
 
-interface Reading {
+interface ReadContext {
   readonly size: number;
   readonly wanted: number;
   readonly matches: (record: v1.ConsumedRecord) => boolean;
@@ -161,7 +169,12 @@ interface Reading {
 }
 
 /** Reads the next window of offsets from the cursor's position, and keeps up to the requested number of records. */
-async function readWindow(view: CallerView, { topic, order }: Search, cursor: Cursor, reading: Reading): Promise<void> {
+async function readWindow(
+  view: CallerView,
+  { topic, order }: Search,
+  cursor: Cursor,
+  reading: ReadContext,
+): Promise<void> {
   const isNewest = order === 'newest';
   const window: Window = {
     from: isNewest ? Math.max(cursor.from, cursor.to - reading.size) : cursor.from,
@@ -204,7 +217,7 @@ async function readWindow(view: CallerView, { topic, order }: Search, cursor: Cu
   else cursor.from = last === undefined ? window.to : last.offset + 1;
 }
 
-interface Stretch {
+interface OffsetRange {
   readonly topic: string;
   readonly partition: number;
   readonly from: number;
@@ -217,8 +230,8 @@ interface Stretch {
  */
 export function readRecords(
   { log }: CallerView,
-  { topic, partition, from, to }: Stretch,
-  isEnough: (record: v1.ConsumedRecord) => boolean,
+  { topic, partition, from, to }: OffsetRange,
+  shouldStop: (record: v1.ConsumedRecord) => boolean,
   signal: AbortSignal,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -230,18 +243,18 @@ export function readRecords(
       stopAtEnd: true,
     });
     const stream = log.consume(request, { signal, timeoutMs: READ_MS });
-    let isOver = false;
+    let isDone = false;
     stream.handle({
       onMessage({ records }) {
-        if (isOver) return;
+        if (isDone) return;
         try {
-          isOver = records.some(isEnough);
+          isDone = records.some(shouldStop);
         } catch (error) {
           // A filter can fail on a record, for example with an invalid regular expression.
-          isOver = true;
+          isDone = true;
           reject(error as Error);
         }
-        if (isOver) {
+        if (isDone) {
           stream.cancel();
           resolve();
           return;
@@ -252,7 +265,7 @@ export function readRecords(
         setImmediate(() => stream.resume());
       },
       onClose(error) {
-        if (error === undefined || isOver || signal.aborted) resolve();
+        if (error === undefined || isDone || signal.aborted) resolve();
         else reject(error);
       },
     });
@@ -262,19 +275,19 @@ export function readRecords(
 /** The timeout for reading one window. */
 const READ_MS = 60_000;
 
-/** Reads one record, truncated according to `extent`. */
+/** Reads one record, truncated according to `limits`. */
 export async function readOne(
   view: CallerView,
-  place: Omit<Stretch, 'from' | 'to'> & { readonly offset: number },
-  extent: Extent,
+  place: Omit<OffsetRange, 'from' | 'to'> & { readonly offset: number },
+  extent: TruncationLimits,
 ) {
   const { topic, partition, offset } = place;
   const found: v1.ConsumedRecord[] = [];
-  const take = (record: v1.ConsumedRecord): boolean => {
+  const accept = (record: v1.ConsumedRecord): boolean => {
     if (record.offset === offset) found.push(record);
     return true;
   };
-  await readRecords(view, { topic, partition, from: offset, to: offset + 1 }, take, new AbortController().signal);
+  await readRecords(view, { topic, partition, from: offset, to: offset + 1 }, accept, new AbortController().signal);
   const [record] = found;
   if (record === undefined) {
     throw new BarnabasError('OFFSET_OUT_OF_RANGE', `No record exists at offset ${offset} of ${topic}-${partition}`);

@@ -33,32 +33,32 @@ export interface ShownRecord {
 }
 
 /** How much of a record is shown. */
-export interface Extent {
+export interface TruncationLimits {
   readonly characters: number;
   readonly bytes: number;
   readonly headers: number;
 }
 
-export const PREVIEW: Extent = { characters: 1_000, bytes: 64, headers: 20 };
-export const WHOLE: Extent = { characters: Infinity, bytes: Infinity, headers: Infinity };
+export const PREVIEW: TruncationLimits = { characters: 1_000, bytes: 64, headers: 20 };
+export const NO_TRUNCATION: TruncationLimits = { characters: Infinity, bytes: Infinity, headers: Infinity };
 
-export function showRecord(record: v1.ConsumedRecord, extent: Extent, decode?: Decode): ShownRecord {
+export function showRecord(record: v1.ConsumedRecord, limits: TruncationLimits, decode?: Decode): ShownRecord {
   const { partition, offset, timestampMs, key, value, headers } = record;
-  const shown = headers.slice(0, extent.headers);
+  const shown = headers.slice(0, limits.headers);
   return {
     partition,
     offset,
     timestamp: timestampMs,
-    key: withDecoded(showBytes(key, extent), decode?.(key), extent),
-    value: withDecoded(showBytes(value, extent), decode?.(value), extent),
-    headers: shown.map((header) => [cutText(header.key, extent).text, showBytes(header.value, extent)] as const),
+    key: withDecoded(showBytes(key, limits), decode?.(key), limits),
+    value: withDecoded(showBytes(value, limits), decode?.(value), limits),
+    headers: shown.map((header) => [truncateText(header.key, limits).text, showBytes(header.value, limits)] as const),
     ...(shown.length < headers.length && { moreHeaders: headers.length - shown.length }),
   };
 }
 
-function withDecoded(cell: Cell, decoded: Decoded | undefined, extent: Extent): Cell {
+function withDecoded(cell: Cell, decoded: Decoded | undefined, limits: TruncationLimits): Cell {
   if (cell === null || decoded === undefined) return cell;
-  const { text, isCut } = cutText(decoded.json, extent);
+  const { text, isCut } = truncateText(decoded.json, limits);
   return { ...cell, decoded: { schema: decoded.schema, json: isCut ? `${text}…` : text } };
 }
 
@@ -66,21 +66,24 @@ function withDecoded(cell: Cell, decoded: Decoded | undefined, extent: Extent): 
 
 const CONTROL = /[\u0000-\u0008\u000b\u000c\u000e-\u001a\u001c-\u001f]/;
 
-export function showBytes(bytes: Uint8Array | undefined, extent: Extent): Cell {
+export function showBytes(bytes: Uint8Array | undefined, limits: TruncationLimits): Cell {
   if (bytes === undefined) return null;
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   const size = buffer.length;
   if (isUtf8(buffer)) {
     // A character takes at most 4 bytes, so decode no more than needed.
-    const begin = buffer.subarray(0, Math.min(size, extent.characters * 4 + 4)).toString('utf8');
-    const { text, isCut } = cutText(begin, extent);
+    const begin = buffer.subarray(0, Math.min(size, limits.characters * 4 + 4)).toString('utf8');
+    const { text, isCut } = truncateText(begin, limits);
     if (!CONTROL.test(text)) return { size, text, ...(isCut && { cut: true }) };
   }
-  const shown = buffer.subarray(0, Math.min(size, extent.bytes));
+  const shown = buffer.subarray(0, Math.min(size, limits.bytes));
   return { size, hex: shown.toString('hex'), ...(shown.length < size && { cut: true }) };
 }
 
-function cutText(text: string, { characters }: Extent): { readonly text: string; readonly isCut: boolean } {
+function truncateText(
+  text: string,
+  { characters }: TruncationLimits,
+): { readonly text: string; readonly isCut: boolean } {
   if (text.length <= characters) return { text, isCut: false };
   const isSplit = /[\ud800-\udbff]/.test(text.charAt(characters - 1));
   return { text: text.slice(0, isSplit ? characters - 1 : characters), isCut: true };

@@ -22,7 +22,7 @@ import { readFiles } from './files.js';
 import { fail, jsonOf, OriginGuard, Parameters, readBody, send, sendJson } from '@barnabas/edge/http';
 import type { RecentChanges } from './recent-changes.js';
 import { search } from './search.js';
-import type { SearchNews } from './search.js';
+import type { SearchEvent } from './search.js';
 import type { SingleSignOn } from './sign-on/single-sign-on.js';
 
 export interface ConsoleOptions {
@@ -75,8 +75,8 @@ export class ConsoleSite implements HttpSite {
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value);
     const { method = '', url = '' } = request;
-    const [place = '', query = ''] = splitOnce(url, '?');
-    const name = place.slice(ROOT.length);
+    const [route = '', query = ''] = splitOnce(url, '?');
+    const name = route.slice(ROOT.length);
     const isApi = name.startsWith(API);
     if (!['GET', 'HEAD', ...(isApi ? ['POST'] : [])].includes(method)) {
       response.setHeader('allow', isApi ? 'GET, HEAD, POST' : 'GET, HEAD');
@@ -118,14 +118,14 @@ export class ConsoleSite implements HttpSite {
     const file = this.#files.get(name);
     if (file !== undefined) send(response, 200, file.type, file.content);
     else if (name === '') response.writeHead(302, { location: `${ROOT}/`, 'content-length': 0 }).end();
-    else notServed(name, response);
+    else sendNotFound(name, response);
   }
 
   async #serve(view: CallerView, name: string, query: URLSearchParams, response: ServerResponse): Promise<void> {
     const { req: request } = response;
     if (request.method === 'POST') {
       const change = CHANGES.get(name);
-      if (change === undefined) notServed(API + name, response);
+      if (change === undefined) sendNotFound(API + name, response);
       else sendJson(response, 200, (await change(view, jsonOf(await readBody(request, MAX_BODY_BYTES)))) ?? {});
       return;
     }
@@ -135,23 +135,23 @@ export class ConsoleSite implements HttpSite {
       return;
     }
     const page = PAGES.get(name);
-    if (page === undefined) notServed(API + name, response);
+    if (page === undefined) sendNotFound(API + name, response);
     else sendJson(response, 200, await page(view, parameters));
   }
 
-  async #search(view: CallerView, given: Parameters, response: ServerResponse): Promise<void> {
-    const asked = {
-      topic: given.text('topic'),
-      partition: given.optionalInteger('partition'),
-      order: given.oneOf('order', ['newest', 'oldest']),
-      limit: Math.max(1, given.optionalInteger('limit', MAX_RECORDS) ?? 100),
-      fromOffset: given.optionalInteger('offset'),
-      since: given.optionalTime('since'),
-      until: given.optionalTime('until'),
-      key: given.optional('key'),
-      text: given.optional('text'),
-      where: given.optional('where'),
-      next: given.offsets('next'),
+  async #search(view: CallerView, input: Parameters, response: ServerResponse): Promise<void> {
+    const criteria = {
+      topic: input.text('topic'),
+      partition: input.optionalInteger('partition'),
+      order: input.oneOf('order', ['newest', 'oldest']),
+      limit: Math.max(1, input.optionalInteger('limit', MAX_RECORDS) ?? 100),
+      fromOffset: input.optionalInteger('offset'),
+      since: input.optionalTime('since'),
+      until: input.optionalTime('until'),
+      key: input.optional('key'),
+      text: input.optional('text'),
+      where: input.optional('where'),
+      next: input.offsets('next'),
     };
     if (response.req.method === 'HEAD') {
       response.writeHead(200, { 'content-type': 'application/x-ndjson' }).end();
@@ -166,16 +166,16 @@ export class ConsoleSite implements HttpSite {
     const stop = new AbortController();
     this.#searches.add(stop);
     response.once('close', () => stop.abort());
-    const tell = (news: SearchNews | { readonly error: string; readonly message: string }) => {
+    const emit = (event: SearchEvent | { readonly error: string; readonly message: string }) => {
       if (!response.headersSent) response.writeHead(200, { 'content-type': 'application/x-ndjson; charset=utf-8' });
-      response.write(`${JSON.stringify(news)}\n`);
+      response.write(`${JSON.stringify(event)}\n`);
     };
     try {
-      await search(view, asked, tell, stop.signal);
+      await search(view, criteria, emit, stop.signal);
     } catch (error) {
       const known = toBarnabasError(error);
       if (!response.headersSent) throw known;
-      tell({ error: known.errorName, message: known.message });
+      emit({ error: known.errorName, message: known.message });
     } finally {
       this.#searches.delete(stop);
     }
@@ -188,6 +188,6 @@ function splitOnce(text: string, separator: string): readonly string[] {
   return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)];
 }
 
-function notServed(name: string, response: ServerResponse): void {
+function sendNotFound(name: string, response: ServerResponse): void {
   sendJson(response, 404, { message: `Path ${ROOT}${name} was not found` });
 }

@@ -39,7 +39,7 @@ test('a body is the value of one record, written with acks=all under the idempot
   });
 });
 
-test('each line gets its own result, in the order of the lines', async () => {
+test('each line of a JSON Lines body gets its own result, in order', async () => {
   const error = errorToProto(new BarnabasError('MESSAGE_TOO_LARGE', 'too large'));
   const results = [
     { entry: 1, error },
@@ -79,7 +79,7 @@ test.each([
   expect(consume.mock.calls[0]?.[0]).toMatchObject({ topic: 'orders', ...request });
 });
 
-test('an error before the first record sets the status, and a later one breaks the response', async () => {
+test('an error before the first record sets the HTTP status, and a later one aborts the response', async () => {
   const error = new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', 'no such topic');
   consume.mockReturnValue(streamOf([], error));
   expect((await site.request('GET', RECORDS)).status).toBe(404);

@@ -65,15 +65,15 @@ export class HttpApi implements HttpSite {
 
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = '', url = '' } = request;
-    const [place = '', query = ''] = url.split(/\?(.*)/s);
-    const [, name] = RECORDS.exec(place) ?? [];
+    const [route = '', query = ''] = url.split(/\?(.*)/s);
+    const [, name] = RECORDS.exec(route) ?? [];
     response.setHeader('x-content-type-options', 'nosniff');
     try {
       this.#guard.checkSite(request);
       const topic = name === undefined ? undefined : decoded(name);
-      if (topic === undefined && place !== SQL) {
+      if (topic === undefined && route !== SQL) {
         sendJson(response, 404, {
-          message: `Path ${place} was not found. The API serves /v1/topics/TOPIC/records and ${SQL}.`,
+          message: `Path ${route} was not found. The API serves /v1/topics/TOPIC/records and ${SQL}.`,
         });
         return;
       }
@@ -85,16 +85,16 @@ export class HttpApi implements HttpSite {
       const { channel, connector, identity } = await this.#localServer.admit(request, CLIENT_ID);
       try {
         const log = channel.client(v1.LogServiceDefinition);
-        const given = new URLSearchParams(query);
-        const parameters = new Parameters(given);
-        const ignored = ignoredParts(request, given, topic === undefined);
+        const input = new URLSearchParams(query);
+        const parameters = new Parameters(input);
+        const ignored = ignoredParts(request, input, topic === undefined);
         if (ignored.length > 0) response.setHeader('warning', `299 - "Ignored in this request: ${ignored.join(', ')}"`);
         const isValid = () => identity?.isValid() !== false;
         if (topic === undefined) {
           const fromBeginning = parameters.oneOf('from', ['latest', 'earliest']) === 'earliest';
           const sql = textOf(await readBody(request, MAX_BODY_BYTES));
           const stream = channel.client(v1.SqlServiceDefinition).execute({ sql, fromBeginning });
-          await this.#follow(stream, toSqlLines, { response, isValid, begins: false });
+          await this.#follow(stream, toSqlLines, { response, isValid, onStart: false });
         } else if (method === 'POST') sendJson(response, 200, await produce(log, topic, parameters, request));
         else await this.#consume(log, topic, parameters, response, isValid);
       } finally {
@@ -112,38 +112,38 @@ export class HttpApi implements HttpSite {
   async #consume(
     log: Log,
     topic: string,
-    given: Parameters,
+    input: Parameters,
     response: ServerResponse,
     isValid: () => boolean,
   ): Promise<void> {
-    const isFollowing = given.oneOf('follow', ['false', 'true']) === 'true';
-    const partition = given.optionalInteger('partition', 2 ** 31 - 1);
+    const isFollowing = input.oneOf('follow', ['false', 'true']) === 'true';
+    const partition = input.optionalInteger('partition', 2 ** 31 - 1);
     const request = v1.ConsumeRequest.create({
       topic,
       partitions: partition === undefined ? [] : [partition],
-      start: { position: startOf(given, isFollowing) },
-      maxRecords: given.optionalInteger('limit') ?? 0,
+      start: { position: startOf(input, isFollowing) },
+      maxRecords: input.optionalInteger('limit') ?? 0,
       stopAtEnd: !isFollowing,
       isolationLevel:
-        given.oneOf('isolation', ['read_uncommitted', 'read_committed']) === 'read_committed'
+        input.oneOf('isolation', ['read_uncommitted', 'read_committed']) === 'read_committed'
           ? v1.IsolationLevel.READ_COMMITTED
           : v1.IsolationLevel.READ_UNCOMMITTED,
     });
     await this.#follow(log.consume(request), ({ records }) => records.map(toLine).join(''), {
       response,
       isValid,
-      begins: isFollowing,
+      onStart: isFollowing,
     });
   }
 
   /**
-   * Writes a stream's messages until it ends or the caller disconnects. With `begins`, the response starts before the
+   * Writes a stream's messages until it ends or the caller disconnects. With `onStart`, the response starts before the
    * first line is available.
    */
   async #follow<T>(
     stream: MessageStream<T, never>,
     linesOf: (message: T) => string,
-    { response, isValid, begins }: Followed,
+    { response, isValid, onStart }: FollowContext,
   ): Promise<void> {
     if (this.#reading.size >= MAX_FOLLOWERS) {
       stream.handle({ onMessage: () => undefined, onClose: () => undefined });
@@ -181,7 +181,7 @@ export class HttpApi implements HttpSite {
           },
           onClose: (error) => (error === undefined || response.destroyed ? resolve() : reject(error)),
         });
-        if (begins) begin();
+        if (onStart) begin();
       });
       begin();
       response.end();
@@ -197,18 +197,19 @@ export class HttpApi implements HttpSite {
   }
 }
 
-interface Followed {
+interface FollowContext {
   readonly response: ServerResponse;
   readonly isValid: () => boolean;
-  readonly begins: boolean;
+  readonly onStart: boolean;
 }
 
 /** Webhooks add their own parameters, so those without an effect are reported instead of rejected. */
-function ignoredParts({ method, headers }: IncomingMessage, given: URLSearchParams, isSql: boolean): readonly string[] {
-  const start = ['offset', 'since', 'from'].find((name) => (given.get(name) ?? '') !== '') ?? 'from';
-  const ofRecords = method === 'POST' ? ['key', 'partition'] : [start, 'follow', 'partition', 'limit', 'isolation'];
-  const used = isSql ? ['from'] : ofRecords;
-  const names = [...new Set(given.keys())].filter((name) => !used.includes(name)).slice(0, MAX_REPORTED_NAMES);
+function ignoredParts({ method, headers }: IncomingMessage, input: URLSearchParams, isSql: boolean): readonly string[] {
+  const start = ['offset', 'since', 'from'].find((name) => (input.get(name) ?? '') !== '') ?? 'from';
+  const recordParameters =
+    method === 'POST' ? ['key', 'partition'] : [start, 'follow', 'partition', 'limit', 'isolation'];
+  const used = isSql ? ['from'] : recordParameters;
+  const names = [...new Set(input.keys())].filter((name) => !used.includes(name)).slice(0, MAX_REPORTED_NAMES);
   return [
     ...names.map((name) => `parameter ${encodeURIComponent(name.slice(0, 50).replace(/\p{Surrogate}/gu, ''))}`),
     ...(isSql && headers['idempotency-key'] !== undefined ? ['header idempotency-key'] : []),
@@ -228,34 +229,34 @@ function decoded(name: string): string {
   }
 }
 
-function startOf(given: Parameters, isFollowing: boolean): NonNullable<v1.StartPosition['position']> {
-  const [offset, since] = [given.optionalInteger('offset'), given.optionalTime('since')];
+function startOf(input: Parameters, isFollowing: boolean): NonNullable<v1.StartPosition['position']> {
+  const [offset, since] = [input.optionalInteger('offset'), input.optionalTime('since')];
   if (offset !== undefined) return { $case: 'offset', offset };
   if (since !== undefined) return { $case: 'timestampMs', timestampMs: since };
-  const from = given.oneOf('from', isFollowing ? ['latest', 'earliest'] : ['earliest', 'latest']);
+  const from = input.oneOf('from', isFollowing ? ['latest', 'earliest'] : ['earliest', 'latest']);
   return from === 'earliest' ? { $case: 'earliest', earliest: true } : { $case: 'latest', latest: true };
 }
 
-function toLine({ key, value, headers, timestampMs: timestamp, ...place }: v1.ConsumedRecord): string {
+function toLine({ key, value, headers, timestampMs: timestamp, ...route }: v1.ConsumedRecord): string {
   const named = headers.map((header) => ({ key: header.key, value: header.value ?? null }));
-  const record = { ...place, timestamp, key: key ?? null, value: value ?? null, headers: named };
+  const record = { ...route, timestamp, key: key ?? null, value: value ?? null, headers: named };
   return `${JSON.stringify(toJsonRecord(record))}\n`;
 }
 
 /** With the `idempotency-key` header, a retried request writes no duplicates. */
-async function produce(log: Log, topic: string, given: Parameters, request: IncomingMessage): Promise<object> {
-  const [key, partition] = [given.optional('key'), given.optionalInteger('partition', 2 ** 31 - 1)];
+async function produce(log: Log, topic: string, input: Parameters, request: IncomingMessage): Promise<object> {
+  const [key, partition] = [input.optional('key'), input.optionalInteger('partition', 2 ** 31 - 1)];
   const requestId = request.headers['idempotency-key'];
   const body = await readBody(request, MAX_BODY_BYTES);
   const isLines = /^application\/(x-ndjson|jsonl)\s*(;|$)/i.test(request.headers['content-type'] ?? '');
-  const one = {
+  const item = {
     partition,
     record: v1.Record.create({ key: key === undefined ? undefined : Buffer.from(key), value: body }),
   };
-  const sent = isLines ? recordsOf(body, one.record.key) : [one];
-  const entries = sent.map(({ partition: place, record }): v1.ProduceEntry => {
+  const sent = isLines ? recordsOf(body, item.record.key) : [item];
+  const entries = sent.map(({ partition: route, record }): v1.ProduceEntry => {
     const payload = { $case: 'records' as const, records: { records: [record] } };
-    return v1.ProduceEntry.create({ topic, partition: place ?? partition, payload });
+    return v1.ProduceEntry.create({ topic, partition: route ?? partition, payload });
   });
   const terms = {
     acks: v1.Acks.ALL,
@@ -263,17 +264,17 @@ async function produce(log: Log, topic: string, given: Parameters, request: Inco
     requestId: requestId === undefined ? undefined : String(requestId),
   };
   const { results } = await log.produce(v1.ProduceRequest.create({ ...terms, entries }), { timeoutMs: TIMEOUT_MS });
-  const places = entries.map((_, index) => {
+  const positions = entries.map((_, index) => {
     const result = results.find(({ entry }) => entry === index);
     if (result === undefined)
       throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'The gateway returned no result for a record');
-    const { error, partition: place, baseOffset: offset } = result;
-    if (error === undefined) return { partition: place, offset };
+    const { error, partition: route, baseOffset: offset } = result;
+    if (error === undefined) return { partition: route, offset };
     const known = errorFromProto(error);
     if (!isLines) throw known;
     return { error: known.errorName, message: known.message };
   });
-  return isLines ? { records: places } : { topic, ...places[0] };
+  return isLines ? { records: positions } : { topic, ...positions[0] };
 }
 
 /** `defaultKey` is for the lines that have no key. */

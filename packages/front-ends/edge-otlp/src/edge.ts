@@ -16,6 +16,6 @@ export function makeOtlp(parts: EdgeParts, { config, isLocal }: EdgeSettings<Otl
   const signals = (config['http.api.enable'] ?? isLocal) ? servedSignals(settings) : [];
   return {
     services: otlpServices({ settings, clock: environment.clock, localServer, onFault }),
-    sites: (way) => otlpSites({ localServer: way, hosts, signals }),
+    sites: (server) => otlpSites({ localServer: server, hosts, signals }),
   };
 }

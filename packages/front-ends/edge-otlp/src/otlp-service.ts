@@ -13,7 +13,7 @@ import { BarnabasError, errorFromProto, otlp, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, FaultListener, ServiceClient, ServiceRegistration } from '@barnabas/rpc';
 import type { LocalServer } from '@barnabas/edge/local-server';
-import { countOf, halvesOf, OTLP_SIGNALS, partsOf, valueOf } from './records.js';
+import { countOf, splitInHalf, OTLP_SIGNALS, partsOf, valueOf } from './records.js';
 import type { OtlpEncoding, TelemetryPart } from './records.js';
 
 export interface OtlpSettings {
@@ -24,7 +24,7 @@ export interface OtlpSettings {
   readonly keyed: readonly otlp.Signal[];
 }
 
-export interface OtlpServiceParts {
+export interface OtlpServiceOptions {
   readonly settings: OtlpSettings;
   readonly clock: Clock;
   /** Returns undefined if the gateway cannot authenticate callers, in which case all exports are rejected. */
@@ -40,7 +40,7 @@ export function servedSignals({ topics }: OtlpSettings): readonly otlp.Signal[] 
   return OTLP_SIGNALS.filter((signal) => topics[signal] !== '');
 }
 
-export function otlpServices(parts: OtlpServiceParts): readonly ServiceRegistration[] {
+export function otlpServices(parts: OtlpServiceOptions): readonly ServiceRegistration[] {
   return servedSignals(parts.settings).map((signal) => {
     const handler = (request: otlp.ExportRequest, context: CallContext) => write(parts, signal, request, context);
     return service(otlp.SERVICES[signal], { export: handler }, parts.onFault);
@@ -48,7 +48,7 @@ export function otlpServices(parts: OtlpServiceParts): readonly ServiceRegistrat
 }
 
 async function write(
-  { settings, clock, localServer: localServerOf }: OtlpServiceParts,
+  { settings, clock, localServer: localServerOf }: OtlpServiceOptions,
   signal: otlp.Signal,
   { resources }: otlp.ExportRequest,
   context: CallContext,
@@ -61,7 +61,7 @@ async function write(
   const { channel, connector } = localServer.open({ identity: undefined, ...caller });
   const log = channel.client(v1.LogServiceDefinition);
   const deadline = clock.monotonic() + timeToTry(context);
-  const refused: Refusal[] = [];
+  const rejections: Rejection[] = [];
   let hasWritten = false;
   try {
     let waiting = partsOf(signal, resources, settings.keyed.includes(signal));
@@ -76,27 +76,27 @@ async function write(
         const error = failed.get(index);
         if (error === undefined) return [];
         if (error.retriable) throw error;
-        const halves = error.errorName === 'MESSAGE_TOO_LARGE' ? halvesOf(part) : undefined;
-        if (halves === undefined) refused.push({ part, error });
+        const halves = error.errorName === 'MESSAGE_TOO_LARGE' ? splitInHalf(part) : undefined;
+        if (halves === undefined) rejections.push({ part, error });
         return halves ?? [];
       });
     }
   } finally {
     connector.close();
   }
-  const [first] = refused;
+  const [first] = rejections;
   if (first === undefined) return {};
   if (!hasWritten) throw first.error;
-  const rejected = refused.reduce((sum, { part }) => sum + countOf(signal, part), 0);
+  const rejected = rejections.reduce((sum, { part }) => sum + countOf(signal, part), 0);
   return { partialSuccess: { rejected, errorMessage: first.error.message } };
 }
 
-interface Refusal {
+interface Rejection {
   readonly part: TelemetryPart;
   readonly error: BarnabasError;
 }
 
-interface Written {
+interface WriteResult {
   readonly topic: string;
   readonly records: v1.Record[];
   readonly timeoutMs: number;
@@ -105,13 +105,16 @@ interface Written {
 /** Returns the errors of the records that were not written, by record index. */
 async function produce(
   log: ServiceClient<v1.LogServiceDefinition>,
-  { topic, records, timeoutMs }: Written,
+  { topic, records, timeoutMs }: WriteResult,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<number, BarnabasError>> {
   // Use one entry per record, up to the request's limit, because the records of an entry share one error message.
   const size = Math.ceil(records.length / MAX_ENTRIES);
-  const entries = Array.from({ length: Math.ceil(records.length / size) }, (_, at) => {
-    const payload = { $case: 'records' as const, records: { records: records.slice(at * size, (at + 1) * size) } };
+  const entries = Array.from({ length: Math.ceil(records.length / size) }, (_, index) => {
+    const payload = {
+      $case: 'records' as const,
+      records: { records: records.slice(index * size, (index + 1) * size) },
+    };
     return v1.ProduceEntry.create({ topic, payload });
   });
   const request = v1.ProduceRequest.create({ acks: v1.Acks.ALL, timeoutMs, entries });

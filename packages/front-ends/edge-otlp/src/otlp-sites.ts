@@ -8,7 +8,7 @@ import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, otlp, toBarnabasError } from '@barnabas/protocol';
 import { RETRY_AFTER_SECONDS } from '@barnabas/rpc';
 import type { LocalServer } from '@barnabas/edge/local-server';
-import { beginFailure, OriginGuard, readBody, send } from '@barnabas/edge/http';
+import { setErrorHeaders, OriginGuard, readBody, send } from '@barnabas/edge/http';
 
 export interface OtlpSitesOptions {
   readonly localServer: LocalServer;
@@ -32,13 +32,13 @@ export function otlpSites({ localServer, hosts, signals }: OtlpSitesOptions): re
       const isJson = typeOf(request) === JSON_TYPE;
       try {
         guard.checkSite(request);
-        const answer = await exported(localServer, signal, request, isJson);
+        const result = await exported(localServer, signal, request, isJson);
         const body = isJson
-          ? Buffer.from(otlp.responseToJson(signal, answer))
-          : Buffer.from(otlp.SERVICES[signal].methods.export.responseType.encode(answer).finish());
+          ? Buffer.from(otlp.responseToJson(signal, result))
+          : Buffer.from(otlp.SERVICES[signal].methods.export.responseType.encode(result).finish());
         send(response, 200, isJson ? JSON_TYPE : PROTOBUF, body);
       } catch (error) {
-        refuse(response, toBarnabasError(error), isJson);
+        rejectWith(response, toBarnabasError(error), isJson);
       }
     },
   }));
@@ -70,8 +70,8 @@ async function exported(
   }
 }
 
-function refuse(response: ServerResponse, error: BarnabasError, isJson: boolean): void {
-  const status = beginFailure(response, error);
+function rejectWith(response: ServerResponse, error: BarnabasError, isJson: boolean): void {
+  const status = setErrorHeaders(response, error);
   if (status === undefined) return;
   if (status === 429) response.setHeader('retry-after', RETRY_AFTER_SECONDS);
   const { message } = error;

@@ -1,4 +1,4 @@
-/** OTLP's services and sites over a log that the test answers for. */
+/** Tests the OTLP gRPC services and HTTP endpoints against a stub LogService. */
 import { createServer } from 'node:http';
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -27,17 +27,17 @@ interface Item {
   readonly body: { readonly stringValue: string };
 }
 
-/** What the log took: for each record the texts in it. */
+/** The log messages in each record that was written. */
 const written: string[][] = [];
 const topics = new Set<string>();
-/** Why a record with these texts is not written. */
-let refuse: (texts: readonly string[]) => BarnabasError | undefined;
+/** Returns the error with which the stub rejects a record that contains these messages. */
+let rejectWith: (texts: readonly string[]) => BarnabasError | undefined;
 let localServer: LocalServer;
 
 const textsOf = ({ value }: v1.Record): string[] => {
   const { resourceLogs = [] } = JSON.parse(value?.toString() ?? '') as Partial<Data>;
-  return resourceLogs.flatMap((one) =>
-    one.scopeLogs.flatMap(({ logRecords }) => logRecords.map(({ body }) => body.stringValue)),
+  return resourceLogs.flatMap((resourceLog) =>
+    resourceLog.scopeLogs.flatMap(({ logRecords }) => logRecords.map(({ body }) => body.stringValue)),
   );
 };
 
@@ -48,7 +48,7 @@ const produce = async ({ acks, entries }: v1.ProduceRequest): Promise<v1.Produce
     if (payload?.$case !== 'records') throw new Error('records are expected');
     return payload.records.records.map((record, index) => {
       const texts = textsOf(record);
-      const error = refuse(texts);
+      const error = rejectWith(texts);
       if (error === undefined) written.push(texts);
       return v1.ProduceResult.create({ entry, recordIndexes: [index], error: error && errorToProto(error) });
     });
@@ -60,7 +60,7 @@ beforeEach(() => {
   written.length = 0;
   keyed.length = 0;
   topics.clear();
-  refuse = () => undefined;
+  rejectWith = () => undefined;
   const onFault = () => undefined;
   const handlers = { produce } as unknown as Handlers<v1.LogServiceDefinition>;
   const methods = { produce: v1.LogServiceDefinition.methods.produce };
@@ -84,7 +84,7 @@ const logsOf = (...texts: readonly string[]) => ({
 });
 const requestOf = (...texts: readonly string[]) => otlp.requestFromJson('logs', JSON.stringify(logsOf(...texts)));
 
-describe('an export', () => {
+describe('OTLP export over gRPC', () => {
   const send = async (request: otlp.ExportRequest) => {
     const { channel, connector } = await localServer.admit({ headers: {}, socket: {} }, '');
     return channel
@@ -93,19 +93,19 @@ describe('an export', () => {
       .finally(() => connector.close());
   };
 
-  it('is one record', async () => {
+  it('writes an export request as one record', async () => {
     expect(await send(requestOf('a', 'b'))).toEqual({});
     expect([written, [...topics]]).toEqual([[['a', 'b']], ['logs']]);
   });
 
-  it('of nothing succeeds, and writes nothing', async () => {
+  it('accepts an empty export and writes nothing', async () => {
     expect(await send({ resources: [] })).toEqual({});
     expect(await send(requestOf())).toEqual({});
     expect(topics.size).toBe(0);
   });
 
-  it('is divided until its records fit, and says what does not', async () => {
-    refuse = (texts) =>
+  it('splits an oversized export into smaller records, and reports items that are still too large', async () => {
+    rejectWith = (texts) =>
       texts.join('').length > 3 ? new BarnabasError('MESSAGE_TOO_LARGE', 'more than 3 bytes') : undefined;
     expect(await send(requestOf('a', 'b', 'long', 'c', 'd'))).toEqual({
       partialSuccess: { rejected: 1, errorMessage: 'more than 3 bytes' },
@@ -114,18 +114,18 @@ describe('an export', () => {
     await expect(send(requestOf('long'))).rejects.toMatchObject({ errorName: 'MESSAGE_TOO_LARGE' });
   });
 
-  it('may have more resources than a request has entries', async () => {
-    refuse = (texts) => (texts[0] === '10500' ? new BarnabasError('INVALID_RECORD', 'not this one') : undefined);
+  it('accepts an export with more resources than the entry limit of a produce request', async () => {
+    rejectWith = (texts) => (texts[0] === '10500' ? new BarnabasError('INVALID_RECORD', 'not this one') : undefined);
     const resource = (text: number) => logsOf(String(text)).resourceLogs[0];
     const request = { resourceLogs: Array.from({ length: 10_501 }, (_, index) => resource(index)) };
     keyed.push('logs');
-    const answer = await send(otlp.requestFromJson('logs', JSON.stringify(request)));
-    expect(answer).toEqual({ partialSuccess: { rejected: 1, errorMessage: 'not this one' } });
+    const response = await send(otlp.requestFromJson('logs', JSON.stringify(request)));
+    expect(response).toEqual({ partialSuccess: { rejected: 1, errorMessage: 'not this one' } });
     expect(new Set(written.flat()).size).toBe(10_500);
   });
 
-  it('fails as a whole when a part may succeed later', async () => {
-    refuse = (texts) => {
+  it('fails the whole export when any part has a retriable error', async () => {
+    rejectWith = (texts) => {
       if (texts.length > 1) return new BarnabasError('MESSAGE_TOO_LARGE', 'one by one');
       return texts[0] === 'b' ? new BarnabasError('NOT_ENOUGH_REPLICAS', 'wait') : undefined;
     };
@@ -133,7 +133,7 @@ describe('an export', () => {
   });
 });
 
-describe('over HTTP', () => {
+describe('OTLP export over HTTP', () => {
   let server: Server;
   beforeEach(async () => {
     const sites = otlpSites({ localServer, hosts: [], signals: ['logs'] });
@@ -155,7 +155,7 @@ describe('over HTTP', () => {
   const PROTOBUF = 'application/x-protobuf';
   const encoded = (...texts: readonly string[]) => otlp.encodeResources(requestOf(...texts).resources);
 
-  it('takes JSON and Protocol Buffers, also in gzip, and answers alike', async () => {
+  it('accepts JSON and gzipped Protocol Buffers, and responds with the request’s content type', async () => {
     const json = await post(JSON_TYPE, JSON.stringify(logsOf('a')));
     expect(json).toMatchObject({ status: 200, type: JSON_TYPE, answer: Buffer.from('{}') });
     const packed = await post(PROTOBUF, gzipSync(encoded('b')), { 'content-encoding': 'gzip' });
@@ -163,30 +163,30 @@ describe('over HTTP', () => {
     expect(written).toEqual([['a'], ['b']]);
   });
 
-  it('tells who is too fast when to come again', async () => {
-    refuse = () => new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'too fast');
+  it('responds with 429 and Retry-After when the quota is exceeded', async () => {
+    rejectWith = () => new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'too fast');
     const { status, headers, answer } = await post(JSON_TYPE, JSON.stringify(logsOf('a')));
     expect([status, headers.get('retry-after'), answer.toString()]).toEqual([429, '1', '{"message":"too fast"}']);
   });
 
   it.each<[string, number, string, string | Uint8Array, Record<string, string>]>([
-    ['no JSON', 400, JSON_TYPE, '{', {}],
-    ['no such message', 400, PROTOBUF, Buffer.from('hello'), {}],
-    ['another type', 400, 'text/plain', 'hello', {}],
-    ['no gzip', 400, JSON_TYPE, '{}', { 'content-encoding': 'gzip' }],
-    ['another compression', 400, JSON_TYPE, '{}', { 'content-encoding': 'br' }],
+    ['invalid JSON', 400, JSON_TYPE, '{', {}],
+    ['an invalid Protocol Buffers message', 400, PROTOBUF, Buffer.from('hello'), {}],
+    ['an unsupported content type', 400, 'text/plain', 'hello', {}],
+    ['invalid gzip data', 400, JSON_TYPE, '{}', { 'content-encoding': 'gzip' }],
+    ['an unsupported content encoding', 400, JSON_TYPE, '{}', { 'content-encoding': 'br' }],
     [
-      'too many bytes once unpacked',
+      'a body that is too large after decompression',
       413,
       PROTOBUF,
       gzipSync(Buffer.alloc(17 * 1024 * 1024)),
       { 'content-encoding': 'gzip' },
     ],
-    ['for another site', 403, JSON_TYPE, '{}', { origin: 'http://other.example' }],
-  ])('refuses %s', async (_, status, type, body, headers) => {
-    const refused = await post(type, body, headers);
-    expect(refused).toMatchObject({ status, type: type === JSON_TYPE ? JSON_TYPE : PROTOBUF });
-    expect(refused.answer.length).toBeGreaterThan(10);
+    ['a cross-site origin', 403, JSON_TYPE, '{}', { origin: 'http://other.example' }],
+  ])('rejects an export with %s', async (_, status, type, body, headers) => {
+    const rejections = await post(type, body, headers);
+    expect(rejections).toMatchObject({ status, type: type === JSON_TYPE ? JSON_TYPE : PROTOBUF });
+    expect(rejections.answer.length).toBeGreaterThan(10);
     expect(written).toEqual([]);
   });
 });

@@ -17,7 +17,8 @@ export interface TelemetryPart {
 
 export function partsOf(signal: otlp.Signal, resources: readonly Uint8Array[], hasKeys: boolean): TelemetryPart[] {
   if (!hasKeys) return [{ key: undefined, resources }];
-  if (signal !== 'traces') return resources.map((one) => ({ key: keyOfResource(one), resources: [one] }));
+  if (signal !== 'traces')
+    return resources.map((resource) => ({ key: keyOfResource(resource), resources: [resource] }));
   const traces = new Map<string, otlp.TelemetryItem[]>();
   for (const item of otlp.itemsOf(resources)) {
     const id = otlp.traceIdOf(item.bytes);
@@ -41,7 +42,7 @@ export function valueOf(signal: otlp.Signal, { resources }: TelemetryPart, encod
 }
 
 /** Splits a part across two records. Returns undefined for a single item, which cannot be split. */
-export function halvesOf({ key, resources }: TelemetryPart): readonly TelemetryPart[] | undefined {
+export function splitInHalf({ key, resources }: TelemetryPart): readonly TelemetryPart[] | undefined {
   const items = otlp.itemsOf(resources);
   if (items.length < 2) return undefined;
   const middle = Math.ceil(items.length / 2);

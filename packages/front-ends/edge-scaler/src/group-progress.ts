@@ -4,7 +4,7 @@ import type { CallOptions, Channel } from '@barnabas/rpc';
 import type { PartitionState } from './lag.js';
 import type { Trigger } from './trigger.js';
 
-interface Place {
+interface TopicPartition {
   readonly topic: string;
   readonly partition: number;
 }
@@ -14,11 +14,11 @@ export function groupProgress(
   channel: Channel,
   options: CallOptions,
 ): Promise<readonly PartitionState[]> {
-  const asking = new Asking(trigger, channel, options);
-  return trigger.isShareGroup ? asking.shareGroup() : asking.consumerGroup();
+  const reader = new ProgressReader(trigger, channel, options);
+  return trigger.isShareGroup ? reader.shareGroup() : reader.consumerGroup();
 }
 
-class Asking {
+class ProgressReader {
   constructor(
     private readonly trigger: Trigger,
     private readonly channel: Channel,
@@ -29,10 +29,13 @@ class Asking {
     const { group, topics } = this.trigger;
     const named = topics.length === 0 ? [] : await this.#partitionsOf(topics);
     const committed = await this.#committed(named);
-    const places = topics.length > 0 ? named : await this.#partitionsOf(new Set(committed.map(({ topic }) => topic)));
-    if (places.length === 0) throw unknownTopics(group);
-    const offsets = new Map(committed.map((one) => [keyOf(one), one.offset]));
-    return this.#withEnds(places.map((place) => ({ ...place, offset: offsets.get(keyOf(place)) })));
+    const topicPartitions =
+      topics.length > 0 ? named : await this.#partitionsOf(new Set(committed.map(({ topic }) => topic)));
+    if (topicPartitions.length === 0) throw unknownTopics(group);
+    const offsets = new Map(committed.map((item) => [keyOf(item), item.offset]));
+    return this.#withEnds(
+      topicPartitions.map((topicPartition) => ({ ...topicPartition, offset: offsets.get(keyOf(topicPartition)) })),
+    );
   }
 
   async shareGroup(): Promise<readonly PartitionState[]> {
@@ -57,73 +60,75 @@ class Asking {
       records: depth,
     }));
     if (topics.length === 0) return states;
-    const byPlace = new Map(states.map((one) => [keyOf(one), one]));
-    const places = await this.#partitionsOf(topics);
-    const unread = places.filter((place) => !byPlace.has(keyOf(place)));
-    const ends = await this.#withEnds(unread.map((place) => ({ ...place, offset: undefined })));
-    return [...places.flatMap((place) => byPlace.get(keyOf(place)) ?? []), ...ends];
+    const byPartition = new Map(states.map((state) => [keyOf(state), state]));
+    const topicPartitions = await this.#partitionsOf(topics);
+    const unread = topicPartitions.filter((topicPartition) => !byPartition.has(keyOf(topicPartition)));
+    const ends = await this.#withEnds(unread.map((topicPartition) => ({ ...topicPartition, offset: undefined })));
+    return [...topicPartitions.flatMap((topicPartition) => byPartition.get(keyOf(topicPartition)) ?? []), ...ends];
   }
 
   /**
    * The partitions that the trigger covers. A topic that the group has consumed may have been deleted, but a named
    * topic must exist.
    */
-  async #partitionsOf(names: Iterable<string>): Promise<readonly Place[]> {
+  async #partitionsOf(names: Iterable<string>): Promise<readonly TopicPartition[]> {
     const request = v1.GetMetadataRequest.create({ topics: [...names] });
     if (request.topics.length === 0) return [];
     const { topics } = await this.channel.client(v1.MetadataServiceDefinition).getMetadata(request, this.options);
-    const { topics: named, partitions: wanted } = this.trigger;
-    const places = topics.flatMap(({ name: topic, partitions, error }) => {
+    const { topics: named, partitions: requested } = this.trigger;
+    const topicPartitions = topics.flatMap(({ name: topic, partitions, error }) => {
       if (error !== undefined && named.length > 0) throw errorFromProto(error);
       return partitions
-        .filter(({ partition }) => wanted?.has(partition) ?? true)
+        .filter(({ partition }) => requested?.has(partition) ?? true)
         .map(({ partition }) => ({ topic, partition }));
     });
-    if (places.length > 0 || named.length === 0) return places;
+    if (topicPartitions.length > 0 || named.length === 0) return topicPartitions;
     throw new BarnabasError('INVALID_REQUEST', `partitionLimitation matches no partition of ${named.join(', ')}`);
   }
 
   /** If `places` is empty, returns all of the group's committed offsets. */
-  async #committed(places: readonly Place[]): Promise<readonly (Place & { readonly offset: number })[]> {
-    const partitions = places.map((place) => v1.GroupPartition.create(place));
+  async #committed(
+    topicPartitions: readonly TopicPartition[],
+  ): Promise<readonly (TopicPartition & { readonly offset: number })[]> {
+    const partitions = topicPartitions.map((topicPartition) => v1.GroupPartition.create(topicPartition));
     const request = v1.FetchOffsetsRequest.create({ groupId: this.trigger.group, partitions });
     const { offsets, error } = await this.channel.client(v1.GroupServiceDefinition).fetchOffsets(request, this.options);
     if (error !== undefined) throw errorFromProto(error);
-    return offsets.flatMap(({ partition, offset, error: refusal }) => {
-      if (refusal !== undefined) throw errorFromProto(refusal);
+    return offsets.flatMap(({ partition, offset, error: rejection }) => {
+      if (rejection !== undefined) throw errorFromProto(rejection);
       return partition === undefined || offset < 0 ? [] : [{ ...partition, offset }];
     });
   }
 
   async #withEnds(
-    places: readonly (Place & { readonly offset: number | undefined })[],
+    topicPartitions: readonly (TopicPartition & { readonly offset: number | undefined })[],
   ): Promise<readonly PartitionState[]> {
-    if (places.length === 0) return [];
-    const unread = places.filter(({ offset }) => offset === undefined);
+    if (topicPartitions.length === 0) return [];
+    const unread = topicPartitions.filter(({ offset }) => offset === undefined);
     const [ends, starts] = await Promise.all([
       this.#offsets(
-        places.map((place) => ({ ...place, lagFrom: place.offset ?? 0 })),
+        topicPartitions.map((topicPartition) => ({ ...topicPartition, lagFrom: topicPartition.offset ?? 0 })),
         { $case: 'latest', latest: true },
       ),
       this.#offsets(unread, { $case: 'earliest', earliest: true }),
     ]);
-    return places.map((place) => {
-      const { offset: end = 0, lag } = ends.get(keyOf(place)) ?? {};
-      const start = place.offset ?? starts.get(keyOf(place))?.offset ?? 0;
+    return topicPartitions.map((topicPartition) => {
+      const { offset: end = 0, lag } = ends.get(keyOf(topicPartition)) ?? {};
+      const start = topicPartition.offset ?? starts.get(keyOf(topicPartition))?.offset ?? 0;
       // After an unclean election the log may end before the committed offset.
-      return { ...place, records: lag ?? Math.max(0, end - start) };
+      return { ...topicPartition, records: lag ?? Math.max(0, end - start) };
     });
   }
 
   async #offsets(
-    places: readonly (Place & { readonly lagFrom?: number })[],
+    topicPartitions: readonly (TopicPartition & { readonly lagFrom?: number })[],
     spec: v1.ListOffsetsEntry['spec'],
   ): Promise<ReadonlyMap<string, v1.ListOffsetsResult>> {
     const found = new Map<string, v1.ListOffsetsResult>();
     const log = this.channel.client(v1.LogServiceDefinition);
-    for (let at = 0; at < places.length; at += MAX_ENTRIES) {
-      const entries = places
-        .slice(at, at + MAX_ENTRIES)
+    for (let index = 0; index < topicPartitions.length; index += MAX_ENTRIES) {
+      const entries = topicPartitions
+        .slice(index, index + MAX_ENTRIES)
         .map(({ topic, partition, lagFrom }) => ({ topic, partition, spec, lagFrom }));
       const { results } = await log.listOffsets(v1.ListOffsetsRequest.create({ entries }), this.options);
       for (const result of results) {
@@ -138,7 +143,7 @@ class Asking {
 /** The maximum number of entries per request. */
 const MAX_ENTRIES = 10_000;
 
-const keyOf = ({ topic, partition }: Place) => `${topic}:${partition}`;
+const keyOf = ({ topic, partition }: TopicPartition) => `${topic}:${partition}`;
 
 const unknownTopics = (group: string) =>
   new BarnabasError(

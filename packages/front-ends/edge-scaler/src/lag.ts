@@ -10,24 +10,24 @@ export interface PartitionState {
   readonly records: number;
 }
 
-export interface Work {
+export interface Demand {
   /** The scaling metric. The number of workers is this value divided by `lagThreshold`. */
   readonly metric: number;
   readonly isActive: boolean;
 }
 
 /** `isStuck` tests whether the group's offset in a partition is unchanged since the previous poll. */
-export function workOf(
+export function computeDemand(
   trigger: Trigger,
   partitions: readonly PartitionState[],
-  isStuck: (one: PartitionState) => boolean = () => false,
-): Work {
-  const lags = partitions.map((one) => {
-    const lag = lagOf(trigger, one);
-    return { lag, counted: isStuck(one) ? 0 : lag };
+  isStuck: (item: PartitionState) => boolean = () => false,
+): Demand {
+  const lags = partitions.map((partition) => {
+    const lag = lagOf(trigger, partition);
+    return { lag, counted: isStuck(partition) ? 0 : lag };
   });
   const total = sum(lags.map(({ lag }) => lag));
-  const counted = lags.map((one) => one.counted);
+  const counted = lags.map((lag) => lag.counted);
   return { metric: limited(trigger, counted), isActive: total > trigger.activationLagThreshold };
 }
 
@@ -64,13 +64,13 @@ export class LastOffsets {
   constructor(private readonly maxTriggers = 1_000) {}
 
   /** Stores the offsets, and returns a test for whether a partition's offset is unchanged. */
-  look(trigger: string, partitions: readonly PartitionState[]): (one: PartitionState) => boolean {
+  observe(trigger: string, partitions: readonly PartitionState[]): (item: PartitionState) => boolean {
     const before = this.#triggers.get(trigger);
     this.#triggers.delete(trigger);
-    this.#triggers.set(trigger, new Map(partitions.map((one) => [keyOf(one), one.offset])));
+    this.#triggers.set(trigger, new Map(partitions.map((partition) => [keyOf(partition), partition.offset])));
     const [oldest] = this.#triggers.keys();
     if (this.#triggers.size > this.maxTriggers && oldest !== undefined) this.#triggers.delete(oldest);
-    return (one) => one.offset !== undefined && before?.get(keyOf(one)) === one.offset;
+    return (item) => item.offset !== undefined && before?.get(keyOf(item)) === item.offset;
   }
 }
 

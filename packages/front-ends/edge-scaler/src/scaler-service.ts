@@ -12,19 +12,19 @@ import type { CallContext, CallOptions, FaultListener, ResponseStream, ServiceRe
 import type { Timers } from '@barnabas/common';
 import type { LocalServer } from '@barnabas/edge/local-server';
 import { groupProgress } from './group-progress.js';
-import { LastOffsets, workOf } from './lag.js';
-import type { Work } from './lag.js';
+import { LastOffsets, computeDemand } from './lag.js';
+import type { Demand } from './lag.js';
 import { metricName, readTrigger } from './trigger.js';
 
 const CLIENT_ID = 'keda';
 const TIMEOUT_MS = 15_000;
 /** KEDA itself polls every 30 s unless configured otherwise: a stream is for operators who want workers sooner. */
-const LOOK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
 type Metadata = Readonly<Record<string, string>>;
 type Stream = ResponseStream<keda.IsActiveResponse>;
 
-export interface ScalerParts {
+export interface ScalerOptions {
   readonly timers: Timers;
   /** Returns undefined if the gateway cannot authenticate callers, in which case all of KEDA's calls are rejected. */
   readonly localServer: () => LocalServer | undefined;
@@ -33,15 +33,15 @@ export interface ScalerParts {
 
 export class ScalerService {
   readonly registration: ServiceRegistration;
-  readonly #parts: ScalerParts;
+  readonly #parts: ScalerOptions;
   readonly #last = new LastOffsets();
   readonly #streams = new Set<Stream>();
 
-  constructor(parts: ScalerParts) {
+  constructor(parts: ScalerOptions) {
     this.#parts = parts;
     const handlers = {
       isActive: async ({ scalerMetadata }: keda.ScaledObjectRef, context: CallContext) => {
-        const { isActive } = await this.#look(scalerMetadata, context);
+        const { isActive } = await this.#observe(scalerMetadata, context);
         return { result: isActive };
       },
       streamIsActive: ({ scalerMetadata }: keda.ScaledObjectRef, stream: Stream, context: CallContext) =>
@@ -54,7 +54,7 @@ export class ScalerService {
       },
       getMetrics: async ({ scaledObjectRef, metricName: name }: keda.GetMetricsRequest, context: CallContext) => {
         const { namespace = '', name: scaled = '', scalerMetadata = {} } = scaledObjectRef ?? {};
-        const { metric } = await this.#look(scalerMetadata, context, `${namespace}/${scaled}/${name}`);
+        const { metric } = await this.#observe(scalerMetadata, context, `${namespace}/${scaled}/${name}`);
         return { metricValues: [{ metricName: name, metricValue: metric, metricValueFloat: metric }] };
       },
     };
@@ -71,7 +71,7 @@ export class ScalerService {
    * `scaled` identifies the object that is scaled by the result. It is undefined if KEDA asks only whether there is
    * work.
    */
-  async #look(metadata: Metadata, context: CallContext, scaled?: string): Promise<Work> {
+  async #observe(metadata: Metadata, context: CallContext, scaled?: string): Promise<Demand> {
     const trigger = readTrigger(metadata);
     const localServer = this.#parts.localServer();
     if (localServer === undefined)
@@ -81,38 +81,38 @@ export class ScalerService {
     const options: CallOptions = { timeoutMs: context.timeoutMs ?? TIMEOUT_MS, signal: context.signal };
     try {
       const partitions = await groupProgress(trigger, channel, options);
-      const remembers = trigger.excludesStuckPartitions && scaled !== undefined;
+      const tracksOffsets = trigger.excludesStuckPartitions && scaled !== undefined;
       // Callers choose the name, so each principal has its own history.
-      const before = remembers ? this.#last.look(`${caller.principal}\n${scaled}`, partitions) : undefined;
-      return workOf(trigger, partitions, before);
+      const before = tracksOffsets ? this.#last.observe(`${caller.principal}\n${scaled}`, partitions) : undefined;
+      return computeDemand(trigger, partitions, before);
     } finally {
       connector.close();
     }
   }
 
   #follow(metadata: Metadata, stream: Stream, context: CallContext): void {
-    let told: boolean | undefined;
-    let isOver = false;
+    let lastReported: boolean | undefined;
+    let isDone = false;
     stream.handle({
       onMessage: () => undefined,
       onClose: () => {
-        isOver = true;
+        isDone = true;
         this.#streams.delete(stream);
       },
     });
     this.#streams.add(stream);
-    const look = async (): Promise<void> => {
+    const observe = async (): Promise<void> => {
       try {
-        const { isActive } = await this.#look(metadata, copyContext(context, { timeoutMs: TIMEOUT_MS }));
-        if (isActive !== told) stream.write({ result: isActive });
-        told = isActive;
+        const { isActive } = await this.#observe(metadata, copyContext(context, { timeoutMs: TIMEOUT_MS }));
+        if (isActive !== lastReported) stream.write({ result: isActive });
+        lastReported = isActive;
       } catch (error) {
-        const refusal = toBarnabasError(error);
+        const rejection = toBarnabasError(error);
         // KEDA backs off further after each failed stream, so an established stream stays open during an election.
-        if (told === undefined || !refusal.retriable) return stream.end(refusal);
+        if (lastReported === undefined || !rejection.retriable) return stream.end(rejection);
       }
-      if (!isOver) this.#parts.timers.after(LOOK_EVERY_MS, () => void (isOver || look()));
+      if (!isDone) this.#parts.timers.after(POLL_INTERVAL_MS, () => void (isDone || observe()));
     };
-    void look();
+    void observe();
   }
 }

@@ -1,6 +1,6 @@
 import { metricName, readTrigger } from './trigger.js';
 
-test('a manifest of the trigger for Apache Kafka means the same', () => {
+test('accepts the metadata of KEDA’s Apache Kafka trigger with the same meaning', () => {
   const metadata = {
     scalerAddress: 'gateway:7600',
     bootstrapServers: 'kafka:9092',
@@ -33,7 +33,7 @@ test('a manifest of the trigger for Apache Kafka means the same', () => {
   expect(metricName(trigger)).toBe('kafka-orders-v1');
 });
 
-test('what is left out has the defaults of KEDA, and of share groups', () => {
+test('omitted trigger metadata takes KEDA’s defaults, or those of share groups', () => {
   const trigger = readTrigger({ consumerGroup: 'billing team' });
   expect(trigger).toMatchObject({ topics: [], lagThreshold: 10, startsAt: 'latest', limit: 'partitions' });
   expect(metricName(trigger)).toBe('kafka-billing-team-topics');
@@ -58,8 +58,8 @@ test.each<[string, Record<string, string>]>([
   ['partitions and ranges', { topic: 't', partitionLimitation: '5-1' }],
   ['partitions and ranges', { topic: 't', partitionLimitation: '0-999999999' }],
   ['only to consumer groups', { consumerGroup: '', shareGroup: 'b', excludePersistentLag: 'true' }],
-])('refuses: %s', (text, metadata) => {
-  const given = Object.keys(metadata).length === 0 ? {} : { consumerGroup: 'billing', ...metadata };
-  expect(() => readTrigger(given)).toThrow(expect.objectContaining({ errorName: 'INVALID_REQUEST' }) as Error);
-  expect(() => readTrigger(given)).toThrow(text);
+])('rejects invalid trigger metadata with the error "%s"', (text, metadata) => {
+  const input = Object.keys(metadata).length === 0 ? {} : { consumerGroup: 'billing', ...metadata };
+  expect(() => readTrigger(input)).toThrow(expect.objectContaining({ errorName: 'INVALID_REQUEST' }) as Error);
+  expect(() => readTrigger(input)).toThrow(text);
 });

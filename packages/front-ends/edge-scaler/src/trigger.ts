@@ -52,35 +52,35 @@ const MAX_PARTITIONS = 100_000;
 
 /** Throws INVALID_REQUEST for the first invalid key or value. */
 export function readTrigger(metadata: Readonly<Record<string, string>>): Trigger {
-  const given = new Map<string, string>();
+  const input = new Map<string, string>();
   for (const [key, value] of Object.entries(metadata)) {
     const name = key.endsWith(FROM_ENVIRONMENT) ? key.slice(0, -FROM_ENVIRONMENT.length) : key;
-    if (KEYS.includes(name)) given.set(name, value.trim());
-    else if (!UNUSED.includes(name)) throw illegal(`unknown key ${key}; the valid keys are ${KEYS.join(', ')}`);
+    if (KEYS.includes(name)) input.set(name, value.trim());
+    else if (!UNUSED.includes(name)) throw invalid(`unknown key ${key}; the valid keys are ${KEYS.join(', ')}`);
   }
-  const [consumerGroup, shareGroup] = [given.get('consumerGroup') ?? '', given.get('shareGroup') ?? ''];
-  if ((consumerGroup === '') === (shareGroup === '')) throw illegal('set exactly one of consumerGroup and shareGroup');
+  const [consumerGroup, shareGroup] = [input.get('consumerGroup') ?? '', input.get('shareGroup') ?? ''];
+  if ((consumerGroup === '') === (shareGroup === '')) throw invalid('set exactly one of consumerGroup and shareGroup');
   const isShareGroup = shareGroup !== '';
-  const misplaced = FOR_CONSUMER_GROUPS.find((key) => isShareGroup && given.has(key));
+  const misplaced = FOR_CONSUMER_GROUPS.find((key) => isShareGroup && input.has(key));
   if (misplaced !== undefined)
-    throw illegal(`${misplaced} applies only to consumer groups; remove it when shareGroup is set`);
-  const topics = (given.get('topic') ?? '').split(',').flatMap((name) => name.trim() || []);
-  const isTrue = (key: string) => readBoolean(key, given.get(key));
+    throw invalid(`${misplaced} applies only to consumer groups; remove it when shareGroup is set`);
+  const topics = (input.get('topic') ?? '').split(',').flatMap((name) => name.trim() || []);
+  const isTrue = (key: string) => readBoolean(key, input.get(key));
   const trigger: Trigger = {
     group: isShareGroup ? shareGroup : consumerGroup,
     isShareGroup,
     topics: [...new Set(topics)],
-    partitions: topics.length === 0 ? undefined : readPartitions(given.get('partitionLimitation') ?? ''),
-    lagThreshold: readNumber('lagThreshold', given.get('lagThreshold'), 1, DEFAULT_LAG),
-    activationLagThreshold: readNumber('activationLagThreshold', given.get('activationLagThreshold'), 0, 0),
-    startsAt: readStart(given.get('offsetResetPolicy'), isShareGroup),
+    partitions: topics.length === 0 ? undefined : readPartitions(input.get('partitionLimitation') ?? ''),
+    lagThreshold: readNumber('lagThreshold', input.get('lagThreshold'), 1, DEFAULT_LAG),
+    activationLagThreshold: readNumber('activationLagThreshold', input.get('activationLagThreshold'), 0, 0),
+    startsAt: readStart(input.get('offsetResetPolicy'), isShareGroup),
     ignoresNewPartitions: isTrue('scaleToZeroOnInvalidOffset'),
     excludesStuckPartitions: isTrue('excludePersistentLag'),
     limit: isShareGroup ? 'none' : readLimit(isTrue),
   };
   const needsTopic = trigger.limit === 'partitions-with-lag' || trigger.limit === 'even';
   if (needsTopic && topics.length === 0) {
-    throw illegal('limitToPartitionsWithLag and ensureEvenDistributionOfPartitions require a topic');
+    throw invalid('limitToPartitionsWithLag and ensureEvenDistributionOfPartitions require a topic');
   }
   return trigger;
 }
@@ -103,7 +103,7 @@ function readLimit(isTrue: (key: string) => boolean): Trigger['limit'] {
   ).filter(([key]) => isTrue(key));
   const [first, second] = chosen;
   if (first !== undefined && second !== undefined)
-    throw illegal(`${first[0]} and ${second[0]} cannot be used together`);
+    throw invalid(`${first[0]} and ${second[0]} cannot be used together`);
   return first?.[1] ?? 'partitions';
 }
 
@@ -111,21 +111,21 @@ function readLimit(isTrue: (key: string) => boolean): Trigger['limit'] {
 function readStart(value: string | undefined, isShareGroup: boolean): Trigger['startsAt'] {
   if (value === undefined || value === '') return isShareGroup ? 'earliest' : 'latest';
   if (value === 'latest' || value === 'earliest') return value;
-  throw illegal(`offsetResetPolicy must be latest or earliest, not ${value}`);
+  throw invalid(`offsetResetPolicy must be latest or earliest, not ${value}`);
 }
 
 function readBoolean(key: string, value = ''): boolean {
   const text = value.toLowerCase();
   if (text === 'true') return true;
   if (text === 'false' || text === '') return false;
-  throw illegal(`${key} must be true or false, not ${value}`);
+  throw invalid(`${key} must be true or false, not ${value}`);
 }
 
-function readNumber(key: string, value: string | undefined, min: number, otherwise: number): number {
-  if (value === undefined || value === '') return otherwise;
+function readNumber(key: string, value: string | undefined, min: number, defaultValue: number): number {
+  if (value === undefined || value === '') return defaultValue;
   const number = /^\d{1,15}$/.test(value) ? Number(value) : Number.NaN;
   if (number >= min) return number;
-  throw illegal(`${key} must be an integer of at least ${min}, not ${value}`);
+  throw invalid(`${key} must be an integer of at least ${min}, not ${value}`);
 }
 
 /** `1,2,10-12`. */
@@ -136,11 +136,11 @@ function readPartitions(text: string): ReadonlySet<number> | undefined {
     const [, first, last = first] = /^\s*(\d{1,9})\s*(?:-\s*(\d{1,9})\s*)?$/.exec(part) ?? [];
     const [from, to] = [Number(first), Number(last)];
     if (!(from <= to) || to - from >= MAX_PARTITIONS) {
-      throw illegal(`partitionLimitation must be a list of partitions and ranges such as 1,2,10-12, not ${text}`);
+      throw invalid(`partitionLimitation must be a list of partitions and ranges such as 1,2,10-12, not ${text}`);
     }
     for (let partition = from; partition <= to; partition += 1) partitions.add(partition);
   }
   return partitions;
 }
 
-const illegal = (why: string) => new BarnabasError('INVALID_REQUEST', `Invalid trigger metadata: ${why}`);
+const invalid = (reason: string) => new BarnabasError('INVALID_REQUEST', `Invalid trigger metadata: ${reason}`);

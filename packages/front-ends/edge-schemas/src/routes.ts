@@ -20,7 +20,7 @@ import {
 } from './wire.js';
 import type { Fields } from './wire.js';
 
-export interface Asked {
+export interface RouteRequest {
   readonly schemas: ServiceClient<v1.SchemaServiceDefinition>;
   /** The decoded path segments that match `*`. */
   readonly names: readonly string[];
@@ -33,7 +33,7 @@ export interface Asked {
 type Route = readonly [
   method: 'GET' | 'POST' | 'PUT' | 'DELETE',
   path: string,
-  answer: (asked: Asked) => Promise<unknown>,
+  answer: (request: RouteRequest) => Promise<unknown>,
 ];
 
 /** A response that is a schema's text alone. */
@@ -51,18 +51,18 @@ export const ROUTES: readonly Route[] = [
   ['POST', '/subjects/*/versions', register],
   ['POST', '/subjects/*', lookup],
   ['GET', '/subjects/*/metadata', latestWithMetadata],
-  ['DELETE', '/subjects/*', async (asked) => (await remove(asked)).versions],
-  ['GET', '/subjects/*/versions/*', async (asked) => entity(await versionOf(asked))],
-  ['GET', '/subjects/*/versions/*/schema', async (asked) => new Text((await versionOf(asked)).schema?.text ?? '')],
+  ['DELETE', '/subjects/*', async (request) => (await remove(request)).versions],
+  ['GET', '/subjects/*/versions/*', async (request) => entity(await versionOf(request))],
+  ['GET', '/subjects/*/versions/*/schema', async (request) => new Text((await versionOf(request)).schema?.text ?? '')],
   ['GET', '/subjects/*/versions/*/referencedby', referencedBy],
   ['POST', '/subjects/*/versions/*/tags', () => Promise.reject(unsupportedTags())],
-  ['DELETE', '/subjects/*/versions/*', async (asked) => (await remove(asked)).versions[0]],
+  ['DELETE', '/subjects/*/versions/*', async (request) => (await remove(request)).versions[0]],
   ['GET', '/schemas', allSchemas],
   ['GET', '/schemas/types', async () => ['JSON', 'PROTOBUF', 'AVRO']],
   ['GET', '/schemas/ids/*', schemaById],
-  ['GET', '/schemas/ids/*/schema', async (asked) => new Text((await byId(asked)).schema?.text ?? '')],
-  ['GET', '/schemas/ids/*/subjects', async (asked) => page(asked.given, subjectsOf(await usesOf(asked)))],
-  ['GET', '/schemas/ids/*/versions', async (asked) => page(asked.given, await usesOf(asked))],
+  ['GET', '/schemas/ids/*/schema', async (request) => new Text((await byId(request)).schema?.text ?? '')],
+  ['GET', '/schemas/ids/*/subjects', async (request) => page(request.given, subjectsOf(await usesOf(request)))],
+  ['GET', '/schemas/ids/*/versions', async (request) => page(request.given, await usesOf(request))],
   ['GET', '/schemas/guids/*', noGuids],
   ['GET', '/schemas/guids/*/ids', noGuids],
   [
@@ -88,7 +88,7 @@ export const ROUTES: readonly Route[] = [
 ];
 
 /** Empty for the registry as a whole. */
-const subjectOf = ({ names: [subject = ''] }: Asked): string => unqualified(subject);
+const subjectOf = ({ names: [subject = ''] }: RouteRequest): string => unqualified(subject);
 const subjectsOf = (all: readonly { readonly subject: string }[]): string[] => [
   ...new Set(all.map(({ subject }) => subject)),
 ];
@@ -98,7 +98,7 @@ const objectOf = (json: string | undefined): Fields => parseJson(json ?? '{}') a
 
 // --- subjects ---
 
-async function subjects({ schemas, given }: Asked): Promise<unknown> {
+async function subjects({ schemas, given }: RouteRequest): Promise<unknown> {
   const isDeletedOnly = flag(given, 'deletedOnly');
   const prefix = unqualified(given.optional('subjectPrefix') ?? '');
   const listed = await schemas.listSubjects(
@@ -113,18 +113,18 @@ async function subjects({ schemas, given }: Asked): Promise<unknown> {
 }
 
 /** Oldest first. */
-async function versionsOf(asked: Asked, includeDeleted: boolean): Promise<readonly v1.SchemaVersion[]> {
-  const subject = subjectOf(asked);
+async function versionsOf(request: RouteRequest, includeDeleted: boolean): Promise<readonly v1.SchemaVersion[]> {
+  const subject = subjectOf(request);
   // Fails with the right error if there are none.
-  await asked.schemas.getSchemaVersion({ subject, includeDeleted, serialized: false }, options);
-  const listed = await asked.schemas.listSubjects({ prefix: subject, includeDeleted }, options);
-  return listed.versions.filter((one) => one.subject === subject);
+  await request.schemas.getSchemaVersion({ subject, includeDeleted, serialized: false }, options);
+  const listed = await request.schemas.listSubjects({ prefix: subject, includeDeleted }, options);
+  return listed.versions.filter((version) => version.subject === subject);
 }
 
-async function versionNumbers(asked: Asked): Promise<unknown> {
-  const { given } = asked;
+async function versionNumbers(request: RouteRequest): Promise<unknown> {
+  const { given } = request;
   const isDeletedOnly = flag(given, 'deletedOnly');
-  const all = await versionsOf(asked, flag(given, 'deleted') || isDeletedOnly);
+  const all = await versionsOf(request, flag(given, 'deleted') || isDeletedOnly);
   const chosen = page(
     given,
     all.filter(({ deleted }) => deleted || !isDeletedOnly),
@@ -132,7 +132,7 @@ async function versionNumbers(asked: Asked): Promise<unknown> {
   return chosen.map(({ version, deleted }) => (deleted && flag(given, 'deletedAsNegative') ? -version : version));
 }
 
-async function register(asked: Asked): Promise<unknown> {
+async function register(asked: RouteRequest): Promise<unknown> {
   const { schemas, given, body } = asked;
   const fields = await body();
   if (flag(given, 'force')) throw unsupported('force=true', 'Set the compatibility of the subject to NONE instead.');
@@ -145,14 +145,14 @@ async function register(asked: Asked): Promise<unknown> {
   return { id: registered.version?.id, version: registered.version?.version };
 }
 
-async function lookup(asked: Asked): Promise<unknown> {
+async function lookup(asked: RouteRequest): Promise<unknown> {
   const { schemas, given, body } = asked;
   const request = { subject: subjectOf(asked), schema: schemaOf(await body()), includeDeleted: flag(given, 'deleted') };
   return entity(await formatted(asked, await schemas.lookupSchema(request, options), formatOf(given)));
 }
 
 async function formatted(
-  { schemas }: Asked,
+  { schemas }: RouteRequest,
   found: v1.LookupSchemaResponse,
   format: ReturnType<typeof formatOf>,
 ): Promise<v1.LookupSchemaResponse> {
@@ -160,63 +160,64 @@ async function formatted(
   return { ...found, schema: (await schemas.getSchema({ id: found.version?.id ?? 0, ...format }, options)).schema };
 }
 
-async function latestWithMetadata(asked: Asked): Promise<unknown> {
-  const { schemas, given, query } = asked;
+async function latestWithMetadata(request: RouteRequest): Promise<unknown> {
+  const { schemas, given, query } = request;
   const [keys, values] = [query.getAll('key'), query.getAll('value')];
-  for (const { subject, version } of (await versionsOf(asked, flag(given, 'deleted'))).toReversed()) {
+  for (const { subject, version } of (await versionsOf(request, flag(given, 'deleted'))).toReversed()) {
     const found = await schemas.getSchemaVersion(
       { subject, version, includeDeleted: true, ...formatOf(given) },
       options,
     );
     const properties = objectOf(found.schema?.metadata)['properties'] as Fields | null | undefined;
     if (properties === undefined || properties === null) continue;
-    if (keys.slice(0, values.length).every((key, at) => String(properties[key]) === values[at])) return entity(found);
+    if (keys.slice(0, values.length).every((key, index) => String(properties[key]) === values[index]))
+      return entity(found);
   }
-  throw notFound(`No version of subject ${subjectOf(asked)} has these metadata properties.`, 40403);
+  throw notFound(`No version of subject ${subjectOf(request)} has these metadata properties.`, 40403);
 }
 
-function remove(asked: Asked): Promise<v1.DeleteSchemasResponse> {
-  const { schemas, names, given } = asked;
+function remove(request: RouteRequest): Promise<v1.DeleteSchemasResponse> {
+  const { schemas, names, given } = request;
   const version = names[1] === undefined ? undefined : versionNumber(names[1]);
-  return schemas.deleteSchemas({ subject: subjectOf(asked), version, permanent: flag(given, 'permanent') }, options);
+  return schemas.deleteSchemas({ subject: subjectOf(request), version, permanent: flag(given, 'permanent') }, options);
 }
 
-function versionOf(asked: Asked): Promise<v1.GetSchemaVersionResponse> {
+function versionOf(asked: RouteRequest): Promise<v1.GetSchemaVersionResponse> {
   const { schemas, names, given, query } = asked;
   if (query.has('findTags')) throw unsupportedTags();
   const request = { subject: subjectOf(asked), version: versionNumber(names[1] ?? ''), ...formatOf(given) };
   return schemas.getSchemaVersion({ ...request, includeDeleted: flag(given, 'deleted') }, options);
 }
 
-async function referencedBy(asked: Asked): Promise<unknown> {
-  const ids = new Set((await versionOf(asked)).referencedBy.map(({ id }) => id));
+async function referencedBy(request: RouteRequest): Promise<unknown> {
+  const ids = new Set((await versionOf(request)).referencedBy.map(({ id }) => id));
   return page(
-    asked.given,
-    [...ids].sort((one, other) => one - other),
+    request.given,
+    [...ids].sort((a, b) => a - b),
   );
 }
 
 // --- schemas ---
 
-function byId({ schemas, names: [id = ''], given, query }: Asked): Promise<v1.GetSchemaResponse> {
+function byId({ schemas, names: [id = ''], given, query }: RouteRequest): Promise<v1.GetSchemaResponse> {
   if (query.has('findTags')) throw unsupportedTags();
   // The subject only selects a context, in which the id would mean another schema.
   unqualified(given.optional('subject') ?? '');
   return schemas.getSchema({ id: idNumber(id), ...formatOf(given) }, options);
 }
 
-async function schemaById(asked: Asked): Promise<unknown> {
-  const { schema, maxId } = await byId(asked);
-  return { ...content(schema), ...(flag(asked.given, 'fetchMaxId') ? { maxId } : {}) };
+async function schemaById(request: RouteRequest): Promise<unknown> {
+  const { schema, maxId } = await byId(request);
+  return { ...content(schema), ...(flag(request.given, 'fetchMaxId') ? { maxId } : {}) };
 }
 
-async function usesOf(asked: Asked): Promise<readonly Pick<v1.SchemaVersion, 'subject' | 'version'>[]> {
-  const { versions } = await byId(asked);
-  const chosen = versions.filter(({ deleted }) => !deleted || flag(asked.given, 'deleted'));
+async function usesOf(request: RouteRequest): Promise<readonly Pick<v1.SchemaVersion, 'subject' | 'version'>[]> {
+  const { versions } = await byId(request);
+  const chosen = versions.filter(({ deleted }) => !deleted || flag(request.given, 'deleted'));
   return chosen.map(({ subject, version }) => ({ subject, version }));
 }
 
-async function allSchemas({ schemas, given, query }: Asked): Promise<unknown> {
+async function allSchemas({ schemas, given, query }: RouteRequest): Promise<unknown> {
   if (['resourceType', 'associationType', 'lifecycle'].some((name) => query.has(name))) {
     throw unsupported('associations', 'Filter by subjectPrefix.');
   }
@@ -226,7 +227,7 @@ async function allSchemas({ schemas, given, query }: Asked): Promise<unknown> {
   };
   const { versions } = await schemas.listSubjects(request, options);
   const isLatestOnly = flag(given, 'latestOnly');
-  const chosen = versions.filter(({ subject }, at) => !isLatestOnly || versions[at + 1]?.subject !== subject);
+  const chosen = versions.filter(({ subject }, index) => !isLatestOnly || versions[index + 1]?.subject !== subject);
   const load = (some: readonly v1.SchemaVersion[]) =>
     Promise.all(
       some.map(({ subject, version }) =>
@@ -242,7 +243,7 @@ async function allSchemas({ schemas, given, query }: Asked): Promise<unknown> {
   return page(given, (await load(chosen)).filter(hasRule)).map(entity);
 }
 
-async function check(asked: Asked): Promise<unknown> {
+async function check(asked: RouteRequest): Promise<unknown> {
   const { schemas, names, given, body } = asked;
   const version = names[1] === undefined ? undefined : versionNumber(names[1]);
   const request = { subject: subjectOf(asked), schema: schemaOf(await body()), version };
@@ -265,17 +266,17 @@ function ownConfig(subject: string, found: v1.GetSchemaConfigResponse): Fields |
   return level === undefined && ownOptions === undefined ? undefined : { ...objectOf(ownOptions), ...level };
 }
 
-async function getConfig(asked: Asked): Promise<unknown> {
-  const subject = subjectOf(asked);
-  const found = await asked.schemas.getSchemaConfig({ subject }, options);
-  if (flag(asked.given, 'defaultToGlobal'))
+async function getConfig(request: RouteRequest): Promise<unknown> {
+  const subject = subjectOf(request);
+  const found = await request.schemas.getSchemaConfig({ subject }, options);
+  if (flag(request.given, 'defaultToGlobal'))
     return { ...objectOf(found.options), compatibilityLevel: found.compatibility };
   const own = ownConfig(subject, found);
   if (own === undefined) throw notFound(`Subject ${subject} has no subject-level configuration.`, 40408);
   return own;
 }
 
-async function putConfig(asked: Asked): Promise<unknown> {
+async function putConfig(asked: RouteRequest): Promise<unknown> {
   const { compatibility: level, ...others } = await asked.body();
   if (level !== undefined && level !== null && (typeof level !== 'string' || level === '')) {
     throw new BarnabasError('INVALID_REQUEST', '"compatibility" must be a compatibility level.', {
@@ -296,46 +297,46 @@ async function putConfig(asked: Asked): Promise<unknown> {
 }
 
 /** Responds with the previous configuration. */
-async function deleteConfig(asked: Asked): Promise<unknown> {
-  const subject = subjectOf(asked);
-  const found = await asked.schemas.getSchemaConfig({ subject }, options);
+async function deleteConfig(request: RouteRequest): Promise<unknown> {
+  const subject = subjectOf(request);
+  const found = await request.schemas.getSchemaConfig({ subject }, options);
   const own = ownConfig(subject, found);
   if (own === undefined) throw notFound(`Subject ${subject} has no subject-level configuration.`, 40401);
   const removed = Object.fromEntries(Object.keys(objectOf(found.ownOptions)).map((name) => [name, null]));
-  await asked.schemas.alterSchemaConfig(
+  await request.schemas.alterSchemaConfig(
     { subject, force: false, compatibility: '', options: stringifyJson(removed) },
     options,
   );
   return own;
 }
 
-async function getMode(asked: Asked): Promise<unknown> {
-  const subject = subjectOf(asked);
-  const { mode, hasMode } = await asked.schemas.getSchemaConfig({ subject }, options);
-  if (subject === '' || hasMode || flag(asked.given, 'defaultToGlobal')) return { mode };
+async function getMode(request: RouteRequest): Promise<unknown> {
+  const subject = subjectOf(request);
+  const { mode, hasMode } = await request.schemas.getSchemaConfig({ subject }, options);
+  if (subject === '' || hasMode || flag(request.given, 'defaultToGlobal')) return { mode };
   throw notFound(`Subject ${subject} has no subject-level mode.`, 40409);
 }
 
-async function putMode(asked: Asked): Promise<unknown> {
-  const { mode, ...others } = await asked.body();
+async function putMode(request: RouteRequest): Promise<unknown> {
+  const { mode, ...others } = await request.body();
   if (typeof mode !== 'string' || mode === '' || Object.values(others).some((value) => value !== null)) {
     throw new BarnabasError('INVALID_REQUEST', 'The body must be {"mode": "…"}.', { registryCode: 42204 });
   }
-  await asked.schemas.alterSchemaConfig(
-    { subject: subjectOf(asked), force: flag(asked.given, 'force'), mode },
+  await request.schemas.alterSchemaConfig(
+    { subject: subjectOf(request), force: flag(request.given, 'force'), mode },
     options,
   );
   return { mode: mode.toUpperCase() };
 }
 
 /** Responds with the previous mode. */
-async function deleteMode(asked: Asked): Promise<unknown> {
-  const subject = subjectOf(asked);
-  if (subject === '' && flag(asked.given, 'recursive')) {
+async function deleteMode(request: RouteRequest): Promise<unknown> {
+  const subject = subjectOf(request);
+  if (subject === '' && flag(request.given, 'recursive')) {
     throw unsupported('recursive=true', 'Delete the mode of each subject.');
   }
-  const { mode, hasMode } = await asked.schemas.getSchemaConfig({ subject }, options);
+  const { mode, hasMode } = await request.schemas.getSchemaConfig({ subject }, options);
   if (subject !== '' && !hasMode) throw notFound(`Subject ${subject} has no subject-level mode.`, 40401);
-  await asked.schemas.alterSchemaConfig({ subject, force: false, mode: '' }, options);
+  await request.schemas.alterSchemaConfig({ subject, force: false, mode: '' }, options);
   return { mode };
 }

@@ -1,4 +1,4 @@
-/** The REST interface of Confluent's Schema Registry, at a node whose clients log in with passwords. */
+/** Tests the Confluent-compatible Schema Registry REST API on a node with password authentication. */
 import { ruleKey } from '@barnabas/broker';
 import { BarnabasClient } from '@barnabas/client';
 import { startTestNode } from '../../../../test/support/test-node.js';
@@ -32,10 +32,10 @@ afterAll(async () => {
   await node.stop(2_000);
 });
 
-/** `ask('PUT /config', { compatibility: 'FULL' })` gives the status and the body. */
-async function ask(what: string, body?: object | string, user = 'admin:a'): Promise<readonly [number, unknown]> {
-  const [method = '', place = ''] = what.split(' ');
-  const response = await fetch(`http://127.0.0.1:${node.http?.port}${place}`, {
+/** `callApi('PUT /config', { compatibility: 'FULL' })` returns the status and the body. */
+async function callApi(what: string, body?: object | string, user = 'admin:a'): Promise<readonly [number, unknown]> {
+  const [method = '', route = ''] = what.split(' ');
+  const response = await fetch(`http://127.0.0.1:${node.http?.port}${route}`, {
     method,
     headers: {
       ...(user !== '' && { authorization: `Basic ${Buffer.from(user).toString('base64')}` }),
@@ -52,72 +52,78 @@ const text = (...fields: readonly string[]): string =>
   JSON.stringify({ type: 'record', name: 'Order', fields: fields.map((name) => ({ name, type: 'int' })) });
 const schema = text();
 
-test('schemas are registered, found and deleted as serializers and tools ask for it', async () => {
+test('registers, looks up and deletes schemas through the REST API', async () => {
   const at = '/subjects/orders-value';
-  expect(await ask(`POST ${at}/versions`, { schema })).toEqual([200, { id: 1, version: 1 }]);
-  expect(await ask(`POST ${at}/versions?normalize=true`, { schema })).toMatchObject([200, { id: 1 }]);
+  expect(await callApi(`POST ${at}/versions`, { schema })).toEqual([200, { id: 1, version: 1 }]);
+  expect(await callApi(`POST ${at}/versions?normalize=true`, { schema })).toMatchObject([200, { id: 1 }]);
   const entity = { subject: 'orders-value', version: 1, id: 1, schema };
-  expect(await ask(`POST ${at}`, { schema })).toEqual([200, entity]);
-  expect(await ask(`GET ${at}/versions/latest`)).toEqual([200, entity]);
-  expect(await ask(`GET ${at}/versions/1/schema`)).toEqual([200, JSON.parse(schema)]);
-  expect(await ask('GET /schemas/ids/1?fetchMaxId=false&subject=orders-value')).toEqual([200, { schema }]);
-  expect(await ask('GET /schemas/ids/1/versions')).toEqual([200, [{ subject: 'orders-value', version: 1 }]]);
-  expect(await ask('GET /schemas/ids/1/subjects')).toEqual([200, ['orders-value']]);
-  expect(await ask('GET /schemas/types')).toEqual([200, ['JSON', 'PROTOBUF', 'AVRO']]);
-  expect(await ask('GET /schemas?latestOnly=true')).toEqual([200, [entity]]);
+  expect(await callApi(`POST ${at}`, { schema })).toEqual([200, entity]);
+  expect(await callApi(`GET ${at}/versions/latest`)).toEqual([200, entity]);
+  expect(await callApi(`GET ${at}/versions/1/schema`)).toEqual([200, JSON.parse(schema)]);
+  expect(await callApi('GET /schemas/ids/1?fetchMaxId=false&subject=orders-value')).toEqual([200, { schema }]);
+  expect(await callApi('GET /schemas/ids/1/versions')).toEqual([200, [{ subject: 'orders-value', version: 1 }]]);
+  expect(await callApi('GET /schemas/ids/1/subjects')).toEqual([200, ['orders-value']]);
+  expect(await callApi('GET /schemas/types')).toEqual([200, ['JSON', 'PROTOBUF', 'AVRO']]);
+  expect(await callApi('GET /schemas?latestOnly=true')).toEqual([200, [entity]]);
 
   const references = [{ name: 'Order', subject: 'orders-value', version: 1 }];
   const user = { schema: '["null","Order"]', references };
-  expect(await ask('POST /subjects/more%2Fnames/versions', user)).toMatchObject([200, { id: 2 }]);
-  expect(await ask(`GET ${at}/versions/1/referencedby`)).toEqual([200, [2]]);
-  expect(await ask(`DELETE ${at}/versions/1`)).toMatchObject([422, { error_code: 42206 }]);
-  expect(await ask('GET /subjects')).toEqual([200, ['more/names', 'orders-value']]);
-  expect(await ask('DELETE /subjects/more%2Fnames')).toEqual([200, [1]]);
-  expect(await ask('GET /subjects?deletedOnly=true')).toEqual([200, ['more/names']]);
-  expect(await ask('DELETE /subjects/more%2Fnames?permanent=true')).toEqual([200, [1]]);
-  expect(await ask(`GET ${at}/versions`)).toEqual([200, [1]]);
+  expect(await callApi('POST /subjects/more%2Fnames/versions', user)).toMatchObject([200, { id: 2 }]);
+  expect(await callApi(`GET ${at}/versions/1/referencedby`)).toEqual([200, [2]]);
+  expect(await callApi(`DELETE ${at}/versions/1`)).toMatchObject([422, { error_code: 42206 }]);
+  expect(await callApi('GET /subjects')).toEqual([200, ['more/names', 'orders-value']]);
+  expect(await callApi('DELETE /subjects/more%2Fnames')).toEqual([200, [1]]);
+  expect(await callApi('GET /subjects?deletedOnly=true')).toEqual([200, ['more/names']]);
+  expect(await callApi('DELETE /subjects/more%2Fnames?permanent=true')).toEqual([200, [1]]);
+  expect(await callApi(`GET ${at}/versions`)).toEqual([200, [1]]);
 });
 
-test('compatibility and modes are asked for and set', async () => {
+test('gets and sets compatibility levels and modes', async () => {
   const [first, second] = [{ schema: text() }, { schema: text('count') }];
-  await ask('POST /subjects/c-value/versions', first);
+  await callApi('POST /subjects/c-value/versions', first);
   const verdict = { is_compatible: false, messages: [expect.stringContaining('field count of the new schema')] };
-  expect(await ask('POST /compatibility/subjects/c-value/versions/latest?verbose=true', second)).toEqual([
+  expect(await callApi('POST /compatibility/subjects/c-value/versions/latest?verbose=true', second)).toEqual([
     200,
     verdict,
   ]);
-  expect(await ask('POST /subjects/c-value/versions', second)).toMatchObject([409, { error_code: 409 }]);
-  expect(await ask('GET /config/c-value')).toMatchObject([404, { error_code: 40408 }]);
-  expect(await ask('GET /config/c-value?defaultToGlobal=true')).toEqual([200, { compatibilityLevel: 'BACKWARD' }]);
-  expect(await ask('PUT /config/c-value', { compatibility: 'FORWARD' })).toEqual([200, { compatibility: 'FORWARD' }]);
-  expect(await ask('POST /compatibility/subjects/c-value/versions', second)).toEqual([200, { is_compatible: true }]);
-  expect(await ask('DELETE /config/c-value')).toEqual([200, { compatibilityLevel: 'FORWARD' }]);
-  expect(await ask('PUT /mode/c-value', { mode: 'READONLY' })).toEqual([200, { mode: 'READONLY' }]);
-  expect(await ask('POST /subjects/c-value/versions', second)).toMatchObject([422, { error_code: 42205 }]);
-  expect(await ask('GET /mode')).toEqual([200, { mode: 'READWRITE' }]);
+  expect(await callApi('POST /subjects/c-value/versions', second)).toMatchObject([409, { error_code: 409 }]);
+  expect(await callApi('GET /config/c-value')).toMatchObject([404, { error_code: 40408 }]);
+  expect(await callApi('GET /config/c-value?defaultToGlobal=true')).toEqual([200, { compatibilityLevel: 'BACKWARD' }]);
+  expect(await callApi('PUT /config/c-value', { compatibility: 'FORWARD' })).toEqual([
+    200,
+    { compatibility: 'FORWARD' },
+  ]);
+  expect(await callApi('POST /compatibility/subjects/c-value/versions', second)).toEqual([
+    200,
+    { is_compatible: true },
+  ]);
+  expect(await callApi('DELETE /config/c-value')).toEqual([200, { compatibilityLevel: 'FORWARD' }]);
+  expect(await callApi('PUT /mode/c-value', { mode: 'READONLY' })).toEqual([200, { mode: 'READONLY' }]);
+  expect(await callApi('POST /subjects/c-value/versions', second)).toMatchObject([422, { error_code: 42205 }]);
+  expect(await callApi('GET /mode')).toEqual([200, { mode: 'READWRITE' }]);
 });
 
 test('data contracts, formats and the default context work as in Confluent’s API', async () => {
   const at = '/subjects/d-value';
   const defaultMetadata = { properties: { major: '1' } };
   const config = { compatibilityGroup: 'major', defaultMetadata };
-  expect(await ask('PUT /config/d-value', { ...config, alias: null })).toEqual([200, config]);
-  expect(await ask('GET /config/d-value')).toEqual([200, config]);
+  expect(await callApi('PUT /config/d-value', { ...config, alias: null })).toEqual([200, config]);
+  expect(await callApi('GET /config/d-value')).toEqual([200, config]);
   const first = { schema: text('d'), version: 1, metadata: defaultMetadata };
-  expect(await ask(`POST ${at}/versions`, { schema: text('d') })).toMatchObject([200, first]);
+  expect(await callApi(`POST ${at}/versions`, { schema: text('d') })).toMatchObject([200, first]);
   const references = [{ name: 'Order', subject: 'd-value', version: 1 }];
   const second = { schema: '["null","Order"]', references, metadata: { properties: { major: '2' } } };
-  expect(await ask(`POST ${at}/versions`, second)).toMatchObject([200, { version: 2 }]);
-  expect(await ask(`GET ${at}/metadata?key=major&value=1`)).toMatchObject([200, first]);
-  expect(await ask(`GET ${at}/metadata?key=major&value=3`)).toMatchObject([404, { error_code: 40403 }]);
-  expect(await ask(`GET ${at}/versions/2/schema?format=resolved`)).toEqual([200, ['null', JSON.parse(text('d'))]]);
-  expect(await ask('DELETE /contexts/:.:/subjects/:.:d-value/versions/2')).toEqual([200, 2]);
-  expect(await ask(`GET ${at}/versions?deleted=true&deletedAsNegative=true`)).toEqual([200, [1, -2]]);
-  expect(await ask('GET /subjects?subjectPrefix=:*:d-')).toEqual([200, ['d-value']]);
-  const invalid = await ask(`POST /compatibility${at}/versions?verbose=true`, { schema: '{' });
+  expect(await callApi(`POST ${at}/versions`, second)).toMatchObject([200, { version: 2 }]);
+  expect(await callApi(`GET ${at}/metadata?key=major&value=1`)).toMatchObject([200, first]);
+  expect(await callApi(`GET ${at}/metadata?key=major&value=3`)).toMatchObject([404, { error_code: 40403 }]);
+  expect(await callApi(`GET ${at}/versions/2/schema?format=resolved`)).toEqual([200, ['null', JSON.parse(text('d'))]]);
+  expect(await callApi('DELETE /contexts/:.:/subjects/:.:d-value/versions/2')).toEqual([200, 2]);
+  expect(await callApi(`GET ${at}/versions?deleted=true&deletedAsNegative=true`)).toEqual([200, [1, -2]]);
+  expect(await callApi('GET /subjects?subjectPrefix=:*:d-')).toEqual([200, ['d-value']]);
+  const invalid = await callApi(`POST /compatibility${at}/versions?verbose=true`, { schema: '{' });
   expect(invalid).toMatchObject([200, { is_compatible: false }]);
-  expect(await ask('DELETE /config/d-value')).toEqual([200, config]);
-  expect(await ask('DELETE /config/d-value')).toMatchObject([404, { error_code: 40401 }]);
+  expect(await callApi('DELETE /config/d-value')).toEqual([200, config]);
+  expect(await callApi('DELETE /config/d-value')).toMatchObject([404, { error_code: 40401 }]);
 });
 
 test.each<[what: string, body: object | string | undefined, code: number]>([
@@ -144,28 +150,28 @@ test.each<[what: string, body: object | string | undefined, code: number]>([
   ['POST /subjects/orders-value/versions', { schema, propagateSchemaTags: true }, 42205],
   ['POST /subjects/orders-value/versions', { schema, version: 1.5 }, 42201],
   ['POST /compatibility/subjects/none/versions/3', { schema }, 40402],
-])('%s with %j is refused with %i', async (what, body, code) => {
-  expect(await ask(what, body)).toMatchObject([Number(String(code).slice(0, 3)), { error_code: code }]);
+])('%s with %j is rejected with error code %i', async (what, body, code) => {
+  expect(await callApi(what, body)).toMatchObject([Number(String(code).slice(0, 3)), { error_code: code }]);
 });
 
-test('callers log in, and need the rights of the topic', async () => {
-  expect(await ask('GET /subjects', undefined, '')).toMatchObject([401, { error_code: 40101 }]);
-  expect(await ask('GET /subjects', undefined, 'ann:b')).toEqual([200, ['orders-value']]);
-  expect(await ask('POST /subjects/orders-key/versions', { schema: '"long"' }, 'ann:b')).toMatchObject([200, {}]);
-  expect(await ask('POST /subjects/other-value/versions', { schema }, 'ann:b')).toMatchObject([
+test('registry requests require authentication and the ACLs of the subject’s topic', async () => {
+  expect(await callApi('GET /subjects', undefined, '')).toMatchObject([401, { error_code: 40101 }]);
+  expect(await callApi('GET /subjects', undefined, 'ann:b')).toEqual([200, ['orders-value']]);
+  expect(await callApi('POST /subjects/orders-key/versions', { schema: '"long"' }, 'ann:b')).toMatchObject([200, {}]);
+  expect(await callApi('POST /subjects/other-value/versions', { schema }, 'ann:b')).toMatchObject([
     403,
     { error_code: 40301 },
   ]);
-  expect(await ask('DELETE /subjects/orders-key', undefined, 'ann:b')).toMatchObject([403, {}]);
-  expect(await ask('PUT /config', { compatibility: 'NONE' }, 'ann:b')).toMatchObject([403, {}]);
+  expect(await callApi('DELETE /subjects/orders-key', undefined, 'ann:b')).toMatchObject([403, {}]);
+  expect(await callApi('PUT /config', { compatibility: 'NONE' }, 'ann:b')).toMatchObject([403, {}]);
 });
 
-test('a topic that wants schemas refuses records without one', async () => {
-  const [, { id }] = (await ask('POST /subjects/strict-value/versions', { schema })) as [number, { id: number }];
+test('a topic with schema validation rejects records that have no schema', async () => {
+  const [, { id }] = (await callApi('POST /subjects/strict-value/versions', { schema })) as [number, { id: number }];
   await client.admin().createTopics([{ name: 'strict', configs: { 'value.schema.validation': 'subject' } }]);
   const producer = client.producer();
-  const refused = producer.send({ topic: 'strict', value: '{"id":17}' });
-  await expect(refused).rejects.toMatchObject({ errorName: 'INVALID_RECORD' });
+  const rejected = producer.send({ topic: 'strict', value: '{"id":17}' });
+  await expect(rejected).rejects.toMatchObject({ errorName: 'INVALID_RECORD' });
   const value = Buffer.from([0, 0, 0, 0, id, 34]);
   expect(await producer.send({ topic: 'strict', value })).toMatchObject({ offset: 0 });
 });

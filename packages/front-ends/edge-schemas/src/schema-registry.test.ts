@@ -44,7 +44,7 @@ test.each([
   ['?limit=-1', ['a', 'b', 'c']],
   ['?deletedOnly=true', ['c']],
 ])('/subjects%s lists each matching subject once', async (query, names) => {
-  const versions = ['a', 'a', 'b', 'c'].map((subject, at) => ({ subject, deleted: at === 0 || at === 3 }));
+  const versions = ['a', 'a', 'b', 'c'].map((subject, index) => ({ subject, deleted: index === 0 || index === 3 }));
   service.listSubjects.mockResolvedValue({ versions });
   expect(await call('GET', `/subjects${query}`)).toEqual([200, names]);
 });

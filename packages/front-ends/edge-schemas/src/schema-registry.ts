@@ -32,8 +32,8 @@ export function schemaRegistrySites({ localServer, hosts }: SchemaRegistrySitesO
     response.setHeader('x-content-type-options', 'nosniff');
     try {
       guard.checkSite(request);
-      const answered = await answerOf(localServer, request);
-      const text = answered instanceof Text ? answered.text : stringifyJson(answered);
+      const result = await handleRequest(localServer, request);
+      const text = result instanceof Text ? result.text : stringifyJson(result);
       send(response, 200, CONTENT_TYPE, Buffer.from(text));
     } catch (error) {
       fail(response, toBarnabasError(error));
@@ -42,7 +42,7 @@ export function schemaRegistrySites({ localServer, hosts }: SchemaRegistrySitesO
   return ROOTS.map((path) => ({ path, answer }));
 }
 
-async function answerOf(localServer: LocalServer, request: IncomingMessage): Promise<unknown> {
+async function handleRequest(localServer: LocalServer, request: IncomingMessage): Promise<unknown> {
   const { method = '', url = '' } = request;
   const [path = '', query = ''] = url.split('?');
   const parts = withoutContext(path.replace(/\/$/, '').split('/'));
@@ -50,16 +50,16 @@ async function answerOf(localServer: LocalServer, request: IncomingMessage): Pro
   const route = matching.find(([allowed]) => allowed === (method === 'HEAD' ? 'GET' : method));
   if (route === undefined) {
     const served = matching.map(([allowed]) => allowed).join(', ');
-    const why =
+    const reason =
       served === '' ? `Path ${path} was not found` : `Method ${method} is not allowed for ${path}. Use ${served}.`;
-    throw new BarnabasError('RESOURCE_NOT_FOUND', why, { registryCode: served === '' ? 404 : 405 });
+    throw new BarnabasError('RESOURCE_NOT_FOUND', reason, { registryCode: served === '' ? 404 : 405 });
   }
-  const [, pattern, answer] = route;
-  const names = pattern.split('/').flatMap((part, at) => (part === '*' ? [decoded(parts[at] ?? '')] : []));
+  const [, pattern, response] = route;
+  const names = pattern.split('/').flatMap((part, index) => (part === '*' ? [decoded(parts[index] ?? '')] : []));
   const { channel, connector } = await localServer.admit(request, CLIENT_ID);
   const parameters = new URLSearchParams(query);
   try {
-    return await answer({
+    return await response({
       schemas: channel.client(v1.SchemaServiceDefinition),
       names,
       given: new Parameters(parameters),
@@ -80,7 +80,7 @@ function withoutContext(parts: readonly string[]): readonly string[] {
 }
 
 const isMatch = (pattern: readonly string[], parts: readonly string[]): boolean =>
-  pattern.length === parts.length && pattern.every((part, at) => part === '*' || part === parts[at]);
+  pattern.length === parts.length && pattern.every((part, index) => part === '*' || part === parts[index]);
 
 async function fieldsOf(request: IncomingMessage): Promise<Fields> {
   const text = textOf(await readBody(request, MAX_BODY_BYTES));

@@ -26,14 +26,15 @@ export function unqualified(subject: string): string {
   return name;
 }
 
-const invalidSchema = (why: string): BarnabasError => new BarnabasError('INVALID_SCHEMA', why, { registryCode: 42201 });
+const invalidSchema = (reason: string): BarnabasError =>
+  new BarnabasError('INVALID_SCHEMA', reason, { registryCode: 42201 });
 
 /** A request without `schema` changes only the metadata or the rules of the latest version. */
 export function schemaOf(fields: Fields): v1.Schema {
   const { schema, schemaType, references, metadata, ruleSet } = fields;
   const isUsed = (value: unknown): boolean => value === true || (Array.isArray(value) && value.length > 0);
   if (TAG_FIELDS.some((name) => isUsed(fields[name]))) throw unsupportedTags();
-  const type = TYPES.find((one) => one === (schemaType ?? 'AVRO'));
+  const type = TYPES.find((type) => type === (schemaType ?? 'AVRO'));
   if (type === undefined) throw invalidSchema(`"schemaType" must be one of ${TYPES.join(', ')}.`);
   const json = (value: unknown) => (value === undefined || value === null ? undefined : stringifyJson(value));
   const contract = { metadata: json(metadata), ruleSet: json(ruleSet) };
@@ -44,8 +45,8 @@ export function schemaOf(fields: Fields): v1.Schema {
   return { type: v1.SchemaType[type], text, ...contract, references: listed.map(referenceOf) };
 }
 
-function referenceOf(given: unknown): v1.SchemaReference {
-  const { name, subject, version } = (given ?? {}) as Fields;
+function referenceOf(input: unknown): v1.SchemaReference {
+  const { name, subject, version } = (input ?? {}) as Fields;
   if (typeof name === 'string' && typeof subject === 'string' && isInt32(version)) {
     return { name, subject: unqualified(subject), version };
   }
@@ -65,8 +66,8 @@ export function numbersOf(fields: Fields): Pick<v1.RegisterSchemaRequest, 'id' |
 }
 
 /** Confluent's registry ignores formats that it does not know, and so does this one. */
-export function formatOf(given: Parameters): { readonly serialized: boolean; readonly resolved: boolean } {
-  const format = given.optional('format')?.toLowerCase();
+export function formatOf(input: Parameters): { readonly serialized: boolean; readonly resolved: boolean } {
+  const format = input.optional('format')?.toLowerCase();
   if (format === 'ignore_extensions' || format === 'logical') {
     throw unsupported(`format=${format}`, 'Use resolved, serialized or no format.');
   }
@@ -76,7 +77,7 @@ export function formatOf(given: Parameters): { readonly serialized: boolean; rea
 export function content(schema: v1.Schema | undefined): object {
   if (schema === undefined) return {};
   const { type, text, references, metadata, ruleSet } = schema;
-  const name = TYPES.find((one) => v1.SchemaType[one] === type);
+  const name = TYPES.find((item) => v1.SchemaType[item] === type);
   return {
     ...(name === 'AVRO' ? {} : { schemaType: name }),
     ...(references.length === 0 ? {} : { references }),
@@ -95,8 +96,8 @@ export function entity({ version: at, schema }: Pick<v1.GetSchemaVersionResponse
 export function versionNumber(text: string): number {
   if (text.toLowerCase() === 'latest' || text === '-1') return -1;
   if (/^\d{1,10}$/.test(text) && Number(text) > 0 && isInt32(Number(text))) return Number(text);
-  const why = `Version ${JSON.stringify(text)} is invalid. Use a positive integer or "latest".`;
-  throw new BarnabasError('INVALID_REQUEST', why, { registryCode: 42202 });
+  const reason = `Version ${JSON.stringify(text)} is invalid. Use a positive integer or "latest".`;
+  throw new BarnabasError('INVALID_REQUEST', reason, { registryCode: 42202 });
 }
 
 export function idNumber(text: string): number {
@@ -106,10 +107,10 @@ export function idNumber(text: string): number {
   });
 }
 
-export const flag = (given: Parameters, name: string): boolean => given.optional(name)?.toLowerCase() === 'true';
+export const flag = (input: Parameters, name: string): boolean => input.optional(name)?.toLowerCase() === 'true';
 
-export function page<T>(given: Parameters, all: readonly T[]): readonly T[] {
-  const offset = given.optionalInteger('offset') ?? 0;
-  const limit = given.optional('limit') === '-1' ? undefined : given.optionalInteger('limit');
+export function page<T>(input: Parameters, all: readonly T[]): readonly T[] {
+  const offset = input.optionalInteger('offset') ?? 0;
+  const limit = input.optional('limit') === '-1' ? undefined : input.optionalInteger('limit');
   return all.slice(offset, limit === undefined || limit === 0 ? undefined : offset + limit);
 }

@@ -17,7 +17,7 @@ import { LocalServer, LOCAL_ADDRESS, SQL_TOPIC } from '@barnabas/edge/local-serv
 import type { CallerAccess } from '@barnabas/edge/local-server';
 import type { ClusterNames } from './cluster-names.js';
 
-export interface SqlServiceParts {
+export interface SqlServiceOptions {
   readonly isEnabled: boolean;
   readonly router: ClusterRouter;
   readonly environment: Environment;
@@ -58,7 +58,7 @@ export interface SqlSession {
   close(): Promise<void>;
 }
 
-interface Surroundings {
+interface RuntimeContext {
   readonly localServer: LocalServer;
   readonly access: CallerAccess;
   readonly services: readonly ServiceRegistration[];
@@ -66,14 +66,14 @@ interface Surroundings {
 
 export class SqlSite {
   readonly registration: ServiceRegistration;
-  readonly #parts: SqlServiceParts;
+  readonly #parts: SqlServiceOptions;
   readonly #executing = new Set<AbortController>();
   readonly #temporary = path.join(tmpdir(), `barnabas-sql-${newId()}`);
-  #around: Surroundings | undefined;
+  #runtime: RuntimeContext | undefined;
   #running: Promise<Running> | undefined;
-  #stopLooking: (() => void) | undefined;
+  #stopWatching: (() => void) | undefined;
 
-  constructor(parts: SqlServiceParts) {
+  constructor(parts: SqlServiceOptions) {
     this.#parts = parts;
     this.registration = service(
       v1.SqlServiceDefinition,
@@ -86,19 +86,19 @@ export class SqlSite {
   start(localServer: LocalServer, access: CallerAccess, services: readonly ServiceRegistration[]): void {
     const { isEnabled, router } = this.#parts;
     if (!isEnabled) return;
-    const around = { localServer, access, services };
-    this.#around = around;
-    const look = (): void => {
+    const runtime = { localServer, access, services };
+    this.#runtime = runtime;
+    const poll = (): void => {
       if (router.view.topic(SQL_TOPIC) === undefined) return;
-      this.#stopLooking?.();
+      this.#stopWatching?.();
       // The next caller receives the error.
-      this.#run(around).catch(() => undefined);
+      this.#run(runtime).catch(() => undefined);
     };
-    this.#stopLooking = router.onChange(look);
-    look();
+    this.#stopWatching = router.onChange(poll);
+    poll();
   }
 
-  #run({ services, access }: Surroundings): Promise<Running> {
+  #run({ services, access }: RuntimeContext): Promise<Running> {
     this.#running ??= import('@barnabas/sql').then((module) => {
       const { environment, maxQueryBytes, stateDirectory, router, makeTopic } = this.#parts;
       const localServer = new LocalServer({ secure: (all) => all }, services, environment);
@@ -136,17 +136,17 @@ export class SqlSite {
     stream: ResponseStream<v1.ExecuteResponse>,
     context: CallContext,
   ): Promise<void> {
-    const over = new AbortController();
-    const out = new AnswerStream(stream, () => over.abort());
-    this.#executing.add(over);
+    const finished = new AbortController();
+    const out = new ResultStream(stream, () => finished.abort());
+    this.#executing.add(finished);
     try {
       const session = await this.open({ ...context.caller, identity: undefined, clientId: CLIENT_ID }, context.caller);
-      const caller = session.caller(AbortSignal.any([context.signal, over.signal]));
+      const caller = session.caller(AbortSignal.any([context.signal, finished.signal]));
       try {
         const { fromBeginning } = request;
-        for await (const answer of session.engine.execute(request.sql, caller, { fromBeginning })) {
-          await out.write(answer, session.module);
-          if (over.signal.aborted) break;
+        for await (const result of session.engine.execute(request.sql, caller, { fromBeginning })) {
+          await out.write(result, session.module);
+          if (finished.signal.aborted) break;
         }
         out.end();
       } finally {
@@ -155,24 +155,24 @@ export class SqlSite {
     } catch (error) {
       out.end(toBarnabasError(error));
     } finally {
-      this.#executing.delete(over);
+      this.#executing.delete(finished);
     }
   }
 
   /**
    * Opens a session whose statements read and write with the caller's permissions and quotas. The opener must close it.
    */
-  async open(who: Parameters<LocalServer['open']>[0], known?: CallContext['caller']): Promise<SqlSession> {
-    const around = this.#around;
-    if (around === undefined) {
+  async open(user: Parameters<LocalServer['open']>[0], known?: CallContext['caller']): Promise<SqlSession> {
+    const runtime = this.#runtime;
+    if (runtime === undefined) {
       throw new BarnabasError(
         'UNSUPPORTED_VERSION',
         'SQL is not enabled on this gateway. Use a gateway that has sql.enable=true.',
       );
     }
-    const { engine, module } = await this.#run(around);
-    const { localServer, access } = around;
-    const { channel, connector, caller } = localServer.open(who);
+    const { engine, module } = await this.#run(runtime);
+    const { localServer, access } = runtime;
+    const { channel, connector, caller } = localServer.open(user);
     const { clock, timers, random } = this.#parts.environment;
     const client = new BarnabasClient({
       bootstrap: LOCAL_ADDRESS,
@@ -180,7 +180,7 @@ export class SqlSite {
       connector,
       environment: { clock, timers, random },
     });
-    const { principal, address, clientId } = who;
+    const { principal, address, clientId } = user;
     const asked = known ?? caller ?? { principal, address, clientId, listener: '', gateway: undefined };
     const log = channel.client(v1.LogServiceDefinition);
     return {
@@ -206,9 +206,9 @@ export class SqlSite {
   }
 
   async stop(graceMs: number): Promise<void> {
-    this.#stopLooking?.();
-    this.#around = undefined;
-    for (const one of this.#executing) one.abort();
+    this.#stopWatching?.();
+    this.#runtime = undefined;
+    for (const item of this.#executing) item.abort();
     const running = await this.#running;
     await running?.engine.close(graceMs);
     await running?.client.close(0);
@@ -218,13 +218,13 @@ export class SqlSite {
 }
 
 /** Sends responses. Rows that are ready together share a message, and sending waits while the caller is not reading. */
-class AnswerStream {
+class ResultStream {
   #columns: Extract<Answer, { kind: 'columns' }>['columns'] = [];
   #waiting = v1.ExecuteResponse.create();
   #isScheduled = false;
   #drained: (() => void) | undefined;
   #isFull = false;
-  #isOver = false;
+  #isDone = false;
 
   constructor(
     private readonly stream: ResponseStream<v1.ExecuteResponse>,
@@ -234,31 +234,31 @@ class AnswerStream {
       onMessage: () => undefined,
       onDrain: () => this.#release(),
       onClose: () => {
-        this.#isOver = true;
+        this.#isDone = true;
         this.#release();
         onClose();
       },
     });
   }
 
-  async write(answer: Answer, { toJson, typeText }: SqlModule): Promise<void> {
-    switch (answer.kind) {
+  async write(result: Answer, { toJson, typeText }: SqlModule): Promise<void> {
+    switch (result.kind) {
       case 'columns':
         this.#flush();
-        this.#columns = answer.columns;
-        this.#waiting.columns = answer.columns.map(({ name, type }) => ({ name, type: typeText(type) }));
+        this.#columns = result.columns;
+        this.#waiting.columns = result.columns.map(({ name, type }) => ({ name, type: typeText(type) }));
         break;
       case 'row':
         this.#waiting.rows.push({
           json: stringifyJson(
-            Object.fromEntries(this.#columns.map(({ name, type }, at) => [name, toJson(answer.row[at], type)])),
+            Object.fromEntries(this.#columns.map(({ name, type }, index) => [name, toJson(result.row[index], type)])),
           ),
-          deleted: answer.isGone,
+          deleted: result.isGone,
         });
         break;
       case 'message':
         if (this.#waiting.message !== '') this.#flush();
-        this.#waiting.message = answer.text;
+        this.#waiting.message = result.text;
         break;
     }
     if (this.#waiting.rows.length >= MAX_ROWS) this.#flush();
@@ -269,18 +269,18 @@ class AnswerStream {
         this.#flush();
       });
     }
-    if (this.#isFull && !this.#isOver) await new Promise<void>((resolve) => (this.#drained = resolve));
+    if (this.#isFull && !this.#isDone) await new Promise<void>((resolve) => (this.#drained = resolve));
   }
 
   end(error?: BarnabasError): void {
     this.#flush();
-    this.#isOver = true;
+    this.#isDone = true;
     this.stream.end(error);
   }
 
   #flush(): void {
     const { columns, rows, message } = this.#waiting;
-    if (this.#isOver || columns.length + rows.length + message.length === 0) return;
+    if (this.#isDone || columns.length + rows.length + message.length === 0) return;
     this.#isFull = !this.stream.write(this.#waiting);
     this.#waiting = v1.ExecuteResponse.create();
   }

@@ -12,7 +12,7 @@ export interface EdgeDefinition {
    * Returns undefined, without loading the edge's code, if the edge is disabled. `isLocal` is true if the node's HTTP
    * port is reachable only from this machine. Throws a ConfigError for invalid values.
    */
-  load(given: Assignments, isLocal: boolean): Promise<MakeEdge | undefined>;
+  load(input: Assignments, isLocal: boolean): Promise<MakeEdge | undefined>;
 }
 
 /** The part of the node's configuration that an edge receives. */
@@ -35,8 +35,8 @@ export function defineEdge<K extends ConfigKeys>(options: EdgeOptions<K>): EdgeD
   return {
     name,
     config: definition,
-    async load(given, isLocal) {
-      const settings = { config: definition.resolve(given), isLocal };
+    async load(input, isLocal) {
+      const settings = { config: definition.resolve(input), isLocal };
       if (isOn?.(settings) === false) return undefined;
       const make = await code();
       return (parts) => make(parts, settings);

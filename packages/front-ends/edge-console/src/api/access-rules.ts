@@ -57,11 +57,11 @@ export const changes: Readonly<Record<string, Change>> = {
     }));
     await client.admin().incrementalAlterConfigs([{ resource: { type: 'user', name: user }, ops }]);
   }),
-  'add-rule': change(z.strictObject({ rule, allow: z.boolean() }), ({ client }, given) =>
-    changeRules(client, [{ key: ruleKey(given.rule), value: given.allow ? 'ALLOW' : 'DENY' }]),
+  'add-rule': change(z.strictObject({ rule, allow: z.boolean() }), ({ client }, input) =>
+    changeRules(client, [{ key: ruleKey(input.rule), value: input.allow ? 'ALLOW' : 'DENY' }]),
   ),
-  'delete-rule': change(z.strictObject({ rule }), ({ client }, given) =>
-    changeRules(client, [{ key: ruleKey(given.rule), op: 'delete' }]),
+  'delete-rule': change(z.strictObject({ rule }), ({ client }, input) =>
+    changeRules(client, [{ key: ruleKey(input.rule), op: 'delete' }]),
   ),
   /** Null removes a quota. */
   'set-quotas': change(
@@ -69,7 +69,7 @@ export const changes: Readonly<Record<string, Change>> = {
       entity: z.strictObject({ user: name, clientId: name, ip: name }),
       quotas: z.record(text, z.union([z.number(), z.string()]).nullable()),
     }),
-    ({ client }, given) => client.admin().alterClientQuotas([{ ...given, quotas: quotaNumbers(given.quotas) }]),
+    ({ client }, input) => client.admin().alterClientQuotas([{ ...input, quotas: quotaNumbers(input.quotas) }]),
   ),
 };
 

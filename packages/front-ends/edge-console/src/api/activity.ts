@@ -18,10 +18,10 @@ const MINUTE_MS = 60_000;
 const MAX_MINUTES = 360;
 /** The maximum number of points in a chart. */
 const MAX_POINTS = 360;
-const SHOWN = 5;
+const TOP_COUNT = 5;
 const SHOWN_CHANGES = 12;
 /** The window over which rates are measured. */
-export const PACE_MS = 5 * MINUTE_MS;
+export const RATE_WINDOW_MS = 5 * MINUTE_MS;
 
 export const pages: Readonly<Record<string, Page>> = {
   activity: async (view, parameters) => {
@@ -90,7 +90,7 @@ async function disksOf(view: CallerView, sinceMs: number): Promise<readonly Disk
   return brokers.flatMap(({ brokerId, intervalMs, series, error }): readonly Disk[] => {
     if (error !== undefined) return [{ brokerId, problem: error.message }];
     const valuesOf = (directory: string, metric: string): Values =>
-      (series.find((one) => one.name === directory && one.metric === metric)?.values ?? []).map((value) =>
+      (series.find((sery) => sery.name === directory && sery.metric === metric)?.values ?? []).map((value) =>
         Number.isNaN(value) ? null : value,
       );
     return [...new Set(series.map(({ name }) => name))].map((directory) => {
@@ -107,9 +107,9 @@ async function disksOf(view: CallerView, sinceMs: number): Promise<readonly Disk
 }
 
 /** Each topic's records per second over the last few minutes. */
-export async function topicPaces(view: Pick<CallerView, 'history'>, now: number) {
-  const recent = await historyOf(view, { subject: v1.HistorySubject.TOPIC, sinceMs: now - PACE_MS });
-  const paceOf = (values: Values | undefined) => {
+export async function topicRates(view: Pick<CallerView, 'history'>, now: number) {
+  const recent = await historyOf(view, { subject: v1.HistorySubject.TOPIC, sinceMs: now - RATE_WINDOW_MS });
+  const rateOf = (values: Values | undefined) => {
     const known = (values ?? []).filter((value) => value !== null);
     // The last interval is still in progress.
     const seconds = Math.max(10, (now - recent.startMs) / 1_000);
@@ -119,47 +119,47 @@ export async function topicPaces(view: Pick<CallerView, 'history'>, now: number)
     [...recent.series].map(([topic, metrics]) => [
       topic,
       {
-        records: paceOf(metrics.get('records_in')),
-        bytes: paceOf(metrics.get('bytes_in')),
-        bytesOut: paceOf(metrics.get('bytes_out')),
+        records: rateOf(metrics.get('records_in')),
+        bytes: rateOf(metrics.get('bytes_in')),
+        bytesOut: rateOf(metrics.get('bytes_out')),
       },
     ]),
   );
 }
 
 async function busiestTopics(view: CallerView, sinceMs: number, now: number) {
-  const paces = await topicPaces(view, now);
-  const support = await supportTopicsAmong(view.client.admin(), [...paces.keys()]);
-  const names = [...paces]
+  const rates = await topicRates(view, now);
+  const support = await supportTopicsAmong(view.client.admin(), [...rates.keys()]);
+  const names = [...rates]
     .filter(([topic, { bytes, bytesOut }]) => !isSystemTopic(topic) && !support.has(topic) && bytes + bytesOut > 0)
-    .sort(([, one], [, other]) => other.records - one.records || other.bytesOut - one.bytesOut)
-    .slice(0, SHOWN)
+    .sort(([, item], [, other]) => other.records - item.records || other.bytesOut - item.bytesOut)
+    .slice(0, TOP_COUNT)
     .map(([topic]) => topic);
   if (names.length === 0) return [];
   const history = await historyOf(view, { subject: v1.HistorySubject.TOPIC, names, sinceMs });
-  return names.map((topic) => ({ topic, ...paces.get(topic), recordsIn: trafficRates(history, topic, now).recordsIn }));
+  return names.map((topic) => ({ topic, ...rates.get(topic), recordsIn: trafficRates(history, topic, now).recordsIn }));
 }
 
 async function slowestGroups(view: CallerView, sinceMs: number, now: number) {
   const [recent, listed] = await Promise.all([
-    historyOf(view, { subject: v1.HistorySubject.GROUP, sinceMs: now - PACE_MS }),
+    historyOf(view, { subject: v1.HistorySubject.GROUP, sinceMs: now - RATE_WINDOW_MS }),
     view.client.admin().listGroups(),
   ]);
-  const known = new Map(listed.map((one) => [one.groupId, one]));
-  const behind = [...recent.series]
+  const known = new Map(listed.map((item) => [item.groupId, item]));
+  const lagging = [...recent.series]
     .map(([groupId, metrics]) => ({ groupId, lag: newestOf(metrics.get('lag')) ?? 0 }))
     .filter(({ groupId, lag }) => lag > 0 && known.has(groupId))
-    .sort((one, other) => other.lag - one.lag);
-  const names = behind.slice(0, SHOWN).map(({ groupId }) => groupId);
+    .sort((a, b) => b.lag - a.lag);
+  const names = lagging.slice(0, TOP_COUNT).map(({ groupId }) => groupId);
   const history =
     names.length === 0 ? undefined : await historyOf(view, { subject: v1.HistorySubject.GROUP, names, sinceMs });
-  const shown = behind.slice(0, SHOWN).map(({ groupId, lag }) => {
+  const shown = lagging.slice(0, TOP_COUNT).map(({ groupId, lag }) => {
     const { state = '', members = 0 } = known.get(groupId) ?? {};
     const { lags, committed } = progressIn(recent, groupId);
-    const verdict = paceVerdict(state, members, { lag, ...groupPace(lags, committed, recent.intervalMs) });
+    const verdict = paceVerdict(state, members, { lag, ...groupRates(lags, committed, recent.intervalMs) });
     return { groupId, lag, lags: history?.series.get(groupId)?.get('lag') ?? [], verdict };
   });
-  return { shown, behind: behind.length, all: listed.length };
+  return { shown, behind: lagging.length, all: listed.length };
 }
 
 /** A group's recorded progress, which is empty until its coordinator has sampled it. */
@@ -170,31 +170,31 @@ export function progressIn({ series }: History, groupId: string) {
 }
 
 /** A group's consume rate, and the produce rate of its topics. */
-export function groupPace(lags: Values, committed: Values, intervalMs: number) {
+export function groupRates(lags: Values, committed: Values, intervalMs: number) {
   const ends = committed.map((offset, index) => {
     const lag = lags[index] ?? null;
     return offset === null || lag === null ? null : offset + lag;
   });
   const [read, written] = [slopeOf(committed, intervalMs), slopeOf(ends, intervalMs)];
   // Offsets that were rewound or deleted give no meaningful rate.
-  const isPace = read !== undefined && written !== undefined && read >= 0 && written >= 0;
-  return { read: isPace ? read : undefined, written: isPace ? written : undefined };
+  const hasRates = read !== undefined && written !== undefined && read >= 0 && written >= 0;
+  return { read: hasRates ? read : undefined, written: hasRates ? written : undefined };
 }
 
 /** The changes that the caller may see, without those of internal topics. */
 async function changesFor({ changes: recent, permits, client }: CallerView) {
-  const maySeeAll = permits({ operation: 'DESCRIBE', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME });
-  const maySee = ({ topics, moreTopics }: RecentChange) =>
-    maySeeAll ||
+  const canSeeAll = permits({ operation: 'DESCRIBE', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME });
+  const canSee = ({ topics, moreTopics }: RecentChange) =>
+    canSeeAll ||
     (topics.length > 0 &&
       moreTopics === 0 &&
       topics.every((resourceName) => permits({ operation: 'DESCRIBE', resourceType: 'TOPIC', resourceName })));
-  const visible = recent.all.filter(maySee);
+  const visible = recent.all.filter(canSee);
   const support = await supportTopicsAmong(
     client.admin(),
     visible.flatMap(({ topics }) => topics),
   );
   const isInternal = ({ topics, moreTopics }: RecentChange) =>
     topics.length > 0 && moreTopics === 0 && topics.every((topic) => support.has(topic));
-  return { sinceMs: recent.sinceMs, shown: visible.filter((one) => !isInternal(one)).slice(0, SHOWN_CHANGES) };
+  return { sinceMs: recent.sinceMs, shown: visible.filter((item) => !isInternal(item)).slice(0, SHOWN_CHANGES) };
 }

@@ -27,7 +27,7 @@ export const changes: Readonly<Record<string, Change>> = {
   }),
   'elect-leaders': change(z.strictObject({}), async ({ client }) => {
     const elected = await client.admin().electLeaders('preferred');
-    return { elected: elected.filter((one) => one.elected).length };
+    return { elected: elected.filter((item) => item.elected).length };
   }),
   mirrors: change(
     z.strictObject({
@@ -50,12 +50,12 @@ async function overview(admin: Admin) {
     admin.listTopics({ internal: true }),
     offlineOf(admin),
   ]);
-  const partitions = topics.flatMap((one) => one.partitions);
+  const partitions = topics.flatMap((topic) => topic.partitions);
   const support = await supportTopicsAmong(
     admin,
     topics.map(({ name }) => name),
   );
-  const own = topics.filter(({ name, internal }) => !internal && !support.has(name));
+  const userTopics = topics.filter(({ name, internal }) => !internal && !support.has(name));
   const brokers = new Map(cluster.brokers.map(({ id }) => [id, { leads: 0, replicas: 0, outOfSync: 0 }]));
   for (const { leader, replicas, isr } of partitions) {
     const leading = brokers.get(leader);
@@ -75,9 +75,9 @@ async function overview(admin: Admin) {
     quorum,
     healing,
     nodes,
-    topics: own.length,
+    topics: userTopics.length,
     partitions: partitions.length,
-    ownPartitions: own.reduce((sum, one) => sum + one.partitions.length, 0),
+    ownPartitions: userTopics.reduce((sum, item) => sum + item.partitions.length, 0),
     notPreferred: partitions.filter(({ leader, replicas }) => leader >= 0 && leader !== replicas[0]).length,
     ...health(topics, offline),
   };
@@ -116,18 +116,18 @@ async function mirrors(admin: Admin) {
       source: configs['bootstrap.servers'],
     })),
     topics: topics.map(({ topic, state, link, sourceTopic, partitions }) => {
-      const own = progress.filter((one) => one.topic === topic).map(({ mirror }) => mirror);
-      const most = (numbers: readonly (number | undefined)[]) =>
-        numbers.some((one) => one === undefined || one < 0) ? undefined : Math.max(0, ...numbers.map(Number));
+      const userTopics = progress.filter((progres) => progres.topic === topic).map(({ mirror }) => mirror);
+      const max = (numbers: readonly (number | undefined)[]) =>
+        numbers.some((number) => number === undefined || number < 0) ? undefined : Math.max(0, ...numbers.map(Number));
       return {
         topic,
         state,
         link,
         sourceTopic,
         partitions: partitions.length,
-        lag: most(own.map((one) => one?.lag)),
-        lagMs: most(own.map((one) => one?.lagMs)),
-        error: own.find((one) => one?.error !== undefined)?.error?.message,
+        lag: max(userTopics.map((item) => item?.lag)),
+        lagMs: max(userTopics.map((item) => item?.lagMs)),
+        error: userTopics.find((item) => item?.error !== undefined)?.error?.message,
       };
     }),
   };

@@ -14,8 +14,8 @@ const TIMEOUT_MS = 10_000;
 
 export const pages: Readonly<Record<string, Page>> = {
   connectors: async (view) => {
-    await mayDescribe(view);
-    const absent = await whyAbsent(view);
+    await authorizeDescribe(view);
+    const absent = await unavailableReason(view);
     if (absent !== undefined) return { absent };
     const [connectors, plugins] = await Promise.all([
       call(view, 'GET', 'connectors?expand=status&expand=info'),
@@ -24,7 +24,7 @@ export const pages: Readonly<Record<string, Page>> = {
     return { connectors, plugins };
   },
   connector: async (view, parameters) => {
-    await mayDescribe(view);
+    await authorizeDescribe(view);
     await checkWorker(view);
     const path = pathOf(parameters.text('name'));
     const [info, status, topics] = await Promise.all([
@@ -42,7 +42,7 @@ export const changes: Readonly<Record<string, Change>> = {
   'change-connector': change(
     z.strictObject({ name, action: z.enum(['pause', 'resume', 'stop', 'restart', 'delete']) }),
     async (view, { name: connector, action }) => {
-      await mayAlter(view);
+      await authorizeAlter(view);
       const path = pathOf(connector);
       if (action === 'delete') await call(view, 'DELETE', path);
       else if (action === 'restart') await call(view, 'POST', `${path}/restart?includeTasks=true`);
@@ -50,12 +50,12 @@ export const changes: Readonly<Record<string, Change>> = {
     },
   ),
   'restart-task': change(z.strictObject({ name, task: z.int().min(0) }), async (view, { name: connector, task }) => {
-    await mayAlter(view);
+    await authorizeAlter(view);
     await call(view, 'POST', `${pathOf(connector)}/tasks/${task}/restart`);
   }),
   /** Creates the connector if it does not exist. */
   'set-connector': change(z.strictObject({ name, config: configValues }), async (view, { name: connector, config }) => {
-    await mayAlter(view);
+    await authorizeAlter(view);
     await call(view, 'PUT', `${pathOf(connector)}/config`, config);
   }),
 };
@@ -63,14 +63,14 @@ export const changes: Readonly<Record<string, Change>> = {
 const pathOf = (connector: string) => `connectors/${encodeURIComponent(connector)}`;
 
 /** Permissions are checked with calls that change nothing, but are rejected if the caller lacks the permission. */
-const mayDescribe = ({ client }: CallerView) => client.admin().listPartitionReassignments();
-async function mayAlter(view: CallerView): Promise<void> {
+const authorizeDescribe = ({ client }: CallerView) => client.admin().listPartitionReassignments();
+async function authorizeAlter(view: CallerView): Promise<void> {
   await view.client.admin().alterPartitionReassignments([]);
   await checkWorker(view);
 }
 
 /** Without a configured URL: why no worker of this cluster is on the default port. */
-async function whyAbsent(view: CallerView): Promise<string | undefined> {
+async function unavailableReason(view: CallerView): Promise<string | undefined> {
   const { url, isDefault = false } = view.connect;
   if (!isDefault) return undefined;
   const remedy = 'Start one with "barnabas connect start", or set console.connect.url to the REST URL of your workers.';
@@ -88,7 +88,7 @@ async function whyAbsent(view: CallerView): Promise<string | undefined> {
 }
 
 async function checkWorker(view: CallerView): Promise<void> {
-  const absent = await whyAbsent(view);
+  const absent = await unavailableReason(view);
   if (absent !== undefined) throw new BarnabasError('INVALID_REQUEST', absent);
 }
 
@@ -117,20 +117,20 @@ async function call(
     });
   } catch (error) {
     const { cause = error } = error as Error;
-    const why = cause instanceof Error ? cause.message : String(cause);
-    throw new BarnabasError('BROKER_NOT_AVAILABLE', `Cannot reach a Connect worker at ${url}: ${why}`);
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new BarnabasError('BROKER_NOT_AVAILABLE', `Cannot reach a Connect worker at ${url}: ${reason}`);
   }
   if (response.status === 401) {
-    const what = login === undefined ? 'require a user name and password' : 'rejected the user name and password';
+    const problem = login === undefined ? 'require a user name and password' : 'rejected the user name and password';
     throw new BarnabasError(
       'BROKER_NOT_AVAILABLE',
-      `The Connect workers at ${url} ${what}. Set console.connect.basic.auth.user.info on this gateway.`,
+      `The Connect workers at ${url} ${problem}. Set console.connect.basic.auth.user.info on this gateway.`,
     );
   }
   const text = await response.text();
-  const answer = parse(text);
-  if (response.ok) return answer ?? {};
-  const { message = `HTTP status ${response.status}` } = (answer ?? {}) as { readonly message?: string };
+  const result = parse(text);
+  if (response.ok) return result ?? {};
+  const { message = `HTTP status ${response.status}` } = (result ?? {}) as { readonly message?: string };
   throw new BarnabasError(errorOf(response.status), `Connect request failed: ${message}`);
 }
 

@@ -9,7 +9,7 @@ import { growthOf, historyOf } from '../histories.js';
 import type { Values } from '../histories.js';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
-import { groupPace, PACE_MS, progressIn } from './activity.js';
+import { groupRates, RATE_WINDOW_MS, progressIn } from './activity.js';
 
 const MAX_LAGS = 200;
 
@@ -69,8 +69,8 @@ export const changes: Readonly<Record<string, Change>> = {
     z.strictObject({ group: groupId, partitions: z.array(partitionOf).min(1) }),
     ({ client }, { group: id, partitions }) => client.admin().deleteGroupOffsets(id, partitions),
   ),
-  'delete-group': change(z.strictObject({ group: groupId }), ({ client }, given) =>
-    client.admin().deleteGroups([given.group]),
+  'delete-group': change(z.strictObject({ group: groupId }), ({ client }, input) =>
+    client.admin().deleteGroups([input.group]),
   ),
 };
 
@@ -81,8 +81,8 @@ async function group(view: CallerView, id: string) {
   const now = view.client.router.environment.clock.now();
   const [[found], history] = await Promise.all([view.client.admin().groupLag([id]), part(progressOf(view, id, now))]);
   if (found === undefined) throw new BarnabasError('GROUP_ID_NOT_FOUND', `Group ${id} does not exist`);
-  const partitions = found.partitions.map(({ member, error, ...one }) => ({
-    ...one,
+  const partitions = found.partitions.map(({ member, error, ...item }) => ({
+    ...item,
     memberId: member?.memberId,
     clientId: member?.clientId,
     error: error?.message,
@@ -95,17 +95,17 @@ async function group(view: CallerView, id: string) {
 
 /** Lists the groups, each with figures for the last few minutes if the brokers have sampled it. */
 async function groups(view: CallerView) {
-  const sinceMs = view.client.router.environment.clock.now() - PACE_MS;
+  const sinceMs = view.client.router.environment.clock.now() - RATE_WINDOW_MS;
   const [listed, recent] = await Promise.all([
     view.client.admin().listGroups(),
     part(historyOf(view, { subject: v1.HistorySubject.GROUP, sinceMs })),
   ]);
-  return listed.map((one) => {
-    if (!('value' in recent)) return one;
-    const { lags, committed, lag } = progressIn(recent.value, one.groupId);
-    if (lag === undefined) return one;
-    const pace = { lag, ...groupPace(lags, committed, recent.value.intervalMs) };
-    return { ...one, lag, verdict: paceVerdict(one.state, one.members, pace) };
+  return listed.map((item) => {
+    if (!('value' in recent)) return item;
+    const { lags, committed, lag } = progressIn(recent.value, item.groupId);
+    if (lag === undefined) return item;
+    const pace = { lag, ...groupRates(lags, committed, recent.value.intervalMs) };
+    return { ...item, lag, verdict: paceVerdict(item.state, item.members, pace) };
   });
 }
 
@@ -117,7 +117,7 @@ async function progressOf(view: CallerView, id: string, now: number) {
   const found = await historyOf(view, { subject: v1.HistorySubject.GROUP, names: [id], sinceMs });
   const { startMs, intervalMs } = found;
   const { lags, committed } = progressIn(found, id);
-  const ends = committed.map((offset, at) => sumOrNull(offset, lags[at] ?? null));
+  const ends = committed.map((offset, index) => sumOrNull(offset, lags[index] ?? null));
   return {
     startMs,
     intervalMs,
@@ -125,13 +125,13 @@ async function progressOf(view: CallerView, id: string, now: number) {
     lags,
     written: growthOf(ends, intervalMs),
     read: growthOf(committed, intervalMs),
-    pace: groupPace(lastOf(lags, intervalMs), lastOf(committed, intervalMs), intervalMs),
+    pace: groupRates(lastOf(lags, intervalMs), lastOf(committed, intervalMs), intervalMs),
   };
 }
 
-const lastOf = (values: Values, intervalMs: number): Values => values.slice(-Math.ceil(PACE_MS / intervalMs));
+const lastOf = (values: Values, intervalMs: number): Values => values.slice(-Math.ceil(RATE_WINDOW_MS / intervalMs));
 
-const sumOrNull = (one: number | null, other: number | null) => (one === null || other === null ? null : one + other);
+const sumOrNull = (a: number | null, b: number | null) => (a === null || b === null ? null : a + b);
 
 async function planReset(
   admin: Admin,
@@ -140,41 +140,41 @@ async function planReset(
   to: Target,
 ) {
   const committed = (await admin.listGroupOffsets(id)).filter(({ offset }) => offset >= 0);
-  const isWanted = (one: { readonly topic: string; readonly partition: number }) =>
-    (scope.topic === undefined || one.topic === scope.topic) &&
-    (scope.partition === undefined || one.partition === scope.partition);
+  const isSelected = (item: { readonly topic: string; readonly partition: number }) =>
+    (scope.topic === undefined || item.topic === scope.topic) &&
+    (scope.partition === undefined || item.partition === scope.partition);
   const { topic } = scope;
   const described = topic === undefined ? [] : await admin.describeTopics([topic]);
   const all = described.flatMap(({ name, partitions }) =>
     partitions.map(({ partition }) => ({ topic: name, partition })),
   );
-  const wanted = (topic === undefined ? committed : all)
-    .filter(isWanted)
+  const selected = (topic === undefined ? committed : all)
+    .filter(isSelected)
     .map(({ topic: name, partition }) => ({ topic: name, partition }));
-  if (wanted.length === 0) {
+  if (selected.length === 0) {
     throw new BarnabasError(
       'INVALID_REQUEST',
       `Group ${id} has no committed offsets that match the selection. Specify a topic.`,
     );
   }
-  const ask = async (spec: OffsetSpec) =>
-    (await admin.listOffsets(wanted.map((one) => ({ ...one, spec })))).map(({ offset }) => offset);
+  const listOffsets = async (spec: OffsetSpec) =>
+    (await admin.listOffsets(selected.map((item) => ({ ...item, spec })))).map(({ offset }) => offset);
   const [starts, ends, found] = await Promise.all([
-    ask('earliest'),
-    ask('latest'),
-    to.to === 'time' ? ask({ timestamp: to.timestamp }) : [],
+    listOffsets('earliest'),
+    listOffsets('latest'),
+    to.to === 'time' ? listOffsets({ timestamp: to.timestamp }) : [],
   ]);
-  const committedAt = new Map(committed.map((one) => [`${one.partition} ${one.topic}`, one]));
-  return wanted.flatMap((one, index) => {
-    const before = committedAt.get(`${one.partition} ${one.topic}`);
+  const committedAt = new Map(committed.map((item) => [`${item.partition} ${item.topic}`, item]));
+  return selected.flatMap((item, index) => {
+    const before = committedAt.get(`${item.partition} ${item.topic}`);
     const [start = 0, end = 0] = [starts[index], ends[index]];
     const offset = offsetOf(to, { start, end, found: found[index], committed: before?.offset });
     if (offset === undefined) return [];
-    return [{ ...one, committed: before?.offset, offset: Math.min(end, Math.max(start, offset)) }];
+    return [{ ...item, committed: before?.offset, offset: Math.min(end, Math.max(start, offset)) }];
   });
 }
 
-interface Places {
+interface PartitionPositions {
   readonly start: number;
   readonly end: number;
   /** -1 if no record is that recent. */
@@ -183,7 +183,7 @@ interface Places {
 }
 
 /** The target offset before it is clamped to the log. Undefined for a shift of a partition with no committed offset. */
-function offsetOf(to: Target, { start, end, found = -1, committed }: Places): number | undefined {
+function offsetOf(to: Target, { start, end, found = -1, committed }: PartitionPositions): number | undefined {
   switch (to.to) {
     case 'earliest':
       return start;
@@ -208,7 +208,7 @@ const QUERY_ADDRESS = /@([^@\s/]+:\d{1,5})$/;
  */
 async function applications(admin: Admin) {
   const [groups, topics] = await Promise.all([admin.listGroups(), admin.listTopics()]);
-  const ids = new Set(groups.map((one) => one.groupId));
+  const ids = new Set(groups.map((group) => group.groupId));
   const internal = new Map<string, string[]>();
   for (const { name } of topics) {
     if (!INTERNAL.test(name)) continue;

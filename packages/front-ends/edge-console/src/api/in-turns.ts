@@ -1,7 +1,7 @@
-/** Runs a task for each item, at most `atOnce` concurrently. Results are returned in the order of the items. */
-export async function inTurns<T, R>(
+/** Runs a task for each item, at most `concurrency` at a time. Results are returned in the order of the items. */
+export async function mapConcurrently<T, R>(
   items: readonly T[],
-  atOnce: number,
+  concurrency: number,
   run: (item: T) => Promise<R>,
 ): Promise<readonly R[]> {
   const results: R[] = [];
@@ -9,6 +9,6 @@ export async function inTurns<T, R>(
   const work = async () => {
     for (const [index, item] of queue) results[index] = await run(item);
   };
-  await Promise.all(Array.from({ length: atOnce }, work));
+  await Promise.all(Array.from({ length: concurrency }, work));
   return results;
 }

@@ -14,8 +14,8 @@ export const pages: Readonly<Record<string, Page>> = {
     const listed = await admin.list();
     const ids = listed.slice(0, MAX_DESCRIBED).map(({ groupId }) => groupId);
     const described = await part(ids.length === 0 ? Promise.resolve([]) : admin.describe(ids));
-    const known = new Map('value' in described ? described.value.map((one) => [one.groupId, one] as const) : []);
-    return listed.map((one) => ({ ...one, ...depthOf(known.get(one.groupId)) }));
+    const known = new Map('value' in described ? described.value.map((item) => [item.groupId, item] as const) : []);
+    return listed.map((item) => ({ ...item, ...depthOf(known.get(item.groupId)) }));
   },
   queue: ({ client }, parameters) => queue(client.admin(), parameters.text('group')),
 };
@@ -23,8 +23,8 @@ export const pages: Readonly<Record<string, Page>> = {
 const group = z.string().min(1);
 
 export const changes: Readonly<Record<string, Change>> = {
-  redrive: change(z.strictObject({ group }), async ({ client }, given) => ({
-    sent: await client.admin().shareGroups().redrive(given.group),
+  redrive: change(z.strictObject({ group }), async ({ client }, input) => ({
+    sent: await client.admin().shareGroups().redrive(input.group),
   })),
   'reset-queue': change(
     z.strictObject({ group, to: z.enum(['earliest', 'latest']) }),
@@ -32,20 +32,24 @@ export const changes: Readonly<Record<string, Change>> = {
       const admin = client.admin();
       const [found] = await admin.shareGroups().describe([id]);
       const partitions = (found?.partitions ?? []).map(({ topic, partition }) => ({ topic, partition }));
-      const places = await admin.listOffsets(partitions.map((one) => ({ ...one, spec: to })));
-      const starts = partitions.map((one, index) => ({ ...one, startOffset: places[index]?.offset ?? 0 }));
+      const positions = await admin.listOffsets(partitions.map((partition) => ({ ...partition, spec: to })));
+      const starts = partitions.map((partition, index) => ({
+        ...partition,
+        startOffset: positions[index]?.offset ?? 0,
+      }));
       await admin.shareGroups().alterOffsets(id, starts);
     },
   ),
-  'delete-queue': change(z.strictObject({ group }), ({ client }, given) =>
-    client.admin().shareGroups().delete([given.group]),
+  'delete-queue': change(z.strictObject({ group }), ({ client }, input) =>
+    client.admin().shareGroups().delete([input.group]),
   ),
 };
 
 function depthOf(described: ShareGroupDescription | undefined) {
   if (described === undefined) return {};
   const { partitions, deadLetterTopic } = described;
-  const sum = (of: 'depth' | 'inFlight') => partitions.reduce((total, one) => total + Math.max(0, one[of]), 0);
+  const sum = (field: 'depth' | 'inFlight') =>
+    partitions.reduce((total, partition) => total + Math.max(0, partition[field]), 0);
   return { depth: sum('depth'), inFlight: sum('inFlight'), deadLetterTopic };
 }
 
@@ -53,21 +57,21 @@ async function queue(admin: Admin, groupId: string) {
   const [found] = await admin.shareGroups().describe([groupId]);
   if (found === undefined) throw new BarnabasError('GROUP_ID_NOT_FOUND', `Share group ${groupId} does not exist`);
   const { deadLetterTopic } = found;
-  const deadLetters = deadLetterTopic === '' ? undefined : await part(lettersOf(admin, groupId, deadLetterTopic));
+  const deadLetters = deadLetterTopic === '' ? undefined : await part(deadLetterStats(admin, groupId, deadLetterTopic));
   return { ...found, deadLetters };
 }
 
 /** Counts the records in the dead letter topic that have not been redriven yet. Other groups may share the topic. */
-async function lettersOf(admin: Admin, groupId: string, topic: string) {
+async function deadLetterStats(admin: Admin, groupId: string, topic: string) {
   const [described] = await admin.describeTopics([topic]);
-  const ask = (spec: 'earliest' | 'latest') =>
+  const listOffsets = (spec: 'earliest' | 'latest') =>
     admin.listOffsets((described?.partitions ?? []).map(({ partition }) => ({ topic, partition, spec })));
-  const [starts, ends] = await Promise.all([ask('earliest'), ask('latest')]);
+  const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
   const redriven = await part(admin.shareGroups().describe([`${groupId}.redrive`]));
   const done = 'value' in redriven ? (redriven.value[0]?.partitions ?? []) : [];
   const left = ends.map(({ partition, offset }, index) => {
-    const from = done.find((one) => one.topic === topic && one.partition === partition)?.startOffset ?? 0;
+    const from = done.find((item) => item.topic === topic && item.partition === partition)?.startOffset ?? 0;
     return offset - Math.max(from, starts[index]?.offset ?? 0);
   });
-  return left.reduce((sum, one) => sum + Math.max(0, one), 0);
+  return left.reduce((sum, item) => sum + Math.max(0, item), 0);
 }

@@ -6,13 +6,13 @@ import type { CallerView } from '../access.js';
 import { change } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 import { readOne, readRecords } from '../search.js';
-import { PREVIEW, WHOLE, showBytes } from '../shapes.js';
+import { PREVIEW, NO_TRUNCATION, showBytes } from '../shapes.js';
 import type { Cell } from '../shapes.js';
 
 export const pages: Readonly<Record<string, Page>> = {
   record: (view, parameters) => {
     const place = { topic: parameters.text('topic'), partition: parameters.integer('partition') };
-    return readOne(view, { ...place, offset: parameters.integer('offset') }, WHOLE);
+    return readOne(view, { ...place, offset: parameters.integer('offset') }, NO_TRUNCATION);
   },
   'hot-keys': (view, parameters) => hotKeys(view, parameters.text('topic'), parameters.integer('partition')),
 };
@@ -39,7 +39,7 @@ async function hotKeys(view: CallerView, topic: string, partition: number) {
     return bytes > SAMPLED_BYTES;
   };
   if (from < to) await readRecords(view, { topic, partition, from, to }, take, new AbortController().signal);
-  return { sampled, keys: [...counts.values()].sort((one, other) => other.records - one.records).slice(0, HOT_KEYS) };
+  return { sampled, keys: [...counts.values()].sort((a, b) => b.records - a.records).slice(0, HOT_KEYS) };
 }
 
 /** Text, bytes in hexadecimal, or null for a Kafka null. */
@@ -80,7 +80,7 @@ export const changes: Readonly<Record<string, Change>> = {
   ),
 };
 
-function bufferOf(given: z.infer<typeof bytes>): Buffer | undefined {
-  if (given === null) return undefined;
-  return 'text' in given ? Buffer.from(given.text) : Buffer.from(given.hex, 'hex');
+function bufferOf(input: z.infer<typeof bytes>): Buffer | undefined {
+  if (input === null) return undefined;
+  return 'text' in input ? Buffer.from(input.text) : Buffer.from(input.hex, 'hex');
 }

@@ -6,13 +6,13 @@ export const pages: Readonly<Record<string, Page>> = {
   schemas: async ({ client }) => {
     const versions = await client.admin().schemas().list();
     // Keep the latest version of each subject, which is listed last.
-    return [...new Map(versions.map((one) => [one.subject, one])).values()];
+    return [...new Map(versions.map((version) => [version.subject, version])).values()];
   },
   schema: async ({ client }, parameters) => {
     const [subject, schemas] = [parameters.text('subject'), client.admin().schemas()];
-    const wanted = parameters.optionalInteger('version', 2 ** 31 - 1);
-    const shown = await schemas.version(subject, wanted);
-    const versions = (await schemas.list({ prefix: subject })).filter((one) => one.subject === subject);
+    const requested = parameters.optionalInteger('version', 2 ** 31 - 1);
+    const shown = await schemas.version(subject, requested);
+    const versions = (await schemas.list({ prefix: subject })).filter((item) => item.subject === subject);
     return { shown, versions, settings: await part(schemas.settings(subject)) };
   },
 };

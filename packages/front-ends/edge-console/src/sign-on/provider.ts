@@ -17,7 +17,7 @@ export interface ProviderSettings {
 }
 
 /** The secrets that tie the provider's response to the browser that started the sign-in. */
-export interface Attempt {
+export interface SignInAttempt {
   readonly state: string;
   readonly nonce: string;
   readonly verifier: string;
@@ -38,8 +38,8 @@ export class Provider {
 
   constructor(private readonly settings: ProviderSettings) {}
 
-  /** With `asksAgain`, the provider must authenticate the user even if it has a session. */
-  async begin(asksAgain: boolean): Promise<{ readonly url: URL; readonly attempt: Attempt }> {
+  /** With `forcePrompt`, the provider must authenticate the user even if it has a session. */
+  async begin(forcePrompt: boolean): Promise<{ readonly url: URL; readonly attempt: SignInAttempt }> {
     const [openId, configuration] = await Promise.all([library(), this.#discovered()]);
     const attempt = {
       state: openId.randomState(),
@@ -53,13 +53,13 @@ export class Provider {
       nonce: attempt.nonce,
       code_challenge: await openId.calculatePKCECodeChallenge(attempt.verifier),
       code_challenge_method: 'S256',
-      ...(asksAgain && { prompt: 'login' }),
+      ...(forcePrompt && { prompt: 'login' }),
     });
     return { url, attempt };
   }
 
   /** `query` is that of the callback. Rejects with SASL_AUTHENTICATION_FAILED, or BROKER_NOT_AVAILABLE. */
-  async finish(query: string, { state, nonce, verifier }: Attempt): Promise<VerifiedUser> {
+  async finish(query: string, { state, nonce, verifier }: SignInAttempt): Promise<VerifiedUser> {
     const [openId, configuration] = await Promise.all([library(), this.#discovered()]);
     const { redirectUrl, userClaim, groupsClaim } = this.settings;
     let claims: Readonly<Record<string, unknown>>;
@@ -69,9 +69,9 @@ export class Provider {
       const inToken = tokens.claims() as OpenId.IDToken;
       // Many providers return the claims of scopes only at the UserInfo endpoint.
       const isComplete = userClaim in inToken && claimedGroups(inToken, groupsClaim).length > 0;
-      const asks = !isComplete && configuration.serverMetadata().userinfo_endpoint !== undefined;
+      const needsUserInfo = !isComplete && configuration.serverMetadata().userinfo_endpoint !== undefined;
       claims = {
-        ...(asks && (await openId.fetchUserInfo(configuration, tokens.access_token, inToken.sub))),
+        ...(needsUserInfo && (await openId.fetchUserInfo(configuration, tokens.access_token, inToken.sub))),
         ...inToken,
       };
     } catch (error) {
@@ -125,12 +125,12 @@ export class Provider {
 const rejected = (message: string): BarnabasError => new BarnabasError('SASL_AUTHENTICATION_FAILED', message);
 
 /** The OAuth error code if there is one, and otherwise the innermost message. */
-function reasonOf(thrown: unknown): string {
-  const { error, cause, message } = thrown as {
+function reasonOf(caught: unknown): string {
+  const { error, cause, message } = caught as {
     readonly error?: unknown;
     readonly cause?: unknown;
     readonly message?: string;
   };
   if (typeof error === 'string') return /^\w{1,60}$/.test(error) ? error : 'unknown error';
-  return cause instanceof Error ? cause.message : (message ?? String(thrown));
+  return cause instanceof Error ? cause.message : (message ?? String(caught));
 }

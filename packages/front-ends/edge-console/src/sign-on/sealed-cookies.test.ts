@@ -4,7 +4,7 @@ import { SealedCookies } from './sealed-cookies.js';
 
 const settings = { secret: 's'.repeat(32), audience: 'a', path: '/console/', isSecure: true };
 const groups = (count: number) =>
-  Array.from({ length: count }, (_, at) => createHash('md5').update(String(at)).digest('hex'));
+  Array.from({ length: count }, (_, index) => createHash('md5').update(String(index)).digest('hex'));
 
 /** Returns the Set-Cookie headers, and the request of a browser that has stored them. */
 function stored(value: object) {

@@ -47,7 +47,7 @@ export class SealedCookies {
   get(request: Pick<IncomingMessage, 'headers'>, name: string): unknown {
     const cookies = (request.headers.cookie ?? '').split(';').map((cookie) => cookie.trim());
     const partOf = (prefix: string): string =>
-      cookies.find((one) => one.startsWith(prefix))?.slice(prefix.length) ?? '';
+      cookies.find((cooky) => cooky.startsWith(prefix))?.slice(prefix.length) ?? '';
     const sealed = Buffer.from(PARTS.map((part) => partOf(`${name}.${part}=`)).join(''), 'base64url');
     if (sealed.length <= NONCE_BYTES + TAG_BYTES) return undefined;
     try {

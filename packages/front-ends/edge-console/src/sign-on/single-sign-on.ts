@@ -17,10 +17,10 @@ import type { Identity } from '@barnabas/rpc';
 import { CALLBACK_PATH } from '../config.js';
 import type { ConsoleConfig } from '../config.js';
 import { Provider } from './provider.js';
-import type { Attempt, VerifiedUser } from './provider.js';
+import type { SignInAttempt, VerifiedUser } from './provider.js';
 import { SealedCookies } from './sealed-cookies.js';
 
-export interface SignOnParts {
+export interface SignOnOptions {
   readonly clock: Clock;
   readonly onFailedLogin: (request: IncomingMessage) => void;
 }
@@ -29,7 +29,7 @@ interface Session extends VerifiedUser {
   readonly id: string;
 }
 
-interface Pending extends Attempt {
+interface Pending extends SignInAttempt {
   /** The fragment of the page to return to. */
   readonly page: string;
   readonly expiresAtMs: number;
@@ -51,7 +51,7 @@ export class SingleSignOn {
   private constructor(
     issuerUrl: string,
     private readonly config: ConsoleConfig,
-    private readonly parts: SignOnParts,
+    private readonly parts: SignOnOptions,
   ) {
     const [clientId, redirectUrl] = [config['console.oidc.client.id'] ?? '', config['console.oidc.redirect.url'] ?? ''];
     this.#home = new URL(`${redirectUrl.slice(0, -CALLBACK_PATH.length)}/console/`);
@@ -73,7 +73,7 @@ export class SingleSignOn {
   }
 
   /** Undefined if single sign-on is not configured. */
-  static of(config: ConsoleConfig, parts: SignOnParts): SingleSignOn | undefined {
+  static of(config: ConsoleConfig, parts: SignOnOptions): SingleSignOn | undefined {
     const issuerUrl = config['console.oidc.issuer.url'];
     return issuerUrl === null ? undefined : new SingleSignOn(issuerUrl, config, parts);
   }
@@ -89,8 +89,8 @@ export class SingleSignOn {
     try {
       const location = await (name === '/oidc/login' ? this.#login(query, response) : this.#callback(query, response));
       response.writeHead(303, { location, 'content-length': 0 }).end();
-    } catch (thrown) {
-      const error = toBarnabasError(thrown);
+    } catch (caught) {
+      const error = toBarnabasError(caught);
       if (error.errorName === 'SASL_AUTHENTICATION_FAILED') this.parts.onFailedLogin(response.req);
       const text = `Sign-in failed. ${error.message}\n\nTo try again, open ${this.#home.href}\n`;
       send(response, statusOf(error) === 401 ? 403 : statusOf(error), 'text/plain; charset=utf-8', Buffer.from(text));
@@ -119,14 +119,14 @@ export class SingleSignOn {
   }
 
   async #login(query: string, response: ServerResponse): Promise<string> {
-    const given = new URLSearchParams(query);
+    const input = new URLSearchParams(query);
     // The cookie must be set for the host that the provider returns to. A proxy may rewrite the Host header.
-    if (response.req.headers.host !== this.#home.host && !given.has('moved')) {
-      given.set('moved', '1');
-      return `${this.#home.href}oidc/login?${given.toString()}`;
+    if (response.req.headers.host !== this.#home.host && !input.has('moved')) {
+      input.set('moved', '1');
+      return `${this.#home.href}oidc/login?${input.toString()}`;
     }
     const { url, attempt } = await this.#provider.begin(this.#cookies.get(response.req, SIGNED_OUT) !== undefined);
-    const page = given.get('page') ?? '';
+    const page = input.get('page') ?? '';
     const expiresAtMs = this.parts.clock.now() + SIGN_IN_MS;
     const pending: Pending = { ...attempt, page: page.length > MAX_PAGE_LENGTH ? '' : page, expiresAtMs };
     this.#cookies.set(response, PENDING, pending, SIGN_IN_MS);

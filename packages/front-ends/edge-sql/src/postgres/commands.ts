@@ -8,7 +8,7 @@
 import { copied, copyOf } from './copy.js';
 import { PostgresError, SQLSTATE } from './errors.js';
 import type { TransactionState } from './messages.js';
-import { answered, done, rowsThen } from './run.js';
+import { completedRun, done, rowsWithTag } from './run.js';
 import type { Run, Step } from './run.js';
 import type { Settings } from './settings.js';
 import { TEXT } from './types.js';
@@ -44,7 +44,7 @@ const plainName = (name = ''): string =>
 function plainValue(text: string): string {
   const parts = text.match(/'(?:[^']|'')*'|"(?:[^"]|"")*"|[^,\s]+/g) ?? [];
   return parts
-    .map((one) => (/^['"]/.test(one) ? one.slice(1, -1).replaceAll(/''|""/g, (two) => two.charAt(0)) : one))
+    .map((part) => (/^['"]/.test(part) ? part.slice(1, -1).replaceAll(/''|""/g, (two) => two.charAt(0)) : part))
     .join(', ');
 }
 
@@ -84,10 +84,10 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
     /^(?:(BEGIN)(?:\s+(?:WORK|TRANSACTION))?|START\s+TRANSACTION)\b[\s\w,]*$/i,
     ([whole = '', begin], context) => {
       setModes(whole, context);
-      const isAgain = context.state !== 'I';
-      if (!isAgain) context.state = 'T';
+      const isInTransaction = context.state !== 'I';
+      if (!isInTransaction) context.state = 'T';
       const tag = begin === undefined ? 'START TRANSACTION' : 'BEGIN';
-      return isAgain ? done(tag, 'a transaction is already in progress') : done(tag);
+      return isInTransaction ? done(tag, 'a transaction is already in progress') : done(tag);
     },
   ],
   [/^(?:COMMIT|END)(?:\s+(?:WORK|TRANSACTION))?(?:\s+AND\s+NO\s+CHAIN)?$/i, (_, context) => end('COMMIT', context)],
@@ -152,16 +152,16 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
   [
     /^SHOW\s+ALL$/i,
     (_, { settings }) =>
-      answered(
+      completedRun(
         ['name', 'setting'].map((name) => ({ name, type: TEXT })),
-        rowsThen(settings.all, 'SHOW'),
+        rowsWithTag(settings.all, 'SHOW'),
       ),
   ],
   [
     /^SHOW\s+(TIME\s+ZONE|TRANSACTION\s+ISOLATION\s+LEVEL|(?!(?:STREAMS|TABLES|QUERIES|FUNCTIONS)$)[\w.]+)$/i,
     ([, name = ''], { settings }) => {
       const known = /^time\s/i.test(name) ? 'TimeZone' : /^transaction\s/i.test(name) ? 'transaction_isolation' : name;
-      return answered(
+      return completedRun(
         [{ name: known, type: TEXT }],
         [
           { kind: 'row', row: [settings.get(known)] },
@@ -181,8 +181,8 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
   [/^UNLISTEN\b/i, () => done('UNLISTEN')],
   [
     DECLARE,
-    async ([whole = '', given, query = ''], context) => {
-      const name = plainName(given);
+    async ([whole = '', input, query = ''], context) => {
+      const name = plainName(input);
       if (/\sBINARY\s[\s\w]*CURSOR\s/i.test(whole.slice(0, -query.length).replace(/^DECLARE\s+\S+/i, ''))) {
         throw new PostgresError(
           SQLSTATE.notSupported,
@@ -208,8 +208,8 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
       `^FETCH\\s+(?:(NEXT|FORWARD\\s+ALL|ALL|FORWARD\\s+\\d+|FORWARD|\\d+)\\s+)?(?:(?:FROM|IN)\\s+)?${NAME}$`,
       'i',
     ),
-    ([, much = '1', name], context) => {
-      const count = /all$/i.test(much) ? MAX_FETCHED : Number(/\d+/.exec(much)?.[0] ?? 1);
+    ([, amount = '1', name], context) => {
+      const count = /all$/i.test(amount) ? MAX_FETCHED : Number(/\d+/.exec(amount)?.[0] ?? 1);
       return fetched(context.cursor(plainName(name)), count);
     },
   ],
@@ -233,7 +233,7 @@ export function commandOf(text: string): ((context: CommandContext) => Run | Pro
 }
 
 /** Returns the query embedded in one of these commands, or undefined for any other statement. */
-export function queryInside(text: string): string | undefined {
+export function innerQuery(text: string): string | undefined {
   const declared = DECLARE.exec(text)?.[2];
   if (declared !== undefined || !/^COPY\b/i.test(text)) return declared;
   return copyOf(text).query;

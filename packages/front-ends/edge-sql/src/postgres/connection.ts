@@ -14,13 +14,13 @@ import { PostgresError, SQLSTATE, toPostgresError } from './errors.js';
 import { Fields, malformed } from './frames.js';
 import { Inbox } from './inbox.js';
 import { login } from './login.js';
-import type { LoggedIn } from './login.js';
+import type { AuthenticatedUser } from './login.js';
 import * as send from './messages.js';
 import { Output } from './output.js';
 import { Session } from './session.js';
 import { Settings } from './settings.js';
 
-export interface ConnectionParts {
+export interface ConnectionOptions {
   readonly socket: Socket;
   readonly peer: PeerFacts;
   readonly isSecure: boolean;
@@ -34,7 +34,7 @@ export interface ConnectionParts {
   readonly cancel: (key: Buffer) => void;
   /** The key with which this connection's statements can be cancelled. */
   readonly key: Buffer;
-  readonly openSql: (who: LoggedIn, applicationName: string) => Promise<SqlSession>;
+  readonly openSql: (user: AuthenticatedUser, applicationName: string) => Promise<SqlSession>;
 }
 
 const [SSL_REQUEST, GSS_REQUEST, CANCEL_REQUEST] = [80_877_103, 80_877_104, 80_877_102];
@@ -50,9 +50,9 @@ export class Connection {
   readonly #out: Output;
   #session: Session | undefined;
   /** Undefined until authentication has completed. */
-  who: LoggedIn | undefined;
+  who: AuthenticatedUser | undefined;
 
-  constructor(private readonly parts: ConnectionParts) {
+  constructor(private readonly parts: ConnectionOptions) {
     this.#inbox = new Inbox(parts.socket);
     this.#out = new Output(parts.socket);
   }
@@ -62,20 +62,20 @@ export class Connection {
   }
 
   /** Sends the error to the client and closes the connection. */
-  end(why: PostgresError): void {
-    this.#out.end(send.errorResponse(why));
+  end(reason: PostgresError): void {
+    this.#out.end(send.errorResponse(reason));
   }
 
   /** Resolves when the connection closes, or when a new connection object takes it over. */
   async serve(): Promise<void> {
     const { socket, timers, logger, peer } = this.parts;
-    const late = timers.after(LOGIN_MS, () => socket.destroy());
+    const timeout = timers.after(LOGIN_MS, () => socket.destroy());
     try {
       const parameters = await this.#begin();
       if (parameters === undefined) return;
       const session = await this.#open(parameters);
-      late.cancel();
-      await this.#answer(session);
+      timeout.cancel();
+      await this.#serve(session);
       this.#out.end();
     } catch (error) {
       const known = toPostgresError(error);
@@ -84,7 +84,7 @@ export class Connection {
       }
       this.end(new PostgresError(known.sqlState, known.message, { ...known.details, isFatal: true }));
     } finally {
-      late.cancel();
+      timeout.cancel();
       await this.#session?.close();
     }
   }
@@ -110,7 +110,7 @@ export class Connection {
         return undefined;
       }
       if (code === SSL_REQUEST || code === GSS_REQUEST) {
-        this.#out.write(send.TLS_REFUSED);
+        this.#out.write(send.TLS_REJECTED);
         continue;
       }
       if (code >> 16 !== MAJOR_VERSION) {
@@ -148,9 +148,9 @@ export class Connection {
     for (const [name, value] of [...parameters, ...optionsOf(parameters.get('options') ?? '')]) {
       if (!NOT_SETTINGS.has(name)) settings.set(name, value);
     }
-    const who = await login(user, { access, peer, isSecure, inbox, out, timers });
-    this.who = who;
-    if (who.principal !== ANONYMOUS_PRINCIPAL) settings.logIn(who.principal);
+    const identity = await login(user, { access, peer, isSecure, inbox, out, timers });
+    this.who = identity;
+    if (identity.principal !== ANONYMOUS_PRINCIPAL) settings.logIn(identity.principal);
     settings.start();
     const session = new Session({
       out,
@@ -158,7 +158,7 @@ export class Connection {
       timers,
       clock,
       database: parameters.get('database') ?? user,
-      openSql: () => openSql(who, settings.get('application_name')),
+      openSql: () => openSql(identity, settings.get('application_name')),
     });
     this.#session = session;
     out.write(send.authenticationOk());
@@ -167,7 +167,7 @@ export class Connection {
     return session;
   }
 
-  async #answer(session: Session): Promise<void> {
+  async #serve(session: Session): Promise<void> {
     this.parts.socket.once('close', () => void session.close());
     for (;;) {
       const message = await this.#inbox.next(false, MAX_MESSAGE_BYTES);

@@ -33,58 +33,58 @@ const OPTION = /\s*(\w+)\s*(?:=|AS\b)?\s*([eE]?'(?:[^']|'')*'|"\w+"|\w+)?\s*(?:,
 /** Options in the legacy syntax, where keywords such as CSV and HEADER have no value. */
 const OLD_OPTION = /\s*(?:(CSV|HEADER|BINARY)\b|(DELIMITER|NULL|QUOTE|ESCAPE)\s*(?:AS\b)?\s*([eE]?'(?:[^']|'')*'))/iy;
 
-const refused = (why: string, at: number, state: string = SQLSTATE.syntax): PostgresError =>
-  new PostgresError(state, why, { at });
+const invalid = (reason: string, at: number, state: string = SQLSTATE.syntax): PostgresError =>
+  new PostgresError(state, reason, { at });
 
 export function copyOf(text: string): CopyStatement {
   const table = TABLE.exec(text);
   if (table !== null) {
     const [before, name = '', columns, direction = ''] = table;
     if (/^from$/i.test(direction)) {
-      throw refused('COPY FROM is not supported; use INSERT to write records', 0, SQLSTATE.notSupported);
+      throw invalid('COPY FROM is not supported; use INSERT to write records', 0, SQLSTATE.notSupported);
     }
     const start = `SELECT ${columns?.trim() || '*'} FROM `;
     const format = formatOf(text, before.length);
     return { query: `${start}${name}`, shift: text.indexOf(name) - start.length, format };
   }
   const open = /^COPY\s*\(/i.exec(text)?.[0].length;
-  if (open === undefined) throw refused('expected a table name or a parenthesized SELECT after COPY', 'COPY'.length);
+  if (open === undefined) throw invalid('expected a table name or a parenthesized SELECT after COPY', 'COPY'.length);
   const end = closing(text, open);
   const to = /^\)\s*TO\s+/i.exec(text.slice(end))?.[0].length;
-  if (to === undefined) throw refused('expected TO STDOUT', Math.min(text.length, end + 1));
+  if (to === undefined) throw invalid('expected TO STDOUT', Math.min(text.length, end + 1));
   return { query: text.slice(open, end), shift: open, format: formatOf(text, end + to) };
 }
 
-const PIECE = /'(?:[^']|'')*'|"(?:[^"]|"")*"|--[^\n]*|\/\*[\s\S]*?\*\/|[()]|[^'"()/-]+|[\s\S]/g;
+const TOKEN = /'(?:[^']|'')*'|"(?:[^"]|"")*"|--[^\n]*|\/\*[\s\S]*?\*\/|[()]|[^'"()/-]+|[\s\S]/g;
 
 /** Finds the closing parenthesis that matches the one opened before `start`. */
 function closing(text: string, start: number): number {
   let depth = 1;
-  PIECE.lastIndex = start;
-  for (let piece = PIECE.exec(text); piece !== null; piece = PIECE.exec(text)) {
+  TOKEN.lastIndex = start;
+  for (let piece = TOKEN.exec(text); piece !== null; piece = TOKEN.exec(text)) {
     if (piece[0] === '(') depth += 1;
     if (piece[0] === ')') depth -= 1;
     if (depth === 0) return piece.index;
   }
-  throw refused('expected ")"', text.length);
+  throw invalid('expected ")"', text.length);
 }
 
 function formatOf(text: string, at: number): Format {
   const target = TARGET.exec(text.slice(at))?.[0].length;
-  if (target === undefined) throw refused('COPY supports only STDOUT as its destination', at, SQLSTATE.notSupported);
+  if (target === undefined) throw invalid('COPY supports only STDOUT as its destination', at, SQLSTATE.notSupported);
   const options = optionsIn(text, at + target);
   const isCsv = /^csv$/i.test(options.get('format') ?? 'text');
   const isBinary = /^binary$/i.test(options.get('format') ?? 'text');
   if (!isCsv && !isBinary && !/^text$/i.test(options.get('format') ?? 'text')) {
-    throw refused('the COPY format must be text, csv or binary', at, SQLSTATE.notSupported);
+    throw invalid('the COPY format must be text, csv or binary', at, SQLSTATE.notSupported);
   }
-  const stray = (isCsv ? [] : ['quote', 'escape', ...(isBinary ? ['delimiter', 'null'] : [])]).find((name) =>
+  const misplacedOption = (isCsv ? [] : ['quote', 'escape', ...(isBinary ? ['delimiter', 'null'] : [])]).find((name) =>
     options.has(name),
   );
-  if (stray !== undefined)
-    throw refused(`the COPY option ${stray} does not apply to this format`, at, SQLSTATE.notSupported);
+  if (misplacedOption !== undefined)
+    throw invalid(`the COPY option ${misplacedOption} does not apply to this format`, at, SQLSTATE.notSupported);
   if (!/^(?:utf\W?8|unicode)$/i.test(options.get('encoding') ?? 'utf8'))
-    throw refused('the COPY encoding must be UTF8', at, SQLSTATE.notSupported);
+    throw invalid('the COPY encoding must be UTF8', at, SQLSTATE.notSupported);
   const format: Format = {
     isCsv,
     isBinary,
@@ -94,10 +94,10 @@ function formatOf(text: string, at: number): Format {
     quote: options.get('quote') ?? '"',
     escape: options.get('escape') ?? options.get('quote') ?? '"',
   };
-  if (isBinary && format.hasHeader) throw refused('binary COPY has no header line', at, SQLSTATE.notSupported);
-  if (format.escape.length !== 1) throw refused('the COPY escape must be one character', at, SQLSTATE.invalidParameter);
-  if ([format.delimiter, format.quote].some((one) => one.length !== 1 || /[\r\n\\]/.test(one))) {
-    throw refused(
+  if (isBinary && format.hasHeader) throw invalid('binary COPY has no header line', at, SQLSTATE.notSupported);
+  if (format.escape.length !== 1) throw invalid('the COPY escape must be one character', at, SQLSTATE.invalidParameter);
+  if ([format.delimiter, format.quote].some((item) => item.length !== 1 || /[\r\n\\]/.test(item))) {
+    throw invalid(
       'the COPY delimiter and quote must each be one character, other than a newline or backslash',
       at,
       SQLSTATE.invalidParameter,
@@ -116,7 +116,7 @@ function optionsIn(text: string, start: number): ReadonlyMap<string, string> {
     pattern.lastIndex = at;
     const [, word, second, third] = pattern.exec(text.slice(0, end)) ?? [];
     const [name, value] = isNew ? [word, second ?? 'true'] : [word ?? second, third ?? 'true'];
-    if (name === undefined || !OPTIONS.has(name.toLowerCase())) throw refused('unknown COPY option', at);
+    if (name === undefined || !OPTIONS.has(name.toLowerCase())) throw invalid('unknown COPY option', at);
     if (/^(csv|binary)$/i.test(name)) found.set('format', name);
     else found.set(name.toLowerCase(), plain(value));
   }
@@ -174,8 +174,8 @@ function binaryCopy(columns: readonly Column[]): Copy {
 }
 
 const texts = (columns: readonly Column[], values: readonly unknown[]): readonly (string | null)[] =>
-  columns.map(({ type }, at) => {
-    const value = values[at];
+  columns.map(({ type }, index) => {
+    const value = values[index];
     return value === null || value === undefined ? null : type.text(value);
   });
 
@@ -184,15 +184,15 @@ function lineOf(values: readonly (string | null)[], { isCsv, delimiter, nothing,
     if (value === null) return nothing;
     if (!isCsv) {
       return value
-        .replace(/[\n\r\t\\]/g, (one) => ESCAPES[one] ?? one)
-        .replaceAll(delimiter, (one) => (one === '\t' ? one : `\\${one}`));
+        .replace(/[\n\r\t\\]/g, (item) => ESCAPES[item] ?? item)
+        .replaceAll(delimiter, (item) => (item === '\t' ? item : `\\${item}`));
     }
     // Also quote a value that would be read as NULL or as the end-of-data marker.
     const isPlain =
-      value !== nothing && value !== '\\.' && ![delimiter, quote, '\n', '\r'].some((one) => value.includes(one));
+      value !== nothing && value !== '\\.' && ![delimiter, quote, '\n', '\r'].some((item) => value.includes(item));
     return isPlain
       ? value
-      : `${quote}${value.replace(/[^]/g, (one) => (one === quote || one === escape ? escape + one : one))}${quote}`;
+      : `${quote}${value.replace(/[^]/g, (item) => (item === quote || item === escape ? escape + item : item))}${quote}`;
   });
   return `${shown.join(delimiter)}\n`;
 }

@@ -14,8 +14,8 @@ export interface Message {
 
 const LENGTH_BYTES = 4;
 
-export const malformed = (why: string): PostgresError =>
-  new PostgresError(SQLSTATE.protocolViolation, why, { isFatal: true });
+export const malformed = (reason: string): PostgresError =>
+  new PostgresError(SQLSTATE.protocolViolation, reason, { isFatal: true });
 
 export class Frames {
   #pieces: Buffer[] = [];

@@ -1,4 +1,4 @@
-/** What a client may send: whatever it is, it is read, or refused with an error that the client is told. */
+/** Fuzz tests: any client input must either be parsed or be rejected with a PostgreSQL error. */
 import { SeededRandom } from '@barnabas/common';
 import { runs } from '../../../../../test/support/runs.js';
 import { commandOf } from './commands.js';
@@ -9,10 +9,10 @@ import { statementsIn } from './scanner.js';
 import { SCALARS } from './types.js';
 
 const random = new SeededRandom(5);
-const bytes = (most: number): Buffer =>
-  Buffer.from(Array.from({ length: random.below(most) }, () => random.below(random.below(2) === 0 ? 4 : 256)));
+const bytes = (max: number): Buffer =>
+  Buffer.from(Array.from({ length: random.below(max) }, () => random.below(random.below(2) === 0 ? 4 : 256)));
 
-/** Undefined where it was refused. Any other error is a fault. */
+/** Returns undefined if the input was rejected with a PostgresError. Any other error fails the test. */
 function attempt<T>(work: () => T): T | undefined {
   try {
     return work();
@@ -22,41 +22,41 @@ function attempt<T>(work: () => T): T | undefined {
   }
 }
 
-test('messages come whole, however they are cut', () => {
+test('reassembles protocol messages that are split at arbitrary points', () => {
   const message = Buffer.from('Q\0\0\0\u000aabcde\0');
   const frames = new Frames();
   const seen: string[] = [];
   for (let round = 0; round < 300; round++) {
     const three = Buffer.concat([message, message, message]);
-    for (let at = 0; at < three.length; ) {
-      const end = at + 1 + random.below(12);
-      frames.add(three.subarray(at, end));
-      at = end;
-      for (let one = frames.take(false, 100); one !== undefined; one = frames.take(false, 100)) {
-        seen.push(`${one.type} ${new Fields(one.body).text()}`);
+    for (let index = 0; index < three.length; ) {
+      const end = index + 1 + random.below(12);
+      frames.add(three.subarray(index, end));
+      index = end;
+      for (let item = frames.take(false, 100); item !== undefined; item = frames.take(false, 100)) {
+        seen.push(`${item.type} ${new Fields(item.body).text()}`);
       }
     }
   }
   expect([seen.length, new Set(seen), frames.size]).toEqual([900, new Set(['Q abcde']), 0]);
 });
 
-test('bytes that are no message, and no value, are refused', () => {
-  let refused = 0;
+test('random bytes are parsed or rejected with a PostgreSQL error, as messages and as parameters', () => {
+  let invalid = 0;
   for (let round = 0; round < runs(1_000); round++) {
-    const given = bytes(60);
+    const input = bytes(60);
     const frames = new Frames();
-    frames.add(given);
+    frames.add(input);
     const taken = attempt(() => frames.take(round % 2 === 0, 1_000));
-    const fields = new Fields(taken?.body ?? given);
+    const fields = new Fields(taken?.body ?? input);
     const read = attempt(() => [fields.text(), fields.list(fields.uint16(), () => fields.value()), fields.int32()]);
-    if (read === undefined) refused += 1;
+    if (read === undefined) invalid += 1;
     for (const { oid, arrayOid } of SCALARS) {
-      attempt(() => parameterOf(oid, true, given, 1));
-      attempt(() => parameterOf(oid, false, given, 1));
-      attempt(() => parameterOf(arrayOid, round % 2 === 0, given, 1));
+      attempt(() => parameterOf(oid, true, input, 1));
+      attempt(() => parameterOf(oid, false, input, 1));
+      attempt(() => parameterOf(arrayOid, round % 2 === 0, input, 1));
     }
   }
-  expect(refused).toBeGreaterThan(runs(600, 40));
+  expect(invalid).toBeGreaterThan(runs(600, 40));
 });
 
 const WORDS =
@@ -64,10 +64,10 @@ const WORDS =
     ' ',
   );
 
-test('texts of any words are cut into statements, and commands are known', () => {
+test('splits random SQL text into statements and classifies it without throwing', () => {
   for (let round = 0; round < runs(5_000); round++) {
     const text = Array.from({ length: random.below(16) }, () => WORDS[random.below(WORDS.length)]).join(' ');
-    for (const { text: one, start } of statementsIn(text)) expect(text.startsWith(one, start)).toBe(true);
+    for (const { text: item, start } of statementsIn(text)) expect(text.startsWith(item, start)).toBe(true);
     commandOf(text);
   }
 });

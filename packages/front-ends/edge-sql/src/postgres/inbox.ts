@@ -12,14 +12,14 @@ const MAX_WAITING_BYTES = 1024 * 1024;
 export class Inbox {
   readonly #frames = new Frames();
   #wake: (() => void) | undefined;
-  #isOver = false;
+  #isDone = false;
   readonly #onData = (data: Buffer): void => {
     this.#frames.add(data);
     if (this.#wake === undefined && this.#frames.size > MAX_WAITING_BYTES) this.socket.pause();
     this.#wake?.();
   };
   readonly #onEnd = (): void => {
-    this.#isOver = true;
+    this.#isDone = true;
     this.#wake?.();
   };
 
@@ -32,7 +32,7 @@ export class Inbox {
     for (;;) {
       const message = this.#frames.take(isFirst, maxBytes);
       if (message !== undefined) return message;
-      if (this.#isOver) return undefined;
+      if (this.#isDone) return undefined;
       this.socket.resume();
       await new Promise<void>((resolve) => (this.#wake = resolve));
       this.#wake = undefined;

@@ -12,10 +12,10 @@ import type { PortAccess } from '@barnabas/edge/local-server';
 import { PostgresError, SQLSTATE } from './errors.js';
 import { Fields, malformed } from './frames.js';
 import type { Inbox } from './inbox.js';
-import { askForPassword, askForSasl, saslContinue, saslFinal } from './messages.js';
+import { authenticationCleartextPassword, authenticationSasl, saslContinue, saslFinal } from './messages.js';
 import type { Output } from './output.js';
 
-export interface LoginParts {
+export interface LoginOptions {
   readonly access: PortAccess;
   readonly peer: PeerFacts;
   readonly isSecure: boolean;
@@ -24,7 +24,7 @@ export interface LoginParts {
   readonly timers: Timers;
 }
 
-export interface LoggedIn {
+export interface AuthenticatedUser {
   readonly principal: string;
   readonly identity: Identity | undefined;
 }
@@ -32,61 +32,67 @@ export interface LoggedIn {
 const MECHANISM = 'SCRAM-SHA-256';
 const MAX_MESSAGE_BYTES = 64 * 1024;
 /** As for Kafka clients, the delay slows down password guessing. */
-const REFUSAL_DELAY_MS = 100;
+const AUTH_FAILURE_DELAY_MS = 100;
 
 /** Throws a fatal error if the client is rejected. */
-export async function login(user: string, parts: LoginParts): Promise<LoggedIn> {
+export async function login(user: string, parts: LoginOptions): Promise<AuthenticatedUser> {
   const { access, peer, isSecure, timers } = parts;
-  let refusal: unknown;
+  let rejection: unknown;
   try {
     return { principal: access.principalOf(peer), identity: undefined };
   } catch (error) {
-    refusal = error;
+    rejection = error;
   }
   const scram = access.mechanisms.find(({ name }) => name === MECHANISM);
   const plain = isSecure ? access.mechanisms.find(({ name }) => name === 'PLAIN') : undefined;
   if (scram === undefined && plain === undefined) {
     const isForTls = access.mechanisms.some(({ name }) => name === 'PLAIN');
-    const why = isForTls
+    const reason = isForTls
       ? 'password authentication requires TLS; connect with sslmode=require'
-      : toBarnabasError(refusal).message;
-    throw new PostgresError(SQLSTATE.invalidAuthorization, why, { isFatal: true });
+      : toBarnabasError(rejection).message;
+    throw new PostgresError(SQLSTATE.invalidAuthorization, reason, { isFatal: true });
   }
   try {
-    const byScram = scram !== undefined && (plain === undefined || (access.usesScram?.(user) ?? true));
-    const identity = byScram
-      ? await proveByScram(scram.begin(user, peer.address), parts)
-      : await proveByPassword(user, plain?.begin(user, peer.address) as SaslExchange, parts);
+    const useScram = scram !== undefined && (plain === undefined || (access.usesScram?.(user) ?? true));
+    const identity = useScram
+      ? await authenticateScram(scram.begin(user, peer.address), parts)
+      : await authenticatePlain(user, plain?.begin(user, peer.address) as SaslExchange, parts);
     return { principal: identity?.principal ?? ANONYMOUS_PRINCIPAL, identity };
   } catch (error) {
     if (error instanceof PostgresError) throw error;
-    await new Promise<void>((resolve) => void timers.after(REFUSAL_DELAY_MS, resolve));
+    await new Promise<void>((resolve) => void timers.after(AUTH_FAILURE_DELAY_MS, resolve));
     const { errorName, message } = toBarnabasError(error);
-    const isWrong = errorName === 'SASL_AUTHENTICATION_FAILED';
-    const text = isWrong ? `authentication failed for user ${JSON.stringify(user)}` : message;
-    throw new PostgresError(isWrong ? SQLSTATE.invalidPassword : SQLSTATE.cannotConnect, text, { isFatal: true });
+    const isBadCredentials = errorName === 'SASL_AUTHENTICATION_FAILED';
+    const text = isBadCredentials ? `authentication failed for user ${JSON.stringify(user)}` : message;
+    throw new PostgresError(isBadCredentials ? SQLSTATE.invalidPassword : SQLSTATE.cannotConnect, text, {
+      isFatal: true,
+    });
   }
 }
 
-async function proveByPassword(user: string, exchange: SaslExchange, parts: LoginParts): Promise<Identity | undefined> {
-  parts.out.write(askForPassword());
-  const password = (await answerOf(parts)).text();
+async function authenticatePlain(
+  user: string,
+  exchange: SaslExchange,
+  parts: LoginOptions,
+): Promise<Identity | undefined> {
+  parts.out.write(authenticationCleartextPassword());
+  const password = (await readAuthResponse(parts)).text();
   return (await exchange.answer(Buffer.from(`\0${user}\0${password}`))).identity;
 }
 
-async function proveByScram(exchange: SaslExchange, parts: LoginParts): Promise<Identity | undefined> {
+async function authenticateScram(exchange: SaslExchange, parts: LoginOptions): Promise<Identity | undefined> {
   const { out } = parts;
-  out.write(askForSasl([MECHANISM]));
-  const first = await answerOf(parts);
+  out.write(authenticationSasl([MECHANISM]));
+  const first = await readAuthResponse(parts);
   if (first.text() !== MECHANISM) throw malformed(`the SASL mechanism must be ${MECHANISM}`);
-  const begun = await exchange.answer(first.value() ?? Buffer.alloc(0));
-  out.write(saslContinue(begun.message));
-  const { message, identity } = await exchange.answer((await answerOf(parts)).rest());
+  const started = await exchange.answer(first.value() ?? Buffer.alloc(0));
+  out.write(saslContinue(started.message));
+  const { message, identity } = await exchange.answer((await readAuthResponse(parts)).rest());
   out.write(saslFinal(message));
   return identity;
 }
 
-async function answerOf({ inbox }: LoginParts): Promise<Fields> {
+async function readAuthResponse({ inbox }: LoginOptions): Promise<Fields> {
   const message = await inbox.next(false, MAX_MESSAGE_BYTES);
   if (message === undefined)
     throw new PostgresError(SQLSTATE.connectionFailure, 'the client disconnected', { isFatal: true });

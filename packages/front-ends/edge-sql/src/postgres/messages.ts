@@ -15,7 +15,7 @@ function message(type: string, ...parts: readonly Part[]): Buffer {
     if (typeof part === 'string') return Buffer.from(`${part}\0`);
     return typeof part === 'number' ? int32(part) : part;
   });
-  const length = buffers.reduce((sum, one) => sum + one.length, 0);
+  const length = buffers.reduce((sum, buffer) => sum + buffer.length, 0);
   const header = Buffer.alloc(HEADER_BYTES);
   header.write(type, 'latin1');
   header.writeInt32BE(length + 4, 1);
@@ -35,11 +35,12 @@ function int16(value: number): Buffer {
 }
 
 export const TLS_ACCEPTED = Buffer.from('S');
-export const TLS_REFUSED = Buffer.from('N');
+export const TLS_REJECTED = Buffer.from('N');
 
 export const authenticationOk = (): Buffer => message('R', 0);
-export const askForPassword = (): Buffer => message('R', 3);
-export const askForSasl = (mechanisms: readonly string[]): Buffer => message('R', 10, ...mechanisms, Buffer.alloc(1));
+export const authenticationCleartextPassword = (): Buffer => message('R', 3);
+export const authenticationSasl = (mechanisms: readonly string[]): Buffer =>
+  message('R', 10, ...mechanisms, Buffer.alloc(1));
 export const saslContinue = (data: Buffer): Buffer => message('R', 11, data);
 export const saslFinal = (data: Buffer): Buffer => message('R', 12, data);
 
@@ -67,9 +68,9 @@ export const parameterDescription = (oids: readonly number[]): Buffer => message
 
 /** `formats`: 0 for text and 1 for binary, one for each column. */
 export function rowDescription(columns: readonly Column[], formats: readonly number[] = []): Buffer {
-  const parts = columns.flatMap(({ name, type }, at): Part[] => {
-    const ofNoTable = [0, int16(0)];
-    return [name, ...ofNoTable, type.oid, int16(type.size), -1, int16(formats[at] ?? 0)];
+  const parts = columns.flatMap(({ name, type }, index): Part[] => {
+    const noSourceTable = [0, int16(0)];
+    return [name, ...noSourceTable, type.oid, int16(type.size), -1, int16(formats[index] ?? 0)];
   });
   return message('T', int16(columns.length), ...parts);
 }
@@ -77,9 +78,9 @@ export function rowDescription(columns: readonly Column[], formats: readonly num
 /** Allocates one buffer for the whole row, because a result may have millions of rows. */
 export function dataRow(columns: readonly Column[], values: readonly unknown[], formats: readonly number[]): Buffer {
   let length = HEADER_BYTES + 2;
-  const encoded = columns.map(({ type }, at): Buffer | null => {
-    const value = values[at];
-    const bytes = value === null || value === undefined ? null : encode(type, value, formats[at] ?? 0);
+  const encoded = columns.map(({ type }, index): Buffer | null => {
+    const value = values[index];
+    const bytes = value === null || value === undefined ? null : encode(type, value, formats[index] ?? 0);
     length += 4 + (bytes?.length ?? 0);
     return bytes;
   });
@@ -123,8 +124,8 @@ export function errorResponse(error: PostgresError, place?: { readonly text: str
 export const notice = (text: string, severity: 'NOTICE' | 'WARNING' = 'NOTICE'): Buffer =>
   message('N', ...fields({ S: severity, V: severity, C: severity === 'NOTICE' ? '00000' : '01000', M: text }));
 
-function fields(given: Readonly<Record<string, string | undefined>>): Part[] {
-  const there = Object.entries(given).filter(([, value]) => value !== undefined);
+function fields(input: Readonly<Record<string, string | undefined>>): Part[] {
+  const there = Object.entries(input).filter(([, value]) => value !== undefined);
   return [...there.map(([name, value]) => `${name}${value?.replaceAll('\0', '') ?? ''}`), Buffer.alloc(1)];
 }
 

@@ -18,9 +18,9 @@ export class Output {
   }
 
   write(...messages: readonly Buffer[]): void {
-    for (const one of messages) {
-      this.#parts.push(one);
-      this.#size += one.length;
+    for (const message of messages) {
+      this.#parts.push(message);
+      this.#size += message.length;
     }
     if (this.#size >= PACKET_BYTES) this.flush();
     else if (!this.#isScheduled) {

@@ -26,7 +26,7 @@ const whole = (value: bigint): number | bigint => (Number.isSafeInteger(Number(v
 const microseconds = (bytes: Buffer): number => Number(bytes.readBigInt64BE() / 1000n) + EPOCH_MS;
 
 function boolean(text: string): unknown {
-  const [isTrue, isFalse] = [/^(t|true|y|yes|on|1)$/i, /^(f|false|n|no|off|0)$/i].map((one) => one.test(text.trim()));
+  const [isTrue, isFalse] = [/^(t|true|y|yes|on|1)$/i, /^(f|false|n|no|off|0)$/i].map((item) => item.test(text.trim()));
   return isTrue === true ? true : isFalse === true ? false : undefined;
 }
 
@@ -49,7 +49,7 @@ function numeric(bytes: Buffer): unknown {
   const [count, weight, sign] = [bytes.readUInt16BE(0), bytes.readInt16BE(2), bytes.readUInt16BE(4)];
   if (sign !== 0 && sign !== 0x4000) return undefined;
   let value = 0;
-  for (let at = 0; at < count; at++) value += bytes.readUInt16BE(8 + 2 * at) * 10_000 ** (weight - at);
+  for (let index = 0; index < count; index++) value += bytes.readUInt16BE(8 + 2 * index) * 10_000 ** (weight - index);
   return sign === 0 ? value : -value;
 }
 
@@ -103,13 +103,13 @@ export function parameterOf(
   }
   const type = inZone({ kind: known.type, ...(known.isLocal === true && { as: 'utc' }) } as SqlType, zone);
   if (bytes === null) return { type, value: null };
-  if (known.type === 'NULL') return { type, value: utf8(bytes), read: (place) => ofPlace(utf8(bytes), place) };
-  const value = isBinary ? ofBinary(known, bytes) : ofText(known, type, utf8(bytes));
+  if (known.type === 'NULL') return { type, value: utf8(bytes), read: (place) => coerceToType(utf8(bytes), place) };
+  const value = isBinary ? parseBinary(known, bytes) : parseText(known, type, utf8(bytes));
   if (value !== undefined) return { type, value };
-  const why = isBinary ? `${bytes.length} bytes` : JSON.stringify(utf8(bytes).slice(0, 100));
+  const reason = isBinary ? `${bytes.length} bytes` : JSON.stringify(utf8(bytes).slice(0, 100));
   throw new PostgresError(
     isBinary ? SQLSTATE.invalidBinary : SQLSTATE.invalidText,
-    `parameter $${number} is not a valid ${known.type}: ${why}`,
+    `parameter $${number} is not a valid ${known.type}: ${reason}`,
   );
 }
 
@@ -150,7 +150,7 @@ function arrayParameter(
  * Converts untyped text to the type that its context requires, as PostgreSQL does: `t` is true, and `{1,2}` is an
  * array.
  */
-function ofPlace(text: string, type: SqlType): unknown {
+function coerceToType(text: string, type: SqlType): unknown {
   if (type.kind !== 'BOOLEAN' && type.kind !== 'BYTES' && type.kind !== 'ARRAY') {
     return cast(text, { kind: 'VARCHAR' }, type) ?? undefined;
   }
@@ -164,10 +164,10 @@ function ofPlace(text: string, type: SqlType): unknown {
   }
 }
 
-const ofBinary = ({ bytes: size, binary }: ParameterType, bytes: Buffer): unknown =>
+const parseBinary = ({ bytes: size, binary }: ParameterType, bytes: Buffer): unknown =>
   size === undefined || size === bytes.length ? binary?.(bytes) : undefined;
 
-function ofText({ text: read }: ParameterType, type: SqlType, text: string): unknown {
+function parseText({ text: read }: ParameterType, type: SqlType, text: string): unknown {
   if (read !== undefined) return read(text);
   return type.kind === 'NULL' ? text : (cast(text, { kind: 'VARCHAR' }, type) ?? undefined);
 }

@@ -1,4 +1,4 @@
-/** The port for PostgreSQL's clients, before an engine that answers what a test wants. */
+/** Tests the PostgreSQL listener against a stub SQL engine. */
 import { silentLogger, VirtualTime } from '@barnabas/common';
 import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
 import type { Answer, ExecuteOptions } from '@barnabas/sql';
@@ -10,11 +10,11 @@ import { PostgresListener } from './postgres-listener.js';
 
 const clients: PostgresClient[] = [];
 let [listener, port]: [PostgresListener | undefined, number] = [undefined, 0];
-/** What the engine gives, and whether its caller has ended it. */
-let answers: (signal: AbortSignal) => AsyncGenerator<Answer, void> = () => list([]);
-/** What the last statement was called with. */
+/** The results that the stub engine yields. The signal is aborted when the statement is cancelled. */
+let results: (signal: AbortSignal) => AsyncGenerator<Answer, void> = () => list([]);
+/** The parameter values of the last statement. */
 let values: readonly unknown[] = [];
-let given = 0;
+let input = 0;
 let ended = 0;
 
 const COLUMNS: Answer = {
@@ -31,21 +31,21 @@ async function* list(rows: readonly (readonly unknown[])[]): AsyncGenerator<Answ
   for (const row of rows) yield rowOf(...row);
 }
 
-/** Rows without an end, as long as they are taken. */
+/** Yields rows for as long as they are consumed. */
 async function* endless(): AsyncGenerator<Answer, void> {
   try {
     yield COLUMNS;
     for (;;) {
-      given += 1;
-      yield rowOf('x'.repeat(20_000), given);
-      if (given % 10 === 0) await new Promise((resolve) => setImmediate(resolve));
+      input += 1;
+      yield rowOf('x'.repeat(20_000), input);
+      if (input % 10 === 0) await new Promise((resolve) => setImmediate(resolve));
     }
   } finally {
     ended += 1;
   }
 }
 
-/** Columns, and then nothing until its caller leaves. */
+/** Yields the columns, and then blocks until the statement is cancelled. */
 async function* silent(signal: AbortSignal): AsyncGenerator<Answer, void> {
   yield COLUMNS;
   await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));
@@ -63,7 +63,7 @@ beforeAll(async () => {
     engine: {
       execute(_: string, { signal }: { signal: AbortSignal }, { parameters = [] }: ExecuteOptions) {
         values = parameters.map(({ value }) => value);
-        return answers(signal);
+        return results(signal);
       },
     },
     caller: (signal: AbortSignal) => ({ signal }),
@@ -79,7 +79,7 @@ beforeAll(async () => {
 });
 afterEach(() => {
   for (const { socket } of clients.splice(0)) socket.destroy();
-  [given, ended] = [0, 0];
+  [input, ended] = [0, 0];
 });
 afterAll(() => listener?.close());
 
@@ -92,9 +92,9 @@ async function ready(): Promise<PostgresClient> {
 const linesOf = (messages: Awaited<ReturnType<PostgresClient['query']>>): string =>
   messages.flatMap(({ type, body }) => (type === 'd' ? [body.toString()] : [])).join('');
 
-test('COPY writes rows as lines of text, or of CSV', async () => {
+test('COPY TO STDOUT writes rows in text or CSV format', async () => {
   const client = await ready();
-  answers = () =>
+  results = () =>
     list([
       ['a\tb\\', 1],
       [null, null],
@@ -120,7 +120,7 @@ test('binary COPY sends the header with the first row, and CSV uses its escape c
   expect(linesOf(await client.query(`COPY (SELECT 'a"!') TO STDOUT (FORMAT csv, ESCAPE '!')`))).toBe('"a!"!!"\n');
 });
 
-test('the time zone takes effect, is reported, and follows transactions', async () => {
+test('SET TIME ZONE takes effect, is reported to the client, and is reverted by ROLLBACK', async () => {
   const client = await ready();
   const time = async () =>
     linesOf(await client.query("COPY (SELECT TIMESTAMPTZ '2026-01-02 03:00Z') TO STDOUT")).trim();
@@ -135,7 +135,7 @@ test('the time zone takes effect, is reported, and follows transactions', async 
   expect(await time()).toBe('2026-01-02 03:00:00+00');
 });
 
-test('a read-only session rejects writes, and a setting without an effect says so', async () => {
+test('a read-only session rejects writes, and setting an ignored parameter sends a notice', async () => {
   const client = await ready();
   await client.query('SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY');
   expect(errorOf(await client.query('DROP STREAM clicks'))['C']).toBe('25006');
@@ -152,24 +152,28 @@ test.each([
   ['COPY (SELECT 1) TO STDOUT (SPEED 3)', '42601', undefined],
   ["COPY (SELECT 1) TO STDOUT CSV DELIMITER 'ab'", '22023', undefined],
   ['COPY (DROP STREAM a) TO STDOUT', '42601', '7'],
-])('%s is refused', async (text, state, position) => {
+])('%s is rejected, and the connection stays usable', async (text, state, position) => {
   const client = await ready();
   const { C, P } = errorOf(await client.query(text));
   expect([C, position === undefined ? undefined : P]).toEqual([state, position]);
   expect((await client.query('SELECT 1')).map(({ type }) => type).join('')).toBe('TDCZ');
 });
 
-test('a client that asks for a newer version is told of 3.0, as a whole number', async () => {
+test('negotiates protocol version 3.0 with a client that requests a newer minor version', async () => {
   const client = new PostgresClient(port);
   clients.push(client);
   client.first((3 << 16) | 2, Buffer.from('user\0ann\0_pq_.more\x001\0\0'));
-  const told = (await client.until('Z')).find(({ type }) => type === 'v')?.body;
-  expect([told?.readInt32BE(0), told?.readInt32BE(4), told?.toString('utf8', 8)]).toEqual([3 << 16, 1, '_pq_.more\0']);
+  const negotiation = (await client.until('Z')).find(({ type }) => type === 'v')?.body;
+  expect([negotiation?.readInt32BE(0), negotiation?.readInt32BE(4), negotiation?.toString('utf8', 8)]).toEqual([
+    3 << 16,
+    1,
+    '_pq_.more\0',
+  ]);
 });
 
-test('a portal gives as many rows as are asked for, and goes on behind them', async () => {
+test('a portal suspends after the requested number of rows, and resumes on the next Execute', async () => {
   const client = await ready();
-  answers = () => list([1, 2, 3].map((ms) => ['ann', ms]));
+  results = () => list([1, 2, 3].map((ms) => ['ann', ms]));
   client.send('P', '', 'SELECT user, ms FROM clicks', int16(0));
   client.send('B', '', '', int16(0, 0, 1, 1));
   client.send('E', '', 2);
@@ -181,9 +185,9 @@ test('a portal gives as many rows as are asked for, and goes on behind them', as
   expect(messages[2]?.body.subarray(-12).toString('hex')).toBe('000000080000000000000001');
 });
 
-test('a cursor takes values for the query that it is declared for', async () => {
+test('DECLARE CURSOR passes bound parameters to its query', async () => {
   const client = await ready();
-  answers = () => list([['ann', 1]]);
+  results = () => list([['ann', 1]]);
   await client.query('BEGIN');
   client.send('P', '', 'DECLARE c CURSOR FOR SELECT user, ms FROM clicks WHERE ms < $1', int16(0));
   client.send('B', '', '', int16(0, 1), 1, Buffer.from('3'), int16(0));
@@ -194,42 +198,42 @@ test('a cursor takes values for the query that it is declared for', async () => 
   expect((await client.query('FETCH ALL FROM c')).map(({ type }) => type).join('')).toBe('TDCZ');
 });
 
-test('an endless query waits for a client that does not read, and ends with it', async () => {
+test('a streaming query pauses while the client does not read, and ends when it disconnects', async () => {
   const client = await ready();
-  answers = endless;
+  results = endless;
   client.socket.pause();
   client.send('Q', 'SELECT * FROM clicks EMIT CHANGES');
-  await until(() => given > 0);
-  for (let before = -1; before < given; await settled()) before = given;
-  const waiting = given;
-  // What the system keeps for a connection is some megabytes.
+  await until(() => input > 0);
+  for (let before = -1; before < input; await settled()) before = input;
+  const waiting = input;
+  // The operating system buffers a few megabytes per connection.
   expect(waiting).toBeLessThan(1_500);
   client.socket.resume();
-  await until(() => given > waiting + 100);
+  await until(() => input > waiting + 100);
   client.socket.destroy();
   await until(() => ended === 1);
 });
 
-test('a client that leaves ends a query that has no rows yet', async () => {
+test('a client disconnect cancels a query that has returned no rows yet', async () => {
   const client = await ready();
-  answers = silent;
+  results = silent;
   client.send('Q', 'SELECT * FROM clicks EMIT CHANGES');
   await client.until('T');
   client.socket.destroy();
   await until(() => ended === 1);
 });
 
-test('another connection cancels a statement by its key, and no other', async () => {
+test('a CancelRequest cancels the running statement only if its key matches', async () => {
   const client = new PostgresClient(port);
   clients.push(client);
   client.start('ann');
   const key = (await client.until('Z')).find(({ type }) => type === 'K')?.body ?? Buffer.alloc(0);
-  answers = silent;
+  results = silent;
   client.send('Q', 'SELECT * FROM clicks EMIT CHANGES');
   await client.until('T');
-  const cancel = async (with_: Buffer): Promise<void> => {
+  const cancel = async (cancelKey: Buffer): Promise<void> => {
     const other = new PostgresClient(port);
-    other.first(80_877_102, with_);
+    other.first(80_877_102, cancelKey);
     expect(await other.next()).toBeUndefined();
   };
   const wrong = Buffer.from(key);
@@ -239,16 +243,16 @@ test('another connection cancels a statement by its key, and no other', async ()
   expect(ended).toBe(0);
   await cancel(key);
   expect(errorOf(await client.until('Z')).C).toBe('57014');
-  answers = () => list([['ann', 1]]);
+  results = () => list([['ann', 1]]);
   const row = (await client.query('SELECT * FROM clicks')).find(({ type }) => type === 'D');
   expect(row && valuesOf(row)).toEqual(['ann', '1']);
 });
 
-test('a connection ends with the login that it was opened by', async () => {
+test('closes a connection when its authentication expires or is revoked', async () => {
   const time = new VirtualTime();
   let isValid = true;
   const identity = { principal: 'User:bob', isValid: () => isValid };
-  /** Takes any proof, in two steps. */
+  /** A SASL mechanism that accepts any credentials, in two steps. */
   const begin = () => {
     let steps = 0;
     const answer = () => Promise.resolve({ message: Buffer.from('x'), isDone: ++steps === 2, identity });
@@ -279,7 +283,7 @@ test('a connection ends with the login that it was opened by', async () => {
   time.advance(50_000);
   const row = (await first.query('SELECT current_user')).find(({ type }) => type === 'D');
   expect(row && valuesOf(row)).toEqual(['bob']);
-  // As connections.max.reauth.ms says.
+  // Exceed connections.max.reauth.ms.
   time.advance(15_000);
   expect(errorOf(await first.until('never'))).toMatchObject({ C: '28000', S: 'FATAL' });
   expect(errorOf(await second.until('never')).C).toBe('28000');
@@ -290,7 +294,7 @@ test('a connection ends with the login that it was opened by', async () => {
   strict.close();
 });
 
-test('a client is who its certificate says', async () => {
+test('current_user is the principal from the client certificate', async () => {
   const client = await ready();
   const row = (await client.query('SELECT current_user, session_user')).find(({ type }) => type === 'D');
   expect(row && valuesOf(row)).toEqual(['CN=ann', 'CN=ann']);

@@ -23,11 +23,11 @@ export interface PostgresListenerOptions {
 }
 
 /** The interval at which connections are checked for expired credentials. */
-const REVIEW_MS = 5_000;
+const SESSION_CHECK_INTERVAL_MS = 5_000;
 /** TCP keepalive detects clients that disappear without closing the connection. */
 const KEEP_ALIVE_MS = 60_000;
 
-interface Served {
+interface ActiveConnection {
   readonly connection: Connection;
   readonly since: number;
 }
@@ -35,9 +35,9 @@ interface Served {
 export class PostgresListener {
   readonly #server: ConnectionServer;
   /** Indexed by cancellation key, which consists of a connection number and a secret. */
-  readonly #served = new Map<string, Served>();
+  readonly #served = new Map<string, ActiveConnection>();
   #connections = 0;
-  #review: Timer | undefined;
+  #checkSessions: Timer | undefined;
 
   constructor(private readonly options: PostgresListenerOptions) {
     const { access, environment } = options;
@@ -68,9 +68,9 @@ export class PostgresListener {
   }
 
   close(): void {
-    this.#review?.cancel();
-    const why = new PostgresError(SQLSTATE.shutdown, 'the gateway is shutting down', { isFatal: true });
-    for (const { connection } of this.#served.values()) connection.end(why);
+    this.#checkSessions?.cancel();
+    const reason = new PostgresError(SQLSTATE.shutdown, 'the gateway is shutting down', { isFatal: true });
+    for (const { connection } of this.#served.values()) connection.end(reason);
     this.#server.close();
   }
 
@@ -92,7 +92,7 @@ export class PostgresListener {
       logger,
       key,
       secure: () => this.#server.secure(socket),
-      cancel: (wanted) => this.#served.get(wanted.toString('hex'))?.connection.cancel(),
+      cancel: (requested) => this.#served.get(requested.toString('hex'))?.connection.cancel(),
       openSql: ({ principal, identity }, applicationName) =>
         sql.open({ principal, identity, address: peer.address, clientId: applicationName || 'postgres' }),
     });
@@ -106,13 +106,13 @@ export class PostgresListener {
   /** Runs while there are connections. */
   #watch(): void {
     const { timers, clock } = this.options.environment;
-    this.#review ??= timers.after(REVIEW_MS, () => {
-      this.#review = undefined;
+    this.#checkSessions ??= timers.after(SESSION_CHECK_INTERVAL_MS, () => {
+      this.#checkSessions = undefined;
       const { maxReauthMs = 0 } = this.options.access;
       for (const { connection, since } of this.#served.values()) {
         const { identity } = connection.who ?? {};
-        const isOver = identity !== undefined && maxReauthMs > 0 && clock.monotonic() - since > maxReauthMs;
-        if (identity?.isValid() !== false && !isOver) continue;
+        const isDone = identity !== undefined && maxReauthMs > 0 && clock.monotonic() - since > maxReauthMs;
+        if (identity?.isValid() !== false && !isDone) continue;
         connection.end(
           new PostgresError(SQLSTATE.invalidAuthorization, 'the credentials of this connection are no longer valid', {
             isFatal: true,

@@ -31,7 +31,7 @@ export interface Run {
 }
 
 /** A run whose result is available immediately. */
-export function answered(columns: readonly Column[] | undefined, steps: Iterable<Step>): Run {
+export function completedRun(columns: readonly Column[] | undefined, steps: Iterable<Step>): Run {
   const left = steps[Symbol.iterator]();
   return {
     columns,
@@ -41,9 +41,9 @@ export function answered(columns: readonly Column[] | undefined, steps: Iterable
 }
 
 export const done = (tag: string, ...notices: readonly string[]): Run =>
-  answered(undefined, [...notices.map((text): Step => ({ kind: 'notice', text })), { kind: 'end', tag }]);
+  completedRun(undefined, [...notices.map((text): Step => ({ kind: 'notice', text })), { kind: 'end', tag }]);
 
-export function* rowsThen(rows: Iterable<readonly unknown[]>, tag = 'SELECT'): Generator<Step> {
+export function* rowsWithTag(rows: Iterable<readonly unknown[]>, tag = 'SELECT'): Generator<Step> {
   let count = 0;
   for (const row of rows) {
     count += 1;
@@ -90,16 +90,16 @@ export async function runByEngine(
   signal: AbortSignal,
 ): Promise<Run> {
   const controller = new AbortController();
-  const answers = session.engine.execute(text, session.caller(AbortSignal.any([signal, controller.signal])), options);
+  const results = session.engine.execute(text, session.caller(AbortSignal.any([signal, controller.signal])), options);
   const close = (): void => {
     controller.abort();
-    answers.return().catch(() => undefined);
+    results.return().catch(() => undefined);
   };
   let columns: readonly Column[] | undefined;
   const words = wordsOf(text, 2).split(' ');
   const verb = /^(WITH)?$/.test(words[0] ?? '') ? 'SELECT' : words[0];
   if (hasRows(text)) {
-    const first = await answers.next();
+    const first = await results.next();
     if (first.done === true || first.value.kind !== 'columns') {
       throw new PostgresError(SQLSTATE.fault, 'the statement returned no columns');
     }
@@ -116,12 +116,12 @@ export async function runByEngine(
   let written: number | undefined;
   const next = async (): Promise<Step> => {
     for (;;) {
-      const answer = await answers.next();
-      if (answer.done === true) {
+      const result = await results.next();
+      if (result.done === true) {
         if (written !== undefined) return { kind: 'end', tag: `INSERT 0 ${written}` };
         return { kind: 'end', tag: columns === undefined ? words.join(' ') : `${verb} ${rows}` };
       }
-      const { value } = answer;
+      const { value } = result;
       if (value.kind === 'row') {
         rows += 1;
         return { kind: 'row', row: value.row };

@@ -9,7 +9,7 @@ import type { Clock, Timers } from '@barnabas/common';
 import { constantQuery } from '@barnabas/sql';
 import type { ConnectionInfo, ConstantQuery } from '@barnabas/sql';
 import type { SqlSession } from '../sql-service.js';
-import { commandOf, endsBlock, queryInside } from './commands.js';
+import { commandOf, endsBlock, innerQuery } from './commands.js';
 import type { CommandContext } from './commands.js';
 import { PostgresError, SQLSTATE, toPostgresError } from './errors.js';
 import { Fields, malformed } from './frames.js';
@@ -28,7 +28,7 @@ import type { Settings } from './settings.js';
 import { TEXT, typeOf } from './types.js';
 import type { Column } from './types.js';
 
-export interface SessionParts {
+export interface SessionOptions {
   readonly out: Output;
   readonly settings: Settings;
   readonly timers: Timers;
@@ -80,12 +80,12 @@ export class Session {
   /** The running statement. The signal's reason is the error with which the statement ends. */
   #running: AbortController | undefined;
   /** Rejects the pending wait. */
-  #reject: ((why: unknown) => void) | undefined;
+  #reject: ((reason: unknown) => void) | undefined;
   #isClosed = false;
   /** The parameters bound to the statement being started, for use by an embedded query. */
-  #given: readonly ParameterValue[] = [];
+  #input: readonly ParameterValue[] = [];
 
-  constructor(private readonly parts: SessionParts) {
+  constructor(private readonly parts: SessionOptions) {
     const { settings, database } = parts;
     this.#info = {
       database,
@@ -100,7 +100,7 @@ export class Session {
       settings,
       deallocate: (name) => this.#deallocate(name),
       closeCursor: (name) => this.#closePortal(name, true),
-      begin: (query, shift) => this.#beginInside(query, shift),
+      begin: (query, shift) => this.#beginInnerQuery(query, shift),
       declare: (name, run) => this.#declare(name, run),
       hasCursor: (name) => this.#portals.has(name),
       cursor: (name) => this.#portal(name).run as Run,
@@ -112,9 +112,9 @@ export class Session {
   }
 
   /** Cancels the running statement. */
-  cancel(why = new PostgresError(SQLSTATE.canceled, 'the statement was cancelled')): void {
-    this.#running?.abort(why);
-    this.#reject?.(why);
+  cancel(reason = new PostgresError(SQLSTATE.canceled, 'the statement was cancelled')): void {
+    this.#running?.abort(reason);
+    this.#reject?.(reason);
   }
 
   async close(): Promise<void> {
@@ -250,16 +250,16 @@ export class Session {
     const values = fields.list(fields.uint16(), () => fields.value());
     const resultFormats = fields.list(fields.uint16(), () => fields.uint16());
     fields.end();
-    if ([...formats, ...resultFormats].some((one) => one > 1))
+    if ([...formats, ...resultFormats].some((item) => item > 1))
       throw malformed('a format code must be 0 (text) or 1 (binary)');
     const prepared = this.#preparedAs(statementName);
     about(prepared);
     const isBinary = (at: number): boolean => (formats.length === 1 ? formats[0] : formats[at]) === 1;
     // The type of an untyped binary parameter can only be inferred from the statement.
-    const isUnclear = values.some((_, at) => isBinary(at) && (prepared.oids[at] ?? 0) === 0);
-    const { oids } = isUnclear ? await this.#described(prepared) : (prepared.described ?? prepared);
-    const parameters = values.map((bytes, at) =>
-      parameterOf(oids[at] ?? 0, isBinary(at), bytes, at + 1, this.parts.settings.zone),
+    const hasUntypedBinary = values.some((_, index) => isBinary(index) && (prepared.oids[index] ?? 0) === 0);
+    const { oids } = hasUntypedBinary ? await this.#described(prepared) : (prepared.described ?? prepared);
+    const parameters = values.map((bytes, index) =>
+      parameterOf(oids[index] ?? 0, isBinary(index), bytes, index + 1, this.parts.settings.zone),
     );
     this.#closePortal(name);
     if (this.#portals.size >= MAX_PORTALS) throw new PostgresError(SQLSTATE.limitExceeded, 'too many portals are open');
@@ -282,8 +282,10 @@ export class Session {
     about(portal.prepared);
     const { text } = portal.prepared.statement ?? {};
     // A statement that modifies data does not run until Execute.
-    const isBegun = text !== undefined && (hasRows(text) || commandOf(text) !== undefined);
-    const columns = isBegun ? (await this.#whileRunning((signal) => this.#begun(portal, signal))).columns : undefined;
+    const isStarted = text !== undefined && (hasRows(text) || commandOf(text) !== undefined);
+    const columns = isStarted
+      ? (await this.#whileRunning((signal) => this.#started(portal, signal))).columns
+      : undefined;
     out.write(columns === undefined ? send.noData() : send.rowDescription(columns, spread(portal.formats, columns)));
   }
 
@@ -298,7 +300,7 @@ export class Session {
     }
     if (portal.isOver) throw new PostgresError(SQLSTATE.notReady, 'the portal has no more rows');
     await this.#whileRunning(async (signal) => {
-      const run = await this.#begun(portal, signal);
+      const run = await this.#started(portal, signal);
       portal.isOver = true;
       try {
         portal.isOver = await this.#send(run, portal.formats, limit);
@@ -308,7 +310,7 @@ export class Session {
     });
   }
 
-  async #begun(portal: Portal, signal: AbortSignal): Promise<Run> {
+  async #started(portal: Portal, signal: AbortSignal): Promise<Run> {
     portal.run ??= await this.#begin(portal.prepared.statement?.text ?? '', portal.parameters, signal);
     return portal.run;
   }
@@ -318,7 +320,7 @@ export class Session {
       throw new PostgresError(SQLSTATE.failedTransaction, 'the current transaction has failed; end it with ROLLBACK');
     }
     const command = commandOf(text);
-    this.#given = parameters;
+    this.#input = parameters;
     if (command !== undefined) return command(this.#context);
     if (this.state !== 'I' && !hasRows(text)) {
       throw new PostgresError(
@@ -399,8 +401,8 @@ export class Session {
     this.#running = controller;
     const { settings, timers } = this.parts;
     const { statementTimeoutMs: ms } = settings;
-    const late = new PostgresError(SQLSTATE.canceled, `the statement exceeded statement_timeout (${ms} ms)`);
-    const timer = ms === 0 ? undefined : timers.after(ms, () => this.cancel(late));
+    const timeout = new PostgresError(SQLSTATE.canceled, `the statement exceeded statement_timeout (${ms} ms)`);
+    const timer = ms === 0 ? undefined : timers.after(ms, () => this.cancel(timeout));
     try {
       return await work(controller.signal);
     } finally {
@@ -433,12 +435,12 @@ export class Session {
     const numbers = [...text.matchAll(PARAMETER)].map(([, number]) => Number(number));
     const count = Math.max(
       oids.length,
-      numbers.reduce((most, one) => Math.max(most, one), 0),
+      numbers.reduce((max, number) => Math.max(max, number), 0),
     );
-    const found = Array.from({ length: count }, (_, at) => oids[at] ?? 0);
-    const parameters = found.map((given, at): ParameterValue => {
-      const { type } = parameterOf(given, false, null, at + 1);
-      return { type, value: null, onType: (of) => void (found[at] ||= typeOf(of).oid) };
+    const found = Array.from({ length: count }, (_, index) => oids[index] ?? 0);
+    const parameters = found.map((input, index): ParameterValue => {
+      const { type } = parameterOf(input, false, null, index + 1);
+      return { type, value: null, onType: (of) => void (found[index] ||= typeOf(of).oid) };
     });
     const columns = await this.#columnsOf(text, parameters, signal);
     return { oids: found.map((oid) => oid || TEXT.oid), columns };
@@ -448,7 +450,7 @@ export class Session {
     if (text === '') return undefined;
     if (commandOf(text) !== undefined) {
       // DECLARE c CURSOR FOR SELECT … WHERE id < $1
-      const inner = queryInside(text);
+      const inner = innerQuery(text);
       if (inner !== undefined) await this.#columnsOf(inner, parameters, signal);
       // Only these commands return rows, and they have no effect until the rows are read.
       if (!/^(SHOW|FETCH)\b/i.test(text)) return undefined;
@@ -466,10 +468,10 @@ export class Session {
   }
 
   /** Starts a query that is embedded in a statement after `shift` characters. */
-  async #beginInside(query: string, shift: number): Promise<Run> {
+  async #beginInnerQuery(query: string, shift: number): Promise<Run> {
     if (!hasRows(query)) throw new PostgresError(SQLSTATE.syntax, 'expected a SELECT', { at: shift });
     try {
-      return await this.#begin(query, this.#given, (this.#running ?? new AbortController()).signal);
+      return await this.#begin(query, this.#input, (this.#running ?? new AbortController()).signal);
     } catch (error) {
       const { sqlState, message, details } = toPostgresError(error, query);
       const { at } = details;
@@ -490,19 +492,19 @@ export class Session {
 
   #deallocate(name: string | undefined, mayBeMissing = name === undefined): void {
     if (!mayBeMissing) this.#preparedAs(name ?? '');
-    for (const [one, { query }] of this.#prepared) {
-      if (name !== undefined && one !== name) continue;
-      this.#prepared.delete(one);
+    for (const [item, { query }] of this.#prepared) {
+      if (name !== undefined && item !== name) continue;
+      this.#prepared.delete(item);
       this.#preparedBytes -= query.length;
     }
   }
 
   #closePortal(name: string | undefined, mustExist = false): void {
     if (mustExist && name !== undefined) this.#portal(name);
-    for (const [one, { run }] of this.#portals) {
-      if (name !== undefined && one !== name) continue;
+    for (const [item, { run }] of this.#portals) {
+      if (name !== undefined && item !== name) continue;
       run?.close();
-      this.#portals.delete(one);
+      this.#portals.delete(item);
     }
   }
 }

@@ -67,7 +67,7 @@ const ON = /^(on|t|true|y|yes|1)$/i;
 const BOOLEAN = /^(on|t|true|y|yes|1|off|f|false|n|no|0)$/i;
 
 /** The supported values. Others are rejected, because responses would not honor them. */
-const TAKEN: Readonly<Record<string, RegExp>> = {
+const ACCEPTED_VALUES: Readonly<Record<string, RegExp>> = {
   'barnabas.from': /^(earliest|latest)$/,
   bytea_output: /^hex$/i,
   client_min_messages: /^(debug\d?|log|info|notice|warning|error)$/i,
@@ -82,7 +82,7 @@ const TAKEN: Readonly<Record<string, RegExp>> = {
 const ISOLATION = [/^(?!read )/i, 'each statement reads the records that are committed when it runs'] as const;
 
 /** Values that client programs set on their own, and so are accepted with a notice although they have no effect. */
-const WITHOUT_EFFECT: Readonly<Record<string, readonly [values: RegExp, reason: string]>> = {
+const IGNORED_SETTINGS: Readonly<Record<string, readonly [values: RegExp, reason: string]>> = {
   DateStyle: [/dmy|ymd|euro/i, 'a date such as 01/02/2026 is read with the month first'],
   default_transaction_isolation: ISOLATION,
   transaction_isolation: ISOLATION,
@@ -100,7 +100,7 @@ export class Settings {
   /** The values that RESET restores. */
   #initial: ReadonlyMap<string, string> = new Map(this.#values);
   /** The values from before the current transaction, if it has changed any. */
-  #atBegin: Map<string, string> | undefined;
+  #valuesAtBegin: Map<string, string> | undefined;
   /** The values that return when the transaction commits, because they were overridden locally. */
   readonly #overridden = new Map<string, string | undefined>();
   readonly #sent = new Map<string, string>();
@@ -125,7 +125,7 @@ export class Settings {
 
   /** Sorted by name. */
   get all(): readonly (readonly [string, string])[] {
-    return [...this.#values].sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1));
+    return [...this.#values].sort(([item], [other]) => (item.toLowerCase() < other.toLowerCase() ? -1 : 1));
   }
 
   /** Returns the reported settings that have changed since the last call. */
@@ -170,26 +170,26 @@ export class Settings {
   }
 
   /** `undefined` restores the initial value. With `isLocal`, the value lasts until the transaction ends. */
-  set(given: string, value: string | undefined, isLocal = false): void {
-    const name = nameOf(given);
+  set(input: string, value: string | undefined, isLocal = false): void {
+    const name = nameOf(input);
     const before = this.#values.get(name);
     const next = value ?? this.#initial.get(name);
     // Names that contain a dot are application-defined settings.
-    if (before === undefined && !name.includes('.')) throw unknown(given);
+    if (before === undefined && !name.includes('.')) throw unknown(input);
     if (FIXED.has(name)) throw new PostgresError('55P02', `${name} cannot be changed`);
     if (before === undefined && next !== undefined && this.#values.size >= MAX_SETTINGS) {
       throw new PostgresError(SQLSTATE.limitExceeded, `a connection can have at most ${MAX_SETTINGS} settings`);
     }
-    if (next !== undefined && TAKEN[name]?.test(next) === false) {
+    if (next !== undefined && ACCEPTED_VALUES[name]?.test(next) === false) {
       throw new PostgresError(SQLSTATE.invalidParameter, `value ${JSON.stringify(next)} is not supported for ${name}`);
     }
     const stored = next === undefined ? undefined : normalized(name, next);
-    const [values, reason] = WITHOUT_EFFECT[name] ?? [];
+    const [values, reason] = IGNORED_SETTINGS[name] ?? [];
     if (value !== undefined && values?.test(value) === true)
       this.#notices.add(`this value of ${name} has no effect: ${reason}`);
     if (value !== undefined && name.startsWith('barnabas.') && !NAMES.has(name))
       this.#notices.add(`${name} has no effect; the only setting with this prefix is barnabas.from`);
-    this.#atBegin ??= new Map(this.#values);
+    this.#valuesAtBegin ??= new Map(this.#values);
     if (!isLocal && !name.startsWith('transaction_')) this.#overridden.delete(name);
     else if (!this.#overridden.has(name)) this.#overridden.set(name, before);
     this.#store(name, stored);
@@ -203,9 +203,9 @@ export class Settings {
   /** A commit ends local values. A rollback undoes every change of the transaction. */
   endTransaction(isCommit: boolean): void {
     if (isCommit) for (const [name, value] of this.#overridden) this.#store(name, value);
-    else this.#values = this.#atBegin ?? this.#values;
+    else this.#values = this.#valuesAtBegin ?? this.#values;
     this.#overridden.clear();
-    this.#atBegin = undefined;
+    this.#valuesAtBegin = undefined;
   }
 
   reset(): void {

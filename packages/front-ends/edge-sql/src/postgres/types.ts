@@ -58,7 +58,7 @@ function define(
   text: (value: unknown) => string = plain,
   binary: (value: unknown) => Buffer = utf8(text),
 ): PostgresType {
-  const numbers = SCALAR_TYPES.find((one) => one.name === name);
+  const numbers = SCALAR_TYPES.find((type) => type.name === name);
   if (numbers === undefined) throw new Error(`Unknown type ${name}`);
   return { ...numbers, text, binary };
 }
@@ -165,8 +165,8 @@ export function arrayOf(element: PostgresType): PostgresType {
         header.writeInt32BE(items.length, 12);
         header.writeInt32BE(1, 16); // the number of the first element
       }
-      const parts = items.map((one) => {
-        const bytes = one === null || one === undefined ? undefined : element.binary(one);
+      const parts = items.map((item) => {
+        const bytes = item === null || item === undefined ? undefined : element.binary(item);
         const length = Buffer.alloc(4);
         length.writeInt32BE(bytes?.length ?? -1);
         return bytes === undefined ? length : Buffer.concat([length, bytes]);
@@ -178,9 +178,9 @@ export function arrayOf(element: PostgresType): PostgresType {
 
 /** Types with members map to JSON. So do nested arrays, because PostgreSQL requires subarrays of equal length. */
 export function typeOf(type: SqlType, zone?: string): PostgresType {
-  const zoned = (one: PostgresType) => (one === TIMESTAMPTZ && zone !== undefined ? instantsIn(zone) : one);
+  const zoned = (item: PostgresType) => (item === TIMESTAMPTZ && zone !== undefined ? instantsIn(zone) : item);
   const { oid } = numbersOf(type);
-  const known = SCALARS.find((one) => one.oid === oid);
+  const known = SCALARS.find((scalar) => scalar.oid === oid);
   if (known !== undefined && (known !== JSON_TYPE || type.kind === 'JSON')) return zoned(known);
   const element = SCALARS.find(({ arrayOid }) => arrayOid === oid);
   if (element !== undefined) return arrayOf(zoned(element));

@@ -3,14 +3,14 @@ import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 
 export interface Received {
-  /** The letter of the message. */
+  /** The message's type byte. */
   readonly type: string;
   readonly body: Buffer;
 }
 
 type Part = string | number | Buffer;
 
-/** Texts end with a zero byte, and numbers are int32. */
+/** Strings are null-terminated, and numbers are int32. */
 function bytesOf(parts: readonly Part[]): Buffer {
   return Buffer.concat(
     parts.map((part) => {
@@ -31,7 +31,7 @@ export const int16 = (...values: readonly number[]): Buffer => {
 
 export class PostgresClient {
   #left = Buffer.alloc(0);
-  #isOver = false;
+  #isDone = false;
   #wake: (() => void) | undefined;
   readonly socket: Socket;
 
@@ -45,12 +45,12 @@ export class PostgresClient {
       })
       .on('error', () => undefined)
       .on('close', () => {
-        this.#isOver = true;
+        this.#isDone = true;
         wake();
       });
   }
 
-  /** Connected, and ready for a query. */
+  /** Connects, and waits until the server is ready for a query. */
   static async ready(port: number, user = 'ann'): Promise<PostgresClient> {
     const client = new PostgresClient(port);
     client.start(user);
@@ -62,7 +62,7 @@ export class PostgresClient {
     this.first(196_608, 'user', user, Buffer.alloc(1));
   }
 
-  /** A message before the login, which has no letter. */
+  /** Sends a startup-phase message, which has no type byte. */
   first(...parts: readonly Part[]): void {
     const body = bytesOf(parts);
     this.socket.write(bytesOf([body.length + 4, body]));
@@ -73,7 +73,7 @@ export class PostgresClient {
     this.socket.write(Buffer.concat([Buffer.from(type), bytesOf([body.length + 4, body])]));
   }
 
-  /** The next message; undefined at the end of the connection. */
+  /** Returns the next message, or undefined if the connection has closed. */
   async next(): Promise<Received | undefined> {
     for (;;) {
       const length = this.#left.length < 5 ? Number.POSITIVE_INFINITY : 1 + this.#left.readInt32BE(1);
@@ -82,17 +82,17 @@ export class PostgresClient {
         this.#left = this.#left.subarray(length);
         return { type: whole.toString('latin1', 0, 1), body: whole.subarray(5) };
       }
-      if (this.#isOver) return undefined;
+      if (this.#isDone) return undefined;
       await new Promise<void>((resolve) => (this.#wake = resolve));
     }
   }
 
-  /** All messages up to one of this type, or to the end of the connection. */
+  /** Reads messages up to and including one of this type, or until the connection closes. */
   async until(type: string): Promise<readonly Received[]> {
     const found: Received[] = [];
-    for (let one = await this.next(); one !== undefined; one = await this.next()) {
-      found.push(one);
-      if (one.type === type) break;
+    for (let item = await this.next(); item !== undefined; item = await this.next()) {
+      found.push(item);
+      if (item.type === type) break;
     }
     return found;
   }
@@ -103,7 +103,7 @@ export class PostgresClient {
   }
 }
 
-/** Fields of an error, by their letters: C is the SQLSTATE. */
+/** Returns the fields of an ErrorResponse by their codes. C is the SQLSTATE. */
 export const errorOf = (messages: readonly Received[]): Readonly<Record<string, string>> =>
   Object.fromEntries(
     (messages.find(({ type }) => type === 'E')?.body.toString() ?? '')
@@ -112,7 +112,7 @@ export const errorOf = (messages: readonly Received[]): Readonly<Record<string, 
       .map((field) => [field.slice(0, 1), field.slice(1)]),
   );
 
-/** Values of a row, in text. */
+/** Returns the values of a DataRow as text. */
 export function valuesOf({ body }: Received): readonly (string | null)[] {
   const values: (string | null)[] = [];
   for (let at = 2; at < body.length; ) {

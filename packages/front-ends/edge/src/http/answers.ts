@@ -5,7 +5,7 @@ import { gunzip, inflate } from 'node:zlib';
 import { decodeText } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
-import { OWN_HEADER } from './guards.js';
+import { CONSOLE_HEADER } from './guards.js';
 
 const JSON_TYPE = 'application/json; charset=utf-8';
 
@@ -15,17 +15,17 @@ const DECODERS = new Map([
   ['deflate', promisify(inflate)],
 ]);
 
-/** Decodes the body's content-encoding. Throws `refusal` if it exceeds the size limit, before or after decoding. */
+/** Decodes the body's content-encoding. Throws `rejection` if it exceeds the size limit, before or after decoding. */
 export async function readBody(
   request: IncomingMessage,
   maxBytes: number,
-  refusal: ErrorName = 'INVALID_REQUEST',
+  rejection: ErrorName = 'INVALID_REQUEST',
 ): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > maxBytes) throw new BarnabasError(refusal, `The request exceeds the limit of ${maxBytes} bytes`);
+    if (size > maxBytes) throw new BarnabasError(rejection, `The request exceeds the limit of ${maxBytes} bytes`);
     chunks.push(chunk);
   }
   const body = Buffer.concat(chunks);
@@ -43,7 +43,7 @@ export async function readBody(
     return await decode(body, { maxOutputLength: maxBytes });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE')
-      throw new BarnabasError(refusal, `The decompressed request exceeds the limit of ${maxBytes} bytes`);
+      throw new BarnabasError(rejection, `The decompressed request exceeds the limit of ${maxBytes} bytes`);
     throw new BarnabasError(
       'INVALID_REQUEST',
       `The content-encoding is ${encoding}, but the body is not valid ${encoding} data`,
@@ -73,7 +73,7 @@ export function jsonOf(body: Buffer): unknown {
 }
 
 export function fail(response: ServerResponse, error: BarnabasError): void {
-  const status = beginFailure(response, error);
+  const status = setErrorHeaders(response, error);
   if (status !== undefined) sendJson(response, status, { error: error.errorName, message: error.message });
 }
 
@@ -81,7 +81,7 @@ export function fail(response: ServerResponse, error: BarnabasError): void {
  * Sets the headers of an error response and returns its status. If the response has already started, aborts it and
  * returns undefined.
  */
-export function beginFailure(response: ServerResponse, error: BarnabasError): number | undefined {
+export function setErrorHeaders(response: ServerResponse, error: BarnabasError): number | undefined {
   if (response.headersSent) {
     response.destroy();
     return undefined;
@@ -90,7 +90,7 @@ export function beginFailure(response: ServerResponse, error: BarnabasError): nu
   if (status === 401) {
     // The console has its own sign-in form. For Basic, browsers would open their own dialog and cache the password
     // until they exit.
-    const isPage = response.req.headers[OWN_HEADER] !== undefined;
+    const isPage = response.req.headers[CONSOLE_HEADER] !== undefined;
     response.setHeader('www-authenticate', `${isPage ? 'Bearer' : 'Basic'} realm="Barnabas"`);
   }
   // The unread rest of the body would be parsed as the next request.

@@ -14,7 +14,7 @@ import type { TLSSocket } from 'node:tls';
 import { BarnabasError } from '@barnabas/protocol';
 
 /** The console sends this header with every request. */
-export const OWN_HEADER = 'x-barnabas-console';
+export const CONSOLE_HEADER = 'x-barnabas-console';
 
 export class OriginGuard {
   readonly #hosts: ReadonlySet<string>;
@@ -29,9 +29,9 @@ export class OriginGuard {
     const { method, headers } = request;
     if (method !== 'POST') return;
     const isJson = /^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '');
-    if (!isJson || headers[OWN_HEADER] === undefined) {
-      throw refused(
-        `A request that makes changes requires the headers "content-type: application/json" and "${OWN_HEADER}: 1"`,
+    if (!isJson || headers[CONSOLE_HEADER] === undefined) {
+      throw forbidden(
+        `A request that makes changes requires the headers "content-type: application/json" and "${CONSOLE_HEADER}: 1"`,
       );
     }
   }
@@ -39,11 +39,11 @@ export class OriginGuard {
   /** GU1 and GU2. */
   checkSite({ headers, socket }: IncomingMessage, isPage = false): void {
     const host = hostOf(headers.host ?? '');
-    if (!this.#hosts.has(host) && isIP(host) === 0 && !isCertified(host, socket)) {
-      throw refused(`Host ${JSON.stringify(host)} is not allowed. Add it to console.allowed.hosts.`);
+    if (!this.#hosts.has(host) && isIP(host) === 0 && !matchesCertificate(host, socket)) {
+      throw forbidden(`Host ${JSON.stringify(host)} is not allowed. Add it to console.allowed.hosts.`);
     }
     const site = headers['sec-fetch-site'];
-    const isOwn = site === undefined || site === 'same-origin' || site === 'none';
+    const isSameSite = site === undefined || site === 'same-origin' || site === 'none';
     const isLink = isPage && headers['sec-fetch-mode'] === 'navigate';
     const { origin } = headers;
     const isSameOrigin =
@@ -53,12 +53,12 @@ export class OriginGuard {
       (URL.canParse(origin) &&
         new URL(origin).host === headers.host &&
         !(origin.startsWith('http:') && (socket as Partial<TLSSocket>).encrypted === true));
-    if (!(isOwn || isLink) || !isSameOrigin) throw refused('Cross-origin requests are not allowed');
+    if (!(isSameSite || isLink) || !isSameOrigin) throw forbidden('Cross-origin requests are not allowed');
   }
 }
 
 /** Requires an exact match: the owner of another name under the same wildcard could point that name at this server. */
-function isCertified(host: string, socket: Socket): boolean {
+function matchesCertificate(host: string, socket: Socket): boolean {
   const { encrypted } = socket as Partial<TLSSocket>;
   const certificate = encrypted === true ? (socket as TLSSocket).getX509Certificate() : undefined;
   return certificate?.checkHost(host, { subject: 'never', wildcards: false }) !== undefined;
@@ -72,6 +72,6 @@ function hostOf(header: string): string {
     .toLowerCase();
 }
 
-function refused(message: string): BarnabasError {
+function forbidden(message: string): BarnabasError {
   return new BarnabasError('CLUSTER_AUTHORIZATION_FAILED', message);
 }

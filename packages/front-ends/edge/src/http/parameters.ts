@@ -11,15 +11,15 @@ export class Parameters {
   /** An empty string counts as absent, because a form sends one for a field that was left blank. */
   optional(name: string): string | undefined {
     const values = this.given.getAll(name);
-    if (values.length > 1) throw illegal(`${name} is specified more than once`);
+    if (values.length > 1) throw invalidRequest(`${name} is specified more than once`);
     const [value = ''] = values;
-    if (value.length > MAX_TEXT) throw illegal(`${name} exceeds the limit of ${MAX_TEXT} characters`);
+    if (value.length > MAX_TEXT) throw invalidRequest(`${name} exceeds the limit of ${MAX_TEXT} characters`);
     return value === '' ? undefined : value;
   }
 
   text(name: string): string {
     const value = this.optional(name);
-    if (value === undefined) throw illegal(`${name} is missing`);
+    if (value === undefined) throw invalidRequest(`${name} is missing`);
     return value;
   }
 
@@ -27,7 +27,7 @@ export class Parameters {
     const value = this.optional(name);
     if (value === undefined) return undefined;
     const number = /^\d{1,16}$/.test(value) ? Number(value) : Number.NaN;
-    if (!(number <= max)) throw illegal(`${name} must be an integer from 0 to ${max}`);
+    if (!(number <= max)) throw invalidRequest(`${name} must be an integer from 0 to ${max}`);
     return number;
   }
 
@@ -36,33 +36,34 @@ export class Parameters {
     const value = this.optional(name);
     const ms = value === undefined ? undefined : parseMoment(value, Date.now());
     if (value !== undefined && ms === undefined)
-      throw illegal(`${name} must be a time: ${TIME_FORMS}, or a relative time such as -1h30m`);
+      throw invalidRequest(`${name} must be a time: ${TIME_FORMS}, or a relative time such as -1h30m`);
     return ms;
   }
 
   integer(name: string): number {
     const value = this.optionalInteger(name);
-    if (value === undefined) throw illegal(`${name} is missing`);
+    if (value === undefined) throw invalidRequest(`${name} is missing`);
     return value;
   }
 
   oneOf<T extends string>(name: string, values: readonly [T, ...T[]]): T {
     const value = this.optional(name) ?? values[0];
-    const found = values.find((one) => one === value);
-    if (found === undefined) throw illegal(`${name} must be ${values.join(' or ')}`);
+    const found = values.find((item) => item === value);
+    if (found === undefined) throw invalidRequest(`${name} must be ${values.join(' or ')}`);
     return found;
   }
 
   /** A JSON array of strings. */
   names(name: string, max: number): readonly string[] {
-    const refuse = () => illegal(`${name} must be a JSON array of at most ${max} strings`);
+    const invalid = () => invalidRequest(`${name} must be a JSON array of at most ${max} strings`);
     let value: unknown;
     try {
       value = JSON.parse(this.text(name));
     } catch {
-      throw refuse();
+      throw invalid();
     }
-    if (!Array.isArray(value) || value.length > max || !value.every((one) => typeof one === 'string')) throw refuse();
+    if (!Array.isArray(value) || value.length > max || !value.every((item) => typeof item === 'string'))
+      throw invalid();
     return value;
   }
 
@@ -70,11 +71,12 @@ export class Parameters {
   offsets(name: string): ReadonlyMap<number, number> | undefined {
     const value = this.optional(name);
     if (value === undefined) return undefined;
-    if (!/^\d{1,9}:\d{1,15}(,\d{1,9}:\d{1,15})*$/.test(value)) throw illegal(`${name} must be PARTITION:OFFSET,…`);
+    if (!/^\d{1,9}:\d{1,15}(,\d{1,9}:\d{1,15})*$/.test(value))
+      throw invalidRequest(`${name} must be PARTITION:OFFSET,…`);
     return new Map(value.split(',').map((pair) => pair.split(':').map(Number) as [number, number]));
   }
 }
 
-function illegal(message: string): BarnabasError {
+function invalidRequest(message: string): BarnabasError {
   return new BarnabasError('INVALID_REQUEST', message);
 }
