@@ -14,8 +14,8 @@ let broker: TestBroker;
 
 afterEach(() => broker.stop());
 
-describe('a broker that starts', () => {
-  it('registers where it is reached, and serves once it is unfenced', async () => {
+describe('broker startup', () => {
+  it('registers its address, and serves requests once it is unfenced', async () => {
     broker = new TestBroker({ config: { 'broker.rack': 'r1' } });
     await expect(broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]))).rejects.toMatchObject({
       errorName: 'BROKER_NOT_AVAILABLE',
@@ -26,7 +26,7 @@ describe('a broker that starts', () => {
     expect(brokers).toMatchObject([{ id: 1, host: '127.0.0.1', port: 2, rack: 'r1', fenced: false }]);
   });
 
-  it('registers what it is told to advertise', async () => {
+  it('registers the address from advertised.listeners', async () => {
     const config = { 'advertised.listeners': 'CLIENT://front.example:9000,INTERNAL://back.example:9001' };
     broker = await TestBroker.start({ config });
     const { brokers } = await broker.metadata.describeCluster({});
@@ -36,7 +36,7 @@ describe('a broker that starts', () => {
   it.each([
     ['CLIENT', 0],
     ['BACK', 1],
-  ])('says where it does not advertise the listener for brokers (%s)', async (interBrokerListener, count) => {
+  ])('warns only if the inter-broker listener is not advertised (%s)', async (interBrokerListener, count) => {
     const warnings: string[] = [];
     const warn = (message: string) => void warnings.push(message);
     const logger: Logger = { ...silentLogger, warn, child: () => logger };
@@ -44,7 +44,7 @@ describe('a broker that starts', () => {
     expect(warnings.filter((message) => message.includes('listener'))).toHaveLength(count);
   });
 
-  it('waits until its previous incarnation is given up', async () => {
+  it('retries its registration until the controller has dropped its previous incarnation', async () => {
     broker = new TestBroker();
     broker.controller.refusals.push(
       new BarnabasError('DUPLICATE_BROKER_REGISTRATION', 'still alive'),
@@ -54,7 +54,7 @@ describe('a broker that starts', () => {
     expect(broker.controller.registrations.get(1)).toMatchObject({ fenced: false });
   });
 
-  it('gives up at once when it is refused for good, and after the timeout when no controller answers', async () => {
+  it('fails at once on a fatal registration error, and after the timeout if no controller responds', async () => {
     broker = new TestBroker();
     broker.controller.refusals.push(new BarnabasError('INVALID_REGISTRATION', 'not you'));
     await expect(broker.role.start(BOUND)).rejects.toMatchObject({ errorName: 'INVALID_REGISTRATION' });
@@ -64,7 +64,7 @@ describe('a broker that starts', () => {
     await alone.role.stop(100);
   });
 
-  it('can be stopped while it starts', async () => {
+  it('can be stopped during startup', async () => {
     broker = new TestBroker();
     broker.controller.stop();
     const starting = broker.role.start(BOUND);
@@ -72,7 +72,7 @@ describe('a broker that starts', () => {
     await expect(starting).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
   });
 
-  it('refuses the log directory of another node', async () => {
+  it('rejects a log directory that belongs to another node', async () => {
     broker = await TestBroker.start();
     await broker.role.stop(100);
     const other = new TestBroker({ disks: broker.disks, config: { 'node.id': 2 } });
@@ -81,19 +81,19 @@ describe('a broker that starts', () => {
   });
 });
 
-describe('a broker that runs', () => {
+describe('a running broker', () => {
   beforeEach(async () => {
     broker = await TestBroker.start();
   });
 
-  it('registers again when the controller has forgotten it', async () => {
+  it('registers again when the controller has lost its registration', async () => {
     const first = broker.controller.registrations.get(1)?.epoch ?? 0;
     broker.controller.registrations.set(1, { epoch: -1, fenced: true });
     await until(() => (broker.controller.registrations.get(1)?.epoch ?? 0) > first, 'it registers again');
     await until(() => broker.controller.registrations.get(1)?.fenced === false, 'it is unfenced again');
   });
 
-  it('goes on while the controller is away, and heartbeats again afterwards', async () => {
+  it('keeps serving while the controller is unavailable, and resumes heartbeats afterwards', async () => {
     await broker.topic('orders');
     broker.controller.heartbeatError = new BarnabasError('NOT_CONTROLLER', 'elections');
     const { results } = await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
@@ -104,9 +104,9 @@ describe('a broker that runs', () => {
     expect(broker.controller.heartbeats.at(-1)).toMatchObject({ brokerId: 1, wantFence: false, wantShutDown: false });
   });
 
-  it('ends with the fault when an invariant breaks', async () => {
+  it('fails and stops serving when an invariant is violated', async () => {
     const topicId = await broker.topic('orders');
-    // A leader that is not in the ISR: no controller of ours would write that.
+    // The leader is not in the ISR, which a real controller would never write.
     broker.controller.changePartition(topicId, 0, { isr: [2] });
     await expect(broker.role.failed).rejects.toThrow('P3');
     await expect(broker.log.listOffsets(v1.ListOffsetsRequest.create({}))).rejects.toMatchObject({
@@ -114,7 +114,7 @@ describe('a broker that runs', () => {
     });
   });
 
-  it('counts partitions', async () => {
+  it('reports leader, under-replicated and under-min-ISR partition counts as metrics', async () => {
     await broker.topic('orders', 1, { 'min.insync.replicas': '2' });
     const led = { leader: 1, replicas: [1, 2], isr: [1] };
     broker.controller.createTopic('thin', [led, led]);
@@ -123,14 +123,14 @@ describe('a broker that runs', () => {
     await broker.caughtUp();
     const sample = (name: string) => broker.metrics.sample(`barnabas_${name}`);
     expect([sample('partitions'), sample('leader_partitions')]).toEqual([4, 3]);
-    // A topic with one replica cannot ask for two.
+    // min.insync.replicas is capped at the replication factor, so "orders" is not under its minimum.
     expect([sample('under_min_isr_partitions'), sample('offline_replicas')]).toEqual([2, 0]);
     expect([sample('under_replicated_partitions'), sample('at_min_isr_partitions')]).toEqual([2, 1]);
   });
 });
 
-describe('a broker that stops', () => {
-  it('asks for leave, and waits for it no longer than its grace', async () => {
+describe('broker shutdown', () => {
+  it('requests a controlled shutdown, and waits for it no longer than the grace period', async () => {
     broker = await TestBroker.start();
     await broker.role.stop(10_000);
     expect(broker.controller.heartbeats.at(-1)).toMatchObject({ wantShutDown: true });
@@ -142,7 +142,7 @@ describe('a broker that stops', () => {
     expect(other.controller.heartbeats.filter(({ wantShutDown }) => wantShutDown).length).toBeGreaterThan(0);
   });
 
-  it('answers what it has taken in, refuses the rest, and keeps everything', async () => {
+  it('completes accepted produce requests during shutdown, and rejects later ones', async () => {
     broker = await TestBroker.start();
     await broker.topic('orders');
     const request = () => broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
@@ -155,7 +155,7 @@ describe('a broker that stops', () => {
     expect(broker.disks.store('logs/checkpoints')).toBeUndefined();
   });
 
-  it('ends the streams that clients hold, once what they brought is answered', async () => {
+  it('closes client streams on shutdown, after responding to their pending requests', async () => {
     broker = await TestBroker.start();
     await broker.topic('orders');
     const produced = new Recorded(broker.log.produceStream());
@@ -176,7 +176,7 @@ describe('a broker that stops', () => {
     }
     await until(() => broker.metrics.total('barnabas_messages_in_total') === 5, 'five are appended');
     await broker.role.stop(600_000);
-    // The role has ended all streams itself, so its server has none to wait for.
+    // The broker has closed all streams itself, so the server does not wait for any.
     expect(await Promise.all([produced.end(), idle.end(), watched.end()])).toEqual([undefined, undefined, undefined]);
     expect(produced.messages.map(({ correlationId }) => correlationId)).toEqual([0, 1, 2, 3, 4]);
     expect(produced.messages.map(({ response }) => response?.results[0]?.error)).toEqual(Array(5).fill(undefined));
@@ -185,7 +185,7 @@ describe('a broker that stops', () => {
     }
   });
 
-  it('breaks off what has no answer when its time is up', async () => {
+  it('aborts a stream with pending requests when the shutdown grace period expires', async () => {
     broker = await TestBroker.start();
     const topicId = await broker.topic('orders', 1);
     await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
@@ -205,8 +205,8 @@ describe('a broker that stops', () => {
   });
 });
 
-describe('logs', () => {
-  it('of topics deleted while the broker was down are removed, others stay', async () => {
+describe('partition logs', () => {
+  it('deletes the logs of topics that were deleted while the broker was down, and keeps the others', async () => {
     const disks = new MemoryStoreFactory();
     broker = await TestBroker.start({ disks });
     const gone = await broker.topic('gone');
@@ -224,7 +224,7 @@ describe('logs', () => {
     expect(logs?.map(({ topicId }) => topicId)).toEqual([kept]);
   });
 
-  it('tell the controller whether the broker stopped in good order', async () => {
+  it('reports a clean shutdown to the controller at the next registration', async () => {
     const disks = new MemoryStoreFactory();
     broker = await TestBroker.start({ disks });
     await broker.topic('orders');
@@ -237,7 +237,7 @@ describe('logs', () => {
     expect(epochs).toEqual([-1, epoch]);
   });
 
-  it('lose what retention drops, also when no client has used them since the start', async () => {
+  it('applies retention to a log that no client has used since startup', async () => {
     const disks = new MemoryStoreFactory();
     broker = await TestBroker.start({ disks });
     await broker.topic('old', 1, { 'retention.ms': '1000', 'segment.ms': '1' });
@@ -257,7 +257,7 @@ describe('logs', () => {
     expect((await broker.log.listOffsets(request)).results[0]?.offset).toBeGreaterThan(0);
   });
 
-  it('keep the last record of each key where they are compacted, and are read over what is gone', async () => {
+  it('keeps the last record of each key in a compacted topic, and consumers skip the gaps', async () => {
     const disks = new MemoryStoreFactory();
     const config = { 'log.cleaner.backoff.ms': 10, 'log.cleaner.io.max.bytes.per.second': 1_000_000 };
     broker = await TestBroker.start({ disks, config });
@@ -271,7 +271,7 @@ describe('logs', () => {
       expect(results[0]?.error).toBeUndefined();
     }
     const log = broker.logs?.logs()[0];
-    // Three of ten records of a kilobyte stay: the cleaner also closes the active segment after segment.ms.
+    // Three of the ten 1 KB records remain, because the cleaner also rolls the active segment after segment.ms.
     await until(() => (log?.sizeInBytes ?? Infinity) < 4_000, 'the log is compacted');
     const start = { position: { $case: 'earliest' as const, earliest: true } };
     const request = v1.ConsumeRequest.create({ topic: 'table', start, stopAtEnd: true });
@@ -289,7 +289,7 @@ describe('logs', () => {
     expect(errorCodeOf(results[0]?.error)).toBe('INVALID_RECORD');
   });
 
-  it('of a topic created again under its name are new', async () => {
+  it('starts an empty log for a topic that is recreated under the same name', async () => {
     broker = await TestBroker.start();
     const first = await broker.topic('again');
     await broker.log.produce(produceRequest([recordsEntry('again', ['a', 'b'])]));
@@ -303,10 +303,10 @@ describe('logs', () => {
   });
 });
 
-describe('configuration', () => {
+describe('broker configuration', () => {
   const minimal = { 'node.id': 1, 'log.dir': 'x', 'controller.quorum.voters': `1@${BROKER_ADDRESS}` };
 
-  it('has Kafka’s defaults, with flush.messages 1', () => {
+  it('uses Kafka’s defaults, except that flush.messages is 1', () => {
     broker = new TestBroker();
     expect(brokerConfig.parse(minimal)).toMatchObject({
       'message.max.bytes': 1_048_588,
@@ -316,7 +316,7 @@ describe('configuration', () => {
     });
   });
 
-  it('refuses what cannot work', () => {
+  it('rejects an invalid or incomplete configuration', () => {
     expect(() => brokerConfig.parse({ ...minimal, 'log.dirs': 'x,x' })).toThrow('log.dirs');
     expect(() => brokerConfig.parse({ ...minimal, 'node.id': -1 })).toThrow('node.id');
     expect(() => brokerConfig.parse({ 'node.id': 1 })).toThrow('log.dir');

@@ -16,7 +16,7 @@ const inKafkasForm = (write: (writer: KafkaWriter) => void): Buffer => {
   return writer.build();
 };
 
-test('what consumers say to each other is readable, and whatever else stays bytes', () => {
+test('decodes the subscriptions and assignments of classic consumer groups, but not of other protocols', () => {
   const member = internal.ClassicMember.create({
     memberId: 'm',
     metadata: inKafkasForm((writer) => writeSubscription(writer, ['clicks'])),
@@ -47,7 +47,7 @@ test('what consumers say to each other is readable, and whatever else stays byte
   expect(decode('connect', member)).not.toHaveProperty('value.classic.members.0.subscribedTopics');
 });
 
-test('states have their names', () => {
+test('decodes a transaction record with the name of its state', () => {
   const value = internal.TransactionValue.create({ state: internal.TransactionState.ONGOING });
   const record = encodeTransactionRecord({ transactionalId: 't', value });
   expect(stateRecordDecoder(TRANSACTION_STATE_TOPIC)?.(record)).toMatchObject({ value: { stateName: 'ONGOING' } });

@@ -25,7 +25,7 @@ function registration(brokerId: number, change: Partial<internal.RegisterBrokerR
   return { brokerId, clusterId: '', incarnationId: UUID, ...says, ...change };
 }
 
-/** Registers a broker and lets it serve. */
+/** Registers and unfences a broker. */
 async function join(brokerId: number, change: Partial<internal.RegisterBrokerRequest> = {}): Promise<number> {
   const { brokerEpoch } = await controller.client.registerBroker(registration(brokerId, change));
   const { fenced } = await heartbeat(brokerId, brokerEpoch);
@@ -51,7 +51,7 @@ async function following(): Promise<MetadataFollower> {
   return follower;
 }
 
-test('a new cluster gets an id, brokers, topics, and followers see them', async () => {
+test('a new cluster gets an id, and metadata followers see its brokers and topics', async () => {
   controller = await startController();
   const follower = await following();
   expect(follower.image.clusterId).toMatch(/^[A-Za-z0-9_-]{22}$/);
@@ -74,7 +74,7 @@ test('a new cluster gets an id, brokers, topics, and followers see them', async 
   expect(follower.image.configs.of({ type: 'topic', name: 'clicks' }).get('retention.ms')).toBe('1000');
 });
 
-test('everything is there after a restart, with and without snapshots', async () => {
+test('metadata survives a controller restart with snapshots', async () => {
   const store = new MemoryStoreFactory();
   const config = { 'metadata.log.max.record.bytes.between.snapshots': 1024 };
   controller = await startController({ store, config });
@@ -88,11 +88,11 @@ test('everything is there after a restart, with and without snapshots', async ()
   expect(follower.image.clusterId).toBe(before.clusterId);
   expect(follower.image.topics.size).toBe(50);
   for (const topic of before.topics.values()) expect(follower.image.topics.withId(topic.id)).toEqual(topic);
-  // An active controller begins with a new session for each broker, so broker 3 goes on as if nothing had happened.
+  // A new active controller starts a session for each broker, so broker 3 is unaffected.
   expect(follower.image.brokers.get(3)).toEqual(before.brokers.get(3));
 });
 
-test('a silent broker is fenced with its partitions; a new incarnation takes them back with new epochs', async () => {
+test('fences a broker whose session expires, and its new incarnation leads again in a new epoch', async () => {
   const clock = new VirtualTime();
   controller = await startController({ clock, config: { 'broker.session.timeout.ms': 20 } });
   const follower = await following();
@@ -107,7 +107,7 @@ test('a silent broker is fenced with its partitions; a new incarnation takes the
   expect(follower.image.topics.named('clicks')?.partitions[1]).toMatchObject({ leader: 3, isr: [3], leaderEpoch: 2 });
 });
 
-test('requests that come together are committed together, each on the state the one before it left', async () => {
+test('concurrent requests are each decided on the state that the previous one left', async () => {
   controller = await startController();
   await join(3);
   const answers = await Promise.all(Array.from({ length: 300 }, (_, index) => createTopic(`t${index % 200}`, 1)));
@@ -116,7 +116,7 @@ test('requests that come together are committed together, each on the state the 
   expect(codes.filter((code) => code === v1.ErrorCode.TOPIC_ALREADY_EXISTS)).toHaveLength(100);
 });
 
-test('producer ids come in blocks that never overlap, also over a restart', async () => {
+test('allocates producer id blocks that never overlap, even across a restart', async () => {
   const store = new MemoryStoreFactory();
   controller = await startController({ store });
   const brokerEpoch = await join(3);
@@ -133,7 +133,7 @@ test('producer ids come in blocks that never overlap, also over a restart', asyn
   });
 });
 
-test("another cluster's follower is refused", async () => {
+test('rejects a metadata follower from another cluster', async () => {
   controller = await startController();
   const voters = [{ id: 1, host: '127.0.0.1', port: 7800 }];
   const { connector } = controller;
@@ -149,7 +149,7 @@ test("another cluster's follower is refused", async () => {
   await expect(follower.failed).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
 });
 
-test('the quorum can be described, and stopping refuses what waits', async () => {
+test('describes the quorum, and returns NOT_CONTROLLER after it stops', async () => {
   controller = await startController();
   expect(await controller.client.describeQuorum({})).toMatchObject({
     leaderId: 1,

@@ -14,7 +14,7 @@ function membership(values: Readonly<Record<string, unknown>>, facts: Partial<Me
 const VOTERS = { 'controller.quorum.voters': '1@one:7800,2@two:7800', 'cluster.id': CLUSTER_ID };
 const SERVERS = { 'controller.quorum.bootstrap.servers': 'one:7800,two:7800' };
 
-test('a controller that is told of no others founds a cluster by itself, and gives its disk a random id', () => {
+test('a controller without configured peers bootstraps its own cluster, with a random directory id', () => {
   const founded = membership({});
   expect(founded.clusterId).toMatch(/^[A-Za-z0-9_-]{22}$/);
   expect(founded.endpoint).toBe('127.0.0.1:7800');
@@ -23,7 +23,7 @@ test('a controller that is told of no others founds a cluster by itself, and giv
   expect(again.initialVoters[0]?.directoryId).not.toBe(founded.initialVoters[0]?.directoryId);
 });
 
-test('one of several first voters has the list that all have', () => {
+test('takes the initial voters from controller.quorum.voters', () => {
   expect(membership(VOTERS)).toEqual({
     clusterId: CLUSTER_ID,
     endpoint: 'one:7800',
@@ -36,9 +36,9 @@ test('one of several first voters has the list that all have', () => {
 });
 
 test.each([
-  ['told of bootstrap servers', { ...SERVERS, 'cluster.id': CLUSTER_ID, 'node.id': 3 }],
-  ['not among the first voters', { ...VOTERS, 'node.id': 3 }],
-])('a controller that is %s joins without a vote', (_, values) => {
+  ['configured with bootstrap servers', { ...SERVERS, 'cluster.id': CLUSTER_ID, 'node.id': 3 }],
+  ['not among the initial voters', { ...VOTERS, 'node.id': 3 }],
+])('a controller that is %s joins as an observer', (_, values) => {
   expect(membership(values)).toMatchObject({
     clusterId: CLUSTER_ID,
     endpoint: '127.0.0.1:7800',
@@ -47,13 +47,13 @@ test.each([
   });
 });
 
-test('one that joins must know which cluster: from its disk, or told', () => {
+test('a joining controller needs a cluster id from its disk or its configuration', () => {
   const joining = { ...SERVERS, 'node.id': 3 };
   expect(() => membership(joining)).toThrow(/Run "barnabas storage format" with that cluster's id/);
   expect(membership(joining, { identity: { clusterId: 'on-disk' } }).clusterId).toBe('on-disk');
 });
 
-test('a controller says where it is reached', () => {
+test('takes its endpoint from the advertised listener or the voter list, never from a wildcard address', () => {
   const advertised = { 'controller.advertised.listeners': 'CONTROLLER://elsewhere:99' };
   expect(membership({ ...VOTERS, ...advertised }).endpoint).toBe('elsewhere:99');
   const everywhere = { bound: { host: '0.0.0.0', port: 7800 } };

@@ -1,4 +1,4 @@
-/** Policies of the operator's own: which modules are taken, and what their answers mean. */
+/** Custom topic and configuration policies: how they are loaded and applied. */
 import path from 'node:path';
 import { alterConfigs } from './core/index.js';
 import { OwnPolicies } from './policies.js';
@@ -7,14 +7,14 @@ import { CoreCluster } from './test-kit/core-cluster.js';
 const EXAMPLE = path.resolve(__dirname, '../../../examples/policies/topics.cjs');
 const KEYS = { 'create.topic.policy.class.name': null, 'alter.config.policy.class.name': null };
 
-/** As a program loads it; Jest has modules of its own. */
+/** Loads a policy module, bypassing Jest's module registry. */
 async function policies(set: Partial<Record<keyof typeof KEYS, string>>, module: unknown): Promise<OwnPolicies> {
   const own = new OwnPolicies();
   await own.load({ ...KEYS, ...set }, () => Promise.resolve(module));
   return own;
 }
 
-test('a topic that a client asks for is judged with what the defaults have added', async () => {
+test('the create topic policy sees the request with defaults applied, including auto-creation', async () => {
   const own = await policies({ 'create.topic.policy.class.name': EXAMPLE }, jest.requireActual(EXAMPLE));
   const core = new CoreCluster({ policies: own, numPartitions: 3 });
   core.join(1);
@@ -34,7 +34,7 @@ test('a topic that a client asks for is judged with what the defaults have added
   expect(auto?.error?.message).toMatch('clicks: the topic name');
 });
 
-test('a change of a configuration is judged by what it changes', async () => {
+test('the alter config policy receives the resource and its changed keys', async () => {
   const seen: unknown[] = [];
   const validate = (change: unknown): void => {
     seen.push(change);
@@ -54,7 +54,7 @@ test('a change of a configuration is judged by what it changes', async () => {
   expect(alter()).toBe('once is enough');
 });
 
-test('an async policy refuses everything, since nothing would wait for its answer', async () => {
+test('an async policy rejects every request with POLICY_VIOLATION', async () => {
   const validate = () => Promise.reject(new Error('late'));
   const own = await policies({ 'create.topic.policy.class.name': 'own.cjs' }, { validate });
   expect(() => own.createTopic({ topic: 'a', numPartitions: 1, replicationFactor: 1, configs: {} })).toThrow(
@@ -62,7 +62,7 @@ test('an async policy refuses everything, since nothing would wait for its answe
   );
 });
 
-test('a module without validate, or that cannot be loaded, keeps the controller from starting', async () => {
+test('fails with INVALID_CONFIG if a policy module cannot be loaded or has no validate function', async () => {
   const set = { 'create.topic.policy.class.name': 'own.cjs' };
   const refused = (message: RegExp) => ({ errorName: 'INVALID_CONFIG', message: expect.stringMatching(message) });
   await expect(policies(set, {})).rejects.toMatchObject(refused(/does not export a function validate/));

@@ -1,6 +1,6 @@
 /**
- * A quorum that changes while it is used, over real Raft in one process: it grows from one controller to
- * three and loses the one that founded it; clients that were told of that one alone go on.
+ * Quorum membership changes on real Raft in one process. The quorum grows from one controller to three,
+ * and then loses the first one. Clients that were configured with only that controller keep working.
  */
 import { systemClock } from '@barnabas/common/node';
 import { ControllerClient, ControllerDirectory, MetadataFollower } from '@barnabas/metadata/follower';
@@ -21,7 +21,7 @@ let local: LocalNetwork;
 let connector: Connector;
 let store: MemoryStoreFactory;
 let running: Map<number, Role>;
-/** Where each controller listens; they may move. */
+/** The port of each controller, which a test may change. */
 let ports: Map<number, number>;
 const ends: (() => void)[] = [];
 
@@ -49,7 +49,7 @@ async function stop(id: number): Promise<void> {
 
 const JOINING = { 'controller.quorum.bootstrap.servers': `${HOST}:1` };
 
-/** Asks the quorum for what it is, until it is so. */
+/** Polls DescribeQuorum until the condition holds. */
 const quorumWhen = (client: ControllerClient, holds: (quorum: v1.DescribeQuorumResponse) => boolean) =>
   until(async () => {
     const quorum = await client.describeQuorum({});
@@ -88,7 +88,7 @@ async function grow(client: ControllerClient): Promise<void> {
   }
 }
 
-test('grows from one to three, and clients that knew only the first go on without it', async () => {
+test('the quorum grows to three, and clients configured with only the first controller survive its removal', async () => {
   const controllers = new ControllerDirectory([FIRST]);
   const client = clientOf(controllers);
   const follower = new MetadataFollower({ connector, controllers, nodeId: -1, ...environment });
@@ -113,7 +113,7 @@ test('grows from one to three, and clients that knew only the first go on withou
   expect(idsOf(two.voters)).toEqual([2, 3]);
   await stop(1);
 
-  // Neither was configured with 2 or 3.
+  // Neither the client nor the follower was configured with controller 2 or 3.
   const update = { resources: [], validateOnly: false };
   expect((await client.incrementalAlterConfigs(update)).results).toEqual([]);
   const key = { resource: { type: v1.ConfigResourceType.BROKER, name: '' }, ops: [] };
@@ -123,13 +123,13 @@ test('grows from one to three, and clients that knew only the first go on withou
   expect(controllers.voters.map(({ id }) => id).sort()).toEqual([2, 3]);
 });
 
-test('a controller whose disk is lost comes back as another voter, once its old self is removed', async () => {
+test('a controller with a new disk rejoins as a voter once its old directory id is removed', async () => {
   const client = clientOf();
   await grow(client);
   const before = await client.describeQuorum({});
   const lost = before.voters.find(({ id }) => id === 3)?.directoryId ?? '';
   await stop(3);
-  // It is followed once its old self is gone.
+  // Startup completes once the old voter is removed.
   const joined = start(3, JOINING, 'a-new-disk');
   const seen = await quorumWhen(client, ({ observers }) => observers.some(({ id }) => id === 3));
   const fresh = seen.observers.find(({ id }) => id === 3)?.directoryId ?? '';
@@ -143,7 +143,7 @@ test('a controller whose disk is lost comes back as another voter, once its old 
   expect(voters.map(({ directoryId }) => directoryId)).not.toContain(lost);
 });
 
-test('only the leader answers about the quorum; what cannot be is refused', async () => {
+test('only the leader handles quorum requests, and it rejects invalid voter changes', async () => {
   const client = clientOf();
   await grow(client);
   const follower = connector.channel(addressOf(3)).client(v1.AdminServiceDefinition);
@@ -164,7 +164,7 @@ test('only the leader answers about the quorum; what cannot be is refused', asyn
   await expect(remove(client, 1)).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
 });
 
-test('a controller that has moved says where it is', async () => {
+test('a controller that restarts on another port updates its voter endpoint', async () => {
   const client = clientOf();
   await stop(1);
   ports.set(1, 4711);
@@ -175,13 +175,13 @@ test('a controller that has moved says where it is', async () => {
   await expect(client.describeQuorum({}, { timeoutMs: 1 })).rejects.toThrow();
 });
 
-test('a controller of another cluster is not let in', async () => {
+test('rejects a controller from another cluster', async () => {
   const client = clientOf();
   const stranger = start(2, { ...JOINING, 'cluster.id': 'DDDDDDDDQAAAgAAAAAAAAA' });
   const refused = expect(stranger).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
   await expect(add(client, 2)).rejects.toMatchObject({ errorName: 'VOTER_NOT_FOUND' });
   await stop(2);
   await refused;
-  // Nor does its disk take part in this one.
+  // Its disk cannot be reused for this cluster either.
   await expect(start(2, JOINING)).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
 });

@@ -77,7 +77,7 @@ afterEach(async () => {
   connector.close();
 });
 
-test('a change made before the leader goes is there after it, on every controller', async () => {
+test('metadata survives a leader failover and reaches every controller', async () => {
   const client = new ControllerClient({ connector, controllers: new ControllerDirectory(voters), ...environment });
   const endpoints = [{ name: 'CLIENT', host: 'broker', port: 7700 }];
   const { brokerEpoch } = await client.registerBroker({
@@ -97,7 +97,7 @@ test('a change made before the leader goes is there after it, on every controlle
   const follower = await follow();
   const { leaderId } = await client.describeQuorum({});
   await stop(leaderId);
-  // The broker goes on with the new leader, under the same registration.
+  // The broker continues with the new leader, under the same registration.
   expect(await client.brokerHeartbeat(heartbeat)).toMatchObject({ fenced: false });
   const { metadataOffset, results } = await create(client, 'after');
   expect(results[0]?.error).toBeUndefined();
@@ -119,7 +119,7 @@ test('a change made before the leader goes is there after it, on every controlle
   }
 });
 
-test('a controller that does not lead says who does', async () => {
+test('a standby controller returns NOT_CONTROLLER with the active controller’s address', async () => {
   const { leaderId } = await new ControllerClient({
     connector,
     controllers: new ControllerDirectory(voters),

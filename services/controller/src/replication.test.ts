@@ -1,4 +1,4 @@
-/** What brokers and administrators ask about replicas, over the network in memory and real Raft. */
+/** The controller's replica management RPCs, on real Raft and the in-process network. */
 import { VirtualTime } from '@barnabas/common';
 import { announcedFeatures } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
@@ -42,7 +42,7 @@ function heartbeat(brokerId: number, change: Partial<internal.BrokerHeartbeatReq
   return controller.client.brokerHeartbeat({ brokerId, brokerEpoch: epochs.get(brokerId) ?? -1, ...alive, ...change });
 }
 
-/** A topic of one partition; returns its id. */
+/** Creates a topic with one partition, and returns its id. */
 async function createTopic(replicas: number[], configs: Record<string, string> = {}): Promise<string> {
   const topics = [v1.NewTopic.create({ name: 'a', assignments: [{ replicas }], configs })];
   const { results } = await controller.client.createTopics(v1.CreateTopicsRequest.create({ topics }));
@@ -57,7 +57,7 @@ function alter(topicId: string, leader: number, epochsOf: [number, number], isr:
   return controller.client.alterPartition({ brokerId: leader, brokerEpoch: epochs.get(leader) ?? -1, partitions });
 }
 
-test('a leader changes its ISR, a holder reports its replica, and followers of the log see it', async () => {
+test('ISR changes and offline replica reports reach metadata followers', async () => {
   await start();
   const topicId = await createTopic([1, 2, 3], { 'min.insync.replicas': '2' });
   const { results } = await alter(topicId, 1, [0, 0], [1]);
@@ -96,7 +96,7 @@ test('a leader changes its ISR, a holder reports its replica, and followers of t
   });
 });
 
-test('reassignments begin, are listed and end', async () => {
+test('starts, lists and completes a reassignment', async () => {
   await start();
   const topicId = await createTopic([1, 2]);
   const request = v1.AlterPartitionReassignmentsRequest.create({
@@ -112,7 +112,7 @@ test('reassignments begin, are listed and end', async () => {
   expect(await list()).toEqual({ reassignments: [] });
 });
 
-test('leaders are elected on request', async () => {
+test('elects the preferred leader on request, once it is in sync', async () => {
   await start();
   const topicId = await createTopic([1, 2]);
   const elect = (type: v1.ElectionType) => controller.client.electLeaders({ type, topics: [], timeoutMs: 0 });
@@ -127,7 +127,7 @@ test('leaders are elected on request', async () => {
   ]);
 });
 
-test('a broker is emptied, then forgotten', async () => {
+test('starts and cancels a decommission, and does not unregister a broker that has replicas', async () => {
   const clock = new VirtualTime();
   await start({}, clock);
   await createTopic([1, 2]);
@@ -141,7 +141,7 @@ test('a broker is emptied, then forgotten', async () => {
   expect(await controller.client.listPartitionReassignments({ topics: [] })).toEqual({ reassignments: [] });
 });
 
-test('features are told and changed', async () => {
+test('describes, downgrades and upgrades feature levels', async () => {
   await start();
   const { features } = await controller.client.describeFeatures({});
   expect(features[0]).toEqual({ name: 'metadata.version', level: 8, minSupported: 1, maxSupported: 8 });

@@ -19,7 +19,7 @@ const http = async (path: string): Promise<[number, string]> => {
   return [response.status, await response.text()];
 };
 
-test('serves metadata, admin and configuration as a broker does', async () => {
+test('serves metadata, admin and configuration requests as a broker does', async () => {
   cluster = await new TestCluster().start(2);
   cluster.controller.createTopic('clicks', [1, 2]);
   const metadata = await cluster.metadata.getMetadata({
@@ -43,7 +43,7 @@ test('serves metadata, admin and configuration as a broker does', async () => {
   expect(results[0]?.entries).toMatchObject([{ key: 'node.id', value: '2' }]);
 });
 
-test('asks each leader for its offsets, and puts answers and errors in order', async () => {
+test('routes ListOffsets to each leader, and returns results in request order', async () => {
   cluster = await new TestCluster().start(2);
   cluster.controller.createTopic('clicks', [1, 2]);
   cluster.broker(2).append('clicks', 1, batchOf('a', 'b'));
@@ -65,7 +65,7 @@ test('asks each leader for its offsets, and puts answers and errors in order', a
   ]);
 });
 
-test('asks for no offsets of a leader, or a topic, that it has not heard of yet', async () => {
+test('rejects ListOffsets with a leader epoch or topic id that the gateway does not know', async () => {
   cluster = await new TestCluster().start(1);
   cluster.controller.createTopic('clicks', [1]);
   cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
@@ -79,16 +79,16 @@ test('asks for no offsets of a leader, or a topic, that it has not heard of yet'
   expect((await ask(-1, 'another'))?.error?.code).toBe(code('INCONSISTENT_TOPIC_ID'));
 });
 
-test('says LEADER_NOT_AVAILABLE when a partition gets no leader within the caller’s time', async () => {
+test('returns LEADER_NOT_AVAILABLE if a partition gets no leader before the caller’s deadline', async () => {
   cluster = await new TestCluster().start(1);
   cluster.controller.createTopic('clicks', [-1]);
   const entries = [{ topic: 'clicks', partition: 0, spec: { $case: 'earliest' as const, earliest: true } }];
-  // The gateway gives its own answer before the caller gives up.
+  // The gateway responds before the caller's deadline expires.
   const { results } = await cluster.log.listOffsets({ entries, isolationLevel: 0 }, { timeoutMs: 400 });
   expect(results[0]?.error?.code).toBe(code('LEADER_NOT_AVAILABLE'));
 });
 
-test('deletes records at their leaders', async () => {
+test('routes DeleteRecords to the partition leaders', async () => {
   cluster = await new TestCluster().start(2);
   cluster.controller.createTopic('clicks', [1, 2]);
   cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
@@ -107,7 +107,7 @@ test('deletes records at their leaders', async () => {
   ).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
 });
 
-test('takes producer ids from whichever broker answers', async () => {
+test('gets producer ids from any available broker', async () => {
   cluster = await new TestCluster().start(2);
   const first = await cluster.log.initProducerId({});
   const second = await cluster.log.initProducerId({});
@@ -117,7 +117,7 @@ test('takes producer ids from whichever broker answers', async () => {
   expect(Math.floor(third.producerId / 1000)).toBe(2);
 });
 
-test('says that it is not ready until it knows its cluster, and again when it stops', async () => {
+test('serves health and metrics endpoints once started, and closes its HTTP port on stop', async () => {
   cluster = new TestCluster();
   const early = cluster.gateway.start({ host: 'gateway.invalid', port: 7600 });
   await until(() => cluster.gateway.httpPort !== undefined);
@@ -133,7 +133,7 @@ test('says that it is not ready until it knows its cluster, and again when it st
   await expect(fetch(`http://127.0.0.1:${port}/health/live`)).rejects.toThrow();
 });
 
-test('is not ready while no controller answers, and refuses calls until then', async () => {
+test('is not ready and rejects requests while no controller responds', async () => {
   cluster = new TestCluster();
   const local = new LocalNetwork();
   const environment = {
@@ -162,7 +162,7 @@ test('is not ready while no controller answers, and refuses calls until then', a
   connector.close();
 });
 
-test('cannot be given a port that is taken', async () => {
+test('fails to start if its HTTP port is in use', async () => {
   cluster = await new TestCluster().start(1);
   const other = new TestCluster({ 'http.port': cluster.gateway.httpPort });
   await expect(other.gateway.start({ host: 'gateway.invalid', port: 7600 })).rejects.toMatchObject({
@@ -171,13 +171,13 @@ test('cannot be given a port that is taken', async () => {
   await other.close();
 });
 
-test('ends with a fault when its controllers turn out to be of another cluster', async () => {
+test('fails if its controllers report a different cluster id', async () => {
   cluster = await new TestCluster().start(1);
   cluster.controller.write({ $case: 'clusterId', clusterId: { clusterId: 'another' } });
   await expect(cluster.gateway.failed).rejects.toBeInstanceOf(Error);
 });
 
-test('counts what passes', async () => {
+test('counts successful and failed produce entries, without labels for unknown topics', async () => {
   cluster = await new TestCluster().start(1);
   cluster.controller.createTopic('clicks', [1]);
   await cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x')), batchEntry('made-up', 0, batchOf('x'))));
@@ -188,7 +188,7 @@ test('counts what passes', async () => {
   expect(page).not.toContain('made-up');
 });
 
-test('the log goes on without edges, and beside one that fails', async () => {
+test('keeps serving produce requests when a front end fails', async () => {
   const execute = () => {
     throw new TypeError('a fault');
   };

@@ -14,7 +14,7 @@ const runs = fc
   .tuple(fc.integer(), fc.integer({ min: 1, max: 150 }))
   .map(([seed, count]) => randomRecords(new SeededRandom(seed), count));
 
-/** Applies records in pieces that end at the given places. */
+/** Applies the records in several deltas, split at the given positions. */
 function applyInPieces(records: readonly internal.MetadataRecord[], cuts: readonly number[]): MetadataImage {
   let image = emptyImage;
   for (const end of [...new Set([...cuts.map((cut) => cut % records.length), records.length])].sort((a, b) => a - b)) {
@@ -25,7 +25,7 @@ function applyInPieces(records: readonly internal.MetadataRecord[], cuts: readon
   return image;
 }
 
-/** Only what can be said of both a delta and a comparison, in one order. */
+/** Normalizes changes, so that those of a delta can be compared with those of an image diff. */
 function plainChanges(changes: ImageChanges, image: MetadataImage) {
   const really = changes.changedTopics.filter(
     ({ topic, previous }) => JSON.stringify(topic) !== JSON.stringify(previous),
@@ -47,7 +47,7 @@ function plainChanges(changes: ImageChanges, image: MetadataImage) {
   };
 }
 
-test('the image depends on the records, not on how they are cut into deltas (DEL2)', () => {
+test('the image does not depend on how its records are split into deltas (DEL2)', () => {
   fc.assert(
     fc.property(runs, fc.array(fc.nat(), { maxLength: 10 }), (records, cuts) => {
       expect(plainImage(applyInPieces(records, cuts))).toEqual(plainImage(applyInPieces(records, [])));
@@ -55,7 +55,7 @@ test('the image depends on the records, not on how they are cut into deltas (DEL
   );
 });
 
-test('an image never changes once it is handed out (DEL1)', () => {
+test('applying a delta never modifies the base image (DEL1)', () => {
   fc.assert(
     fc.property(runs, fc.nat(), (records, cut) => {
       const base = applyInPieces(records.slice(0, 1 + (cut % records.length)), []);
@@ -68,7 +68,7 @@ test('an image never changes once it is handed out (DEL1)', () => {
   );
 });
 
-test('an image made of its own snapshot, over the wire and in pieces, is the same', () => {
+test('an image round-trips through encoded snapshot chunks of any size', () => {
   fc.assert(
     fc.property(runs, fc.integer({ min: 1, max: 2000 }), (records, pieceBytes) => {
       const image = applyInPieces(records, []);
@@ -85,7 +85,7 @@ test('an image made of its own snapshot, over the wire and in pieces, is the sam
   );
 });
 
-test('what a delta says has changed is what comparing the images finds', () => {
+test('a delta reports the same changes as a comparison of the two images', () => {
   fc.assert(
     fc.property(runs, fc.nat(), (records, cut) => {
       const base = applyInPieces(records.slice(0, 1 + (cut % records.length)), []);
@@ -97,7 +97,7 @@ test('what a delta says has changed is what comparing the images finds', () => {
   );
 });
 
-test('unchanged parts are shared', () => {
+test('a new image shares its unchanged topics, partitions and brokers with the base image', () => {
   const records = randomRecords(new SeededRandom(7), 200);
   const base = applyInPieces(records, []);
   const [changed, ...others] = [...base.topics.values()].filter(({ partitions }) => partitions.length > 1);
@@ -112,35 +112,43 @@ test('unchanged parts are shared', () => {
   expect(delta.changedTopics).toEqual([{ topic: image.topics.withId(changed?.id ?? ''), previous: changed }]);
 });
 
-describe('a record that does not fit is a fault, never skipped', () => {
+describe('invalid metadata records', () => {
   const topic = { record: { $case: 'topic', topic: { name: 'a', topicId: 'A' } } } as const;
   const kinds = internal.ConfigRecordResourceType;
   const config = { resourceType: kinds.TOPIC, resourceName: 'b', key: 'k', value: 'v' };
   const partition = (number: number) =>
     internal.PartitionRecord.create({ topicId: 'A', partition: number, replicas: [1], isr: [1], leader: 1 });
   const cases: readonly (readonly [string, internal.MetadataRecord[], RegExp])[] = [
-    ['an unknown type', [{ record: undefined }], /record type .* not support. Upgrade/],
-    ['a topic twice', [topic, topic], /topic names must be unique/],
-    ['a partition of no topic', [{ record: { $case: 'partition', partition: partition(0) } }], /the topic of a record/],
-    ['a partition too far', [topic, { record: { $case: 'partition', partition: partition(1) } }], /created in order/],
+    ['an unknown record type', [{ record: undefined }], /record type .* not support. Upgrade/],
+    ['a duplicate topic', [topic, topic], /topic names must be unique/],
     [
-      'a change of no partition',
+      'a partition of an unknown topic',
+      [{ record: { $case: 'partition', partition: partition(0) } }],
+      /the topic of a record/,
+    ],
+    [
+      'a gap in partition numbers',
+      [topic, { record: { $case: 'partition', partition: partition(1) } }],
+      /created in order/,
+    ],
+    [
+      'a change to an unknown partition',
       [topic, { record: { $case: 'partitionChange', partitionChange: { topicId: 'A', partition: 0 } } }],
       /the partition of a record/,
     ],
     [
-      'a change of no broker',
+      'a change to an unregistered broker',
       [{ record: { $case: 'brokerRegistrationChange', brokerRegistrationChange: { brokerId: 1, brokerEpoch: 1 } } }],
       /a registered broker/,
     ],
-    ['a configuration of no topic', [{ record: { $case: 'config', config } }], /configured topic must exist/],
+    ['a configuration of an unknown topic', [{ record: { $case: 'config', config } }], /configured topic must exist/],
     [
-      'a configuration of nothing',
+      'a configuration without a resource type',
       [{ record: { $case: 'config', config: { ...config, resourceType: kinds.UNSPECIFIED } } }],
       /must specify its resource type/,
     ],
     [
-      'producer ids twice',
+      'producer ids that are allocated twice',
       [{ record: { $case: 'producerIds', producerIds: { brokerId: 1, brokerEpoch: 1, nextProducerId: 0 } } }],
       /allocated only once/,
     ],
@@ -158,13 +166,13 @@ describe('a record that does not fit is a fault, never skipped', () => {
       /cluster id must not change/,
     ],
   ];
-  test.each(cases)('%s', (_name, records, message) => {
+  test.each(cases)('throws on %s', (_name, records, message) => {
     const delta = new MetadataDelta(emptyImage);
     expect(() => records.forEach((record) => delta.replay(record))).toThrow(message);
   });
 });
 
-test('a snapshot is yielded record by record from an image that may be replaced meanwhile', () => {
+test('snapshotRecords yields an image’s records lazily, starting with the cluster id', () => {
   const image = applyInPieces(randomRecords(new SeededRandom(3), 120), []);
   const iterator = snapshotRecords(image);
   expect(iterator.next().value).toEqual({ record: { $case: 'clusterId', clusterId: { clusterId: 'cluster' } } });

@@ -12,21 +12,24 @@ test.each([
     { session: '6000', interval: '3000' },
     { sessionTimeoutMs: 6_000, heartbeatIntervalMs: 3_000 },
   ],
-  // The brokers' session timeout is not known where the interval is set.
+  // The brokers' session timeout is unknown when the interval is set, so the interval is capped later.
   [{ interval: '60000' }, { sessionTimeoutMs: 45_000, heartbeatIntervalMs: 22_500 }],
-])('a group with %j', (set: { session?: string; interval?: string }, pace) => {
-  const source = smallCluster();
-  const group = { resourceType: internal.ConfigRecordResourceType.GROUP, resourceName: 'g' };
-  const entries = [
-    ['consumer.session.timeout.ms', set.session],
-    ['consumer.heartbeat.interval.ms', set.interval],
-  ] as const;
-  for (const [key, value] of entries) {
-    if (value !== undefined) source.write({ $case: 'config', config: { ...group, key, value } });
-  }
-  expect(groupTimeouts(source.image, 'g', usual)).toEqual(pace);
-  expect(groupTimeouts(source.image, 'other', usual)).toEqual(usual);
-});
+])(
+  'derives the session timeout and heartbeat interval of a group configured with %j',
+  (set: { session?: string; interval?: string }, pace) => {
+    const source = smallCluster();
+    const group = { resourceType: internal.ConfigRecordResourceType.GROUP, resourceName: 'g' };
+    const entries = [
+      ['consumer.session.timeout.ms', set.session],
+      ['consumer.heartbeat.interval.ms', set.interval],
+    ] as const;
+    for (const [key, value] of entries) {
+      if (value !== undefined) source.write({ $case: 'config', config: { ...group, key, value } });
+    }
+    expect(groupTimeouts(source.image, 'g', usual)).toEqual(pace);
+    expect(groupTimeouts(source.image, 'other', usual)).toEqual(usual);
+  },
+);
 
 const LIMITS = {
   ...NO_GROUP_LIMITS,
@@ -35,7 +38,7 @@ const LIMITS = {
   'group.consumer.max.heartbeat.interval.ms': 10_000,
 };
 
-test('what was set before there were limits is held to them; the brokers’ own values are theirs', () => {
+test('clamps stored group timeouts to the limits, but not the broker defaults', () => {
   const source = smallCluster();
   const set = (resourceName: string, key: string, value: string) =>
     source.write({
@@ -62,8 +65,11 @@ test.each([
     { 'consumer.heartbeat.interval.ms': '10001' },
     'consumer.heartbeat.interval.ms is 10001, but must be at most 10000 (group.consumer.max.heartbeat.interval.ms)',
   ],
-])('%j for one group', (changes: Record<string, string | undefined>, problem) => {
-  const check = () => checkGroupLimits(changes, LIMITS);
-  if (problem === undefined) expect(check).not.toThrow();
-  else expect(check).toThrow(problem);
-});
+])(
+  'validates the group configuration %j against the limits',
+  (changes: Record<string, string | undefined>, problem) => {
+    const check = () => checkGroupLimits(changes, LIMITS);
+    if (problem === undefined) expect(check).not.toThrow();
+    else expect(check).toThrow(problem);
+  },
+);

@@ -8,12 +8,12 @@ import { snapshotRecords } from './snapshot.js';
 const recovery = { epoch: 9, bases: [{ epoch: 0, offset: 5, term: 1 }], discardedEpochs: [], acceptsLoss: false };
 const delta = new MetadataDelta(emptyImage);
 delta.replay({ record: { $case: 'clusterId', clusterId: { clusterId: 'cluster', recovery } } });
-// Several chunks.
+// Enough data for several chunks.
 for (let at = 0; at < 30; at++) delta.replay(stateRecord(`key-${at}`, 'x'.repeat(10_000)));
 const image = delta.apply({ offset: 31, term: 9 });
 const file = Buffer.concat([...encodeImageFile(image)]);
 
-test('a file holds the whole image', () => {
+test('an image round-trips through its file format', () => {
   const read = decodeImageFile(file);
   expect(read).toMatchObject({ offset: 31, term: 9, recovery });
   expect(new Set(snapshotRecords(read))).toEqual(new Set(snapshotRecords(image)));

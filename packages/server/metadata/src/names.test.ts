@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { collisionKey, isInternalTopic, topicNameProblem } from './topic-name.js';
 import { isUuid, randomUuid } from './uuid.js';
 
-test.each(['a', 'A.b_c-9', 'x'.repeat(249), '...', '__consumer_offsets'])('%s is a legal name', (name) => {
+test.each(['a', 'A.b_c-9', 'x'.repeat(249), '...', '__consumer_offsets'])('accepts the topic name %s', (name) => {
   expect(topicNameProblem(name)).toBeUndefined();
 });
 
@@ -16,18 +16,18 @@ test.each([
   ['a/b', /a character other than/],
   ['täglich', /a character other than/],
   ['a\n', /"a\\n" contains a character/],
-])('%j is refused', (name, problem) => {
+])('rejects the topic name %j', (name, problem) => {
   expect(topicNameProblem(name)).toMatch(problem);
 });
 
-test("'.' and '_' collide, other names do not take part", () => {
+test("topic names that differ only in '.' and '_' collide", () => {
   expect(collisionKey('a.b_c')).toBe(collisionKey('a_b.c'));
   expect(collisionKey('abc')).toBeUndefined();
   expect(isInternalTopic('__consumer_offsets')).toBe(true);
   expect(isInternalTopic('clicks')).toBe(false);
 });
 
-test('random ids are version 4 UUIDs in base64url that no command line takes for an option', () => {
+test('random ids are version 4 UUIDs in base64url that never start with a dash', () => {
   fc.assert(
     fc.property(fc.integer(), (seed) => {
       const id = randomUuid(new SeededRandom(seed));

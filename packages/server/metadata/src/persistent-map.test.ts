@@ -3,14 +3,14 @@ import { PersistentMap } from './persistent-map.js';
 
 type Step = { readonly key: number; readonly value: number | undefined };
 
-/** 2^32 apart numbers have one hash, so that chains are met often. */
+/** Numbers that differ by 2^32 have the same hash, which makes collisions frequent. */
 const keys = fc.tuple(fc.nat(20), fc.nat(2)).map(([low, high]) => low + high * 2 ** 32);
 const steps = fc.array(
   fc.record({ key: keys, value: fc.option(fc.nat(3), { nil: undefined }) }) satisfies fc.Arbitrary<Step>,
   { maxLength: 200, size: 'max' },
 );
 
-test('behaves as a Map, and every map handed out stays as it was', () => {
+test('behaves like a Map, and never modifies earlier versions', () => {
   fc.assert(
     fc.property(steps, (run) => {
       let map = PersistentMap.empty<number, number>();
@@ -32,7 +32,7 @@ test('behaves as a Map, and every map handed out stays as it was', () => {
   );
 });
 
-test('the same keys come in the same order, whatever happened before', () => {
+test('iteration order depends only on the keys, not on the history of updates', () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.string(), { maxLength: 60, size: 'max' }), fc.string(), (names, other) => {
       const add = (map: PersistentMap<string, number>, list: readonly string[]) =>
@@ -45,7 +45,7 @@ test('the same keys come in the same order, whatever happened before', () => {
   );
 });
 
-test('what changes nothing gives the map itself', () => {
+test('an update that changes nothing returns the same map', () => {
   const map = PersistentMap.empty<string, number>().set('a', 1).set('b', 2);
   expect(map.set('a', 1)).toBe(map);
   expect(map.delete('c')).toBe(map);

@@ -1,4 +1,4 @@
-/** Whose quotas there are: their paths, what is refused, and how they are found. */
+/** Quota entities: their paths, validation and filters. */
 import { quotaPath } from '@barnabas/protocol';
 import type { QuotaEntity, v1 } from '@barnabas/protocol';
 import { emptyImage, ConfigsImage } from './image.js';
@@ -11,7 +11,7 @@ test.each<[QuotaEntity, string]>([
   [{ clientId: null }, 'clients/<default>'],
   [{ ip: '10.0.0.1' }, 'ips/10.0.0.1'],
   [{ ip: '::1' }, 'ips/%3A%3A1'],
-])('%j is %s', (entity, path) => {
+])('the quota entity %j has the path %s', (entity, path) => {
   expect(quotaPath(entity)).toBe(path);
   expect(parseQuotaPath(path)).toEqual(entity);
 });
@@ -26,11 +26,11 @@ test.each([
   'ips/localhost',
   'ips/0%3A%3A1',
   'ips/a/clients/b',
-])('%j is no quota path', (path) =>
+])('rejects the quota path %j', (path) =>
   expect(() => parseQuotaPath(path)).toThrow(expect.objectContaining({ errorName: 'INVALID_REQUEST' })),
 );
 
-test('connections are counted by address, everything else by user and client', () => {
+test('connection quotas apply only to IP addresses, and byte rate quotas only to users and clients', () => {
   checkQuotaKey({ ip: null }, 'connection_creation_rate');
   expect(() => checkQuotaKey({ ip: null }, 'producer_byte_rate')).toThrow(
     'producer_byte_rate does not apply to IP addresses',
@@ -40,7 +40,7 @@ test('connections are counted by address, everything else by user and client', (
   );
 });
 
-test('quotas are found by the parts of their entity', () => {
+test('describeClientQuotas filters quotas by entity type and name', () => {
   const set = ['users/ann', 'users/ann/clients/web', 'users/<default>', 'clients/web'].reduce(
     (all, path) => all.set(path, new Map([['producer_byte_rate', '5']])),
     ConfigsImage.empty.quotas,

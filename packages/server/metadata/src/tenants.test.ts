@@ -12,7 +12,7 @@ const configs = Object.entries({
 );
 const tenants = Tenants.of(configs);
 
-test('users and topics have a tenant, or none', () => {
+test('finds the tenant of a user by name, and of a topic by prefix', () => {
   expect(['User:ann', 'User:CN=bob,O=Shop', 'User:carl', 'User:dora'].map((one) => tenants.ofUser(one)?.name)).toEqual([
     ...['shop', 'shop', 'bank', undefined],
   ]);
@@ -22,7 +22,7 @@ test('users and topics have a tenant, or none', () => {
   expect(Tenants.of(configs)).toBe(tenants);
 });
 
-test('users of a tenant may do everything below its prefix, and elsewhere what rules allow', () => {
+test('a tenant’s users have full access under its prefix, and need ACLs elsewhere', () => {
   const given = {
     resourceType: 'TOPIC',
     patternType: 'LITERAL',
@@ -47,6 +47,6 @@ test('users of a tenant may do everything below its prefix, and elsewhere what r
   expect([may('ann', 'READ', 'prices'), may('ann', 'WRITE', 'prices'), may('carl', 'READ', 'prices')]).toEqual([
     ...[true, false, false],
   ]);
-  // Who lists rules to change them gets those that were added.
+  // Listing ACLs returns only explicit ones, not those implied by a tenant.
   expect(rules.all).toHaveLength(1);
 });

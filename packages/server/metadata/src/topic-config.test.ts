@@ -32,8 +32,8 @@ function imageWith(configs: readonly (readonly ['topic' | 'broker', string, stri
   return delta.apply({ offset: 1 + configs.length, term: 1 });
 }
 
-/** Kafka 4's documented defaults, but for flush.messages; key.index.enable is no key of Kafka's. */
-test('defaults', () => {
+/** Kafka 4's documented defaults, except for flush.messages. Kafka does not have key.index.enable. */
+test('topic configuration defaults match Kafka’s, except for flush.messages', () => {
   expect(Object.fromEntries(topicConfig.describe().map(({ key, defaultValue }) => [key, defaultValue]))).toEqual({
     'cleanup.policy': 'delete',
     'compression.gzip.level': '-1',
@@ -70,7 +70,7 @@ test('defaults', () => {
   });
 });
 
-test('each topic key has a broker key of the same type and default, which can be set while brokers run', () => {
+test('each topic key has a dynamic broker key with the same type and default', () => {
   const brokerKeys = new Map(dynamicBrokerConfig.describe().map((description) => [description.key, description]));
   for (const { key, type, defaultValue, allowed } of topicConfig.describe()) {
     const synonym = brokerSynonyms[key as keyof typeof brokerSynonyms];
@@ -81,7 +81,7 @@ test('each topic key has a broker key of the same type and default, which can be
   for (const key of own) expect(brokerKeys.get(key)).toMatchObject({ dynamic: true });
 });
 
-test('the most specific value wins, and its source is told', () => {
+test('the most specific configuration value wins, and its source is reported', () => {
   const config = dynamicBrokerConfig.parse({ 'log.retention.ms': '4', 'log.segment.bytes': '2000000' });
   const broker = configuredBroker(1, dynamicBrokerConfig.entries(config));
   const layers = [
@@ -107,11 +107,11 @@ test('the most specific value wins, and its source is told', () => {
     { key: 'log.retention.ms', value: '3', source: ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG },
     { key: 'log.retention.ms', value: '4', source: ConfigSource.STATIC_BROKER_CONFIG },
   ]);
-  // Another broker has none of this broker's own.
+  // Another broker does not see this broker's overrides.
   expect(effectiveTopicConfig(imageWith(layers.slice(1, 2)), 'clicks')['retention.ms']).toBe(604_800_000);
 });
 
-test('a broker tells its own keys, and hides secrets', () => {
+test('describes a broker’s configuration, and hides sensitive values', () => {
   const entries = [
     { key: 'log.dir', value: '/data', source: 'file', type: 'STRING', dynamic: false, sensitive: false, doc: 'd' },
     { key: 'ssl.key', value: null, source: 'file', type: 'PASSWORD', dynamic: false, sensitive: true, doc: 'd' },
@@ -138,13 +138,13 @@ test.each([
   ['min.insync.replicas', '0', /at least 1/],
   ['retention', '1', /Unknown configuration key "retention": the nearest known key is retention\.(ms|bytes)/],
   ['log.retention.ms', '1', /the nearest known key is retention.ms/],
-])('%s=%s is refused for a topic', (key, value, message) => {
+])('rejects the topic configuration %s=%s', (key, value, message) => {
   const refused = expect(() => checkedConfigValue('topic', key, value));
   refused.toThrow(message);
   refused.toThrow(expect.objectContaining({ errorName: 'INVALID_CONFIG' }));
 });
 
-test('values are stored in one form', () => {
+test('normalizes configuration values before storing them', () => {
   expect(checkedConfigValue('topic', 'retention.ms', ' 0100 ')).toBe('100');
   expect(checkedConfigValue('topic', 'unclean.leader.election.enable', 'TRUE')).toBe('true');
   expect(checkedConfigValue('broker', 'log.retention.ms', '9223372036854775807')).toBe('9007199254740991');

@@ -54,7 +54,7 @@ test('a hung job does not block the others, is not started twice, and is reporte
   expect(task.stalls()).toEqual([]);
 });
 
-test('a long job that advances is not stalled', async () => {
+test('a long job that makes progress is not reported as stalled', async () => {
   let running: Job | undefined;
   const task = taskOf({ long: (job) => ((running = job), deferred<Outcome>().promise) });
   await advance(STALL_MS);
@@ -63,7 +63,7 @@ test('a long job that advances is not stalled', async () => {
   expect(task.stalls()).toEqual([]);
 });
 
-test('three failures in a row are a stall, which ends with the first success', async () => {
+test('three consecutive failures are reported as a stall, until the job succeeds', async () => {
   const jobs: Parameters<typeof taskOf>[0] = { failing: () => Promise.reject(new Error('no access')), other: done };
   const task = taskOf(jobs);
   await advance(2 * INTERVAL_MS);
@@ -76,7 +76,7 @@ test('three failures in a row are a stall, which ends with the first success', a
   expect(task.stalls()).toEqual([]);
 });
 
-test('a blocked partition is reported at once, logged once, and forgotten when it is gone', async () => {
+test('a blocked partition is reported at once, logged once, and no longer reported after its removal', async () => {
   const jobs: Parameters<typeof taskOf>[0] = { blocked: async () => ({ blockedBy: 'why' }) };
   const task = taskOf(jobs);
   await advance(2 * INTERVAL_MS);

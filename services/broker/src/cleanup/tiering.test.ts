@@ -1,4 +1,4 @@
-/** What tiering does on leaders and followers for each configuration. What may be moved: @barnabas/log, tier/. */
+/** The tiering steps that leaders and followers run for each topic configuration. @barnabas/log tests the uploads. */
 import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
 import type { LogConfig } from '@barnabas/log';
 import { CleanupLogs } from './cleanup-logs.js';
@@ -62,16 +62,19 @@ test.each<[Partial<LogConfig>, string[], string[]]>([
   [{ ...ENABLED, cleanupPolicy: ['compact'] }, ['list', 'delete expired'], []],
   [{}, ['list', 'delete expired'], []],
   [GIVEN_UP, ['starts at 25', 'delete all'], ['starts at 20']],
-])('%j', async (config, onLeader, onFollower) => {
-  expect(await worldOf(config).run()).toEqual(onLeader);
-  expect(await worldOf(config, { isLeader: false }).run()).toEqual(onFollower);
-});
+])(
+  'runs the expected tiering steps on the leader and a follower with topic configuration %j',
+  async (config, onLeader, onFollower) => {
+    expect(await worldOf(config).run()).toEqual(onLeader);
+    expect(await worldOf(config, { isLeader: false }).run()).toEqual(onFollower);
+  },
+);
 
-test('a partition that was never tiered is listed only once', async () => {
+test('lists remote storage only once for a partition that was never tiered', async () => {
   expect(await worldOf({}, { objects: 0 }).run(3)).toEqual(['list']);
 });
 
-test('failing uploads are a stall, and stop neither local retention nor deletion', async () => {
+test('failing uploads are reported as a stall, and block neither local retention nor deletion', async () => {
   const { run, tier, stalls } = worldOf(ENABLED);
   tier.copy = () => Promise.reject(new Error('denied'));
   expect(await run()).toEqual(['free the disk', 'delete expired']);
@@ -79,13 +82,13 @@ test('failing uploads are a stall, and stop neither local retention nor deletion
   expect(stalls()).toMatchObject([{ task: 'tiering', reason: 'denied' }]);
 });
 
-test('a tiered topic on a broker without a remote store is a stall', async () => {
+test('a tiered topic on a broker without remote storage is reported as a stall', async () => {
   const { run, stalls } = worldOf(ENABLED, { hasRemote: false });
   await run();
   expect(stalls()).toMatchObject([{ reason: expect.stringContaining('remote.log.storage.location') }]);
 });
 
-test('a transaction that outlasts transaction.max.timeout.ms is a stall', async () => {
+test('a transaction that outlasts transaction.max.timeout.ms is reported as a tiering stall', async () => {
   const { run, partition, stalls } = worldOf(ENABLED);
   partition.lastStableOffset = 30;
   await run(2);

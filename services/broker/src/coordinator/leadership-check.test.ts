@@ -27,14 +27,14 @@ function checkWith(confirmWithReplicas: () => boolean | Promise<boolean>, confir
 test.each([
   ['is the only in-sync replica', () => true],
   ['is confirmed by its followers', () => Promise.resolve(true)],
-])('a leader that %s does not ask the controller', async (_, replicas) => {
+])('a leader that %s does not ask the controller to confirm its leadership', async (_, replicas) => {
   const controller = jest.fn(silent<void>);
   const { time, stateAfter } = checkWith(replicas, controller);
   expect(await stateAfter(0)).toBe('confirmed');
   expect([controller.mock.calls.length, time.nextDeadline()]).toEqual([0, undefined]);
 });
 
-test('the controller confirms if a follower is silent, with a heartbeat sent after the request', async () => {
+test('if a follower does not respond, a controller heartbeat sent after the request confirms leadership', async () => {
   const controller = jest.fn(() => undefined);
   const { stateAfter } = checkWith(silent, controller);
   expect(await stateAfter(0)).toBe('waiting');
@@ -42,13 +42,13 @@ test('the controller confirms if a follower is silent, with a heartbeat sent aft
   expect(controller.mock.calls).toEqual([[0]]);
 });
 
-test('a follower that reconnects confirms while no controller runs', async () => {
+test('a follower that reconnects confirms leadership while no controller is available', async () => {
   const responses = [false, Promise.resolve(false), Promise.resolve(true)];
   const { stateAfter } = checkWith(() => responses.shift() ?? false, silent);
   expect(await stateAfter(200)).toBe('confirmed');
 });
 
-test('failed heartbeats and followers that have left confirm nothing', async () => {
+test('failed heartbeats and followers that have left do not confirm leadership', async () => {
   const { time, stateAfter } = checkWith(
     () => Promise.resolve(false),
     () => Promise.resolve(),

@@ -53,8 +53,8 @@ const base = after(
   partition('A', 2, [2, 1]),
 );
 
-describe('what a change of metadata means for one broker', () => {
-  it('says of a topic that a snapshot lacks that nothing explains it', () => {
+describe('replica assignment changes derived from a metadata update', () => {
+  it('flags a topic that is missing from a snapshot although no deletion was seen', () => {
     const image = emptyImage;
     const changes: ImageChanges = { ...changesBetween(base.image, image), isSnapshot: true };
     const found = assignmentChanges(NODE, changes, image, () => ({ 'min.insync.replicas': 1 }));
@@ -64,27 +64,27 @@ describe('what a change of metadata means for one broker', () => {
     ]);
   });
 
-  it('is the partitions it holds a replica of, led here or not', () => {
+  it('assigns every partition with a replica on this broker, whether leader or follower', () => {
     expect(changesOf(base)).toEqual(['assign A-0 leader 1', 'assign A-2 leader 2']);
   });
 
-  it('leaves out what has not changed', () => {
+  it('omits partitions that have not changed', () => {
     expect(changesOf(after(base.image, moved('A', 2, [1, 2], 1)))).toEqual(['assign A-2 leader 1']);
   });
 
-  it('takes replicas away that moved, and brings those that came', () => {
+  it('unassigns replicas that moved away, and assigns those that moved to this broker', () => {
     expect(changesOf(after(base.image, moved('A', 0, [2, 3], 2), moved('A', 1, [1], 1)))).toEqual([
       'unassign A-0',
       'assign A-1 leader 1',
     ]);
   });
 
-  it('puts the end of a topic before the beginning of its successor', () => {
+  it('unassigns a deleted topic before it assigns a new topic with the same name', () => {
     const again = after(base.image, removed('A'), topic('orders', 'B'), partition('B', 0, [1]));
     expect(changesOf(again)).toEqual(['unassign A-0 deleted', 'unassign A-2 deleted', 'assign B-0 leader 1']);
   });
 
-  it('brings a new configuration to every partition that it concerns', () => {
+  it('reassigns every partition that a configuration change affects', () => {
     const two = after(base.image, topic('other', 'C'), partition('C', 0, [1]));
     const ofTopic = after(two.image, config(1, 'other', 'min.insync.replicas', '2'));
     expect(changesOf(ofTopic)).toEqual(['assign C-0 leader 1']);

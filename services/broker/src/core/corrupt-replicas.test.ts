@@ -1,8 +1,8 @@
-/** What becomes of a replica whose log has failed: when it is reported, emptied or opened again. */
+/** When a replica with a failed log is reported offline, emptied or reopened. */
 import { Harness, proposalsOf, typesOf } from './test-kit/replica-harness.js';
 
 describe('a replica whose log is corrupt', () => {
-  it('is replaced by an empty log once no replica counts on it, in a later leader epoch', () => {
+  it('is replaced by an empty log in a later leader epoch, once it is out of the ISR', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const at = { replicas: [1, 2], leader: 2, leaderEpoch: 4, partitionEpoch: 4 };
@@ -11,20 +11,20 @@ describe('a replica whose log is corrupt', () => {
     expect(typesOf(harness)).toContain('reportOffline');
     harness.send({ type: 'offlineReported', partition, metadataOffset: 10 });
     harness.send({ type: 'caughtUp', metadataOffset: 9 });
-    // An admission for what it had may still be on its way in this epoch.
+    // In this epoch, an ISR expansion based on the old log may still be in flight.
     harness.send({ type: 'caughtUp', metadataOffset: 10 });
     expect(typesOf(harness)).not.toContain('reviveLog');
     harness.assign({ ...at, isr: [2], leaderEpoch: 5, partitionEpoch: 5 });
     harness.send({ type: 'caughtUp', metadataOffset: 11 });
     expect(typesOf(harness)).toContain('reviveLog');
     expect(partition.log.kind).toBe('opening');
-    // A disk that is full may stay so: the replica counts as offline until its log is open.
+    // A full disk may stay full, so the replica counts as offline until its log is open.
     expect(partition.isLogFailed).toBe(true);
     harness.send({ type: 'opened', partition, logStartOffset: 0, logEndOffset: 0, highWatermark: 0 });
     expect(partition.isLogFailed).toBe(false);
   });
 
-  it('is reported again while it is in the ISR, and waits', () => {
+  it('is reported offline again, and not emptied, while it is still in the ISR', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const at = { replicas: [1, 2], isr: [1, 2], leader: 2 };
@@ -37,7 +37,7 @@ describe('a replica whose log is corrupt', () => {
     expect(typesOf(harness)).not.toContain('reviveLog');
   });
 
-  it('is reported if it is the only one, and goes on with the rest once the loss is accepted', () => {
+  it('is reported offline if it is the only replica, and reopens once the data loss is accepted', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const partition = harness.online({ replicas: [1], isr: [1] });
@@ -54,11 +54,11 @@ describe('a replica whose log is corrupt', () => {
     harness.send({ type: 'caughtUp', metadataOffset: 4 });
     expect(harness.effects.at(-1)).toMatchObject({ type: 'reviveLog', corrupt: false });
     harness.send({ type: 'opened', partition, logStartOffset: 0, logEndOffset: 9, highWatermark: 9 });
-    // The controller hears that it can be used.
+    // The proposal tells the controller that the replica is usable again.
     expect(proposalsOf(harness)).toEqual([[1]]);
   });
 
-  it('is not opened after a restart before the loss is accepted, since an empty log may be in its place', () => {
+  it('stays closed after a restart until the data loss is accepted', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const at = { replicas: [1], isr: [1], leader: 1, lost: { fromOffset: 0, toOffset: undefined, isAccepted: false } };
@@ -71,7 +71,7 @@ describe('a replica whose log is corrupt', () => {
     });
   });
 
-  it('is not reported if it is the only one and may be whole', () => {
+  it('is not reported offline if it is the only replica and its data may be intact', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const partition = harness.online({ replicas: [1], isr: [1] });

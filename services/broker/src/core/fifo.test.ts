@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { Fifo } from './fifo.js';
 
-it('behaves like an array that remembers how much has left it', () => {
+it('Fifo behaves like an array queue, and counts the elements removed from its head', () => {
   const operation = fc.oneof(
     { weight: 3, arbitrary: fc.nat() },
     { weight: 2, arbitrary: fc.constant('shift' as const) },

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { positionOf, adjustmentFor } from './follow.js';
 import type { Follow } from './follow.js';
 
-/** A log as the epochs of its records; offsets begin at 0. */
+/** A log, represented by the leader epoch of each record. Offsets begin at 0. */
 type Log = number[];
 
 function endOffsetForEpoch(log: Log, epoch: number) {
@@ -25,63 +25,90 @@ function follow(change: Partial<Follow>): Follow {
   };
 }
 
-describe('the leader finds where logs part', () => {
+describe('log divergence detection on the leader', () => {
   const leader = { logStartOffset: 10, logEndOffset: 50 };
   it.each([
-    ['a log that ends below its own', { lastEpoch: 2, logEndOffset: 9 }, undefined, { kind: 'restart', offset: 10 }],
-    ['a log that holds nothing, within its own', { logEndOffset: 20 }, undefined, { kind: 'agreed' }],
-    ['a log that holds nothing, beyond its own', { logEndOffset: 51 }, undefined, { kind: 'restart', offset: 10 }],
-    ['no such epoch', { lastEpoch: 2, logEndOffset: 20 }, undefined, { kind: 'restart', offset: 10 }],
-    ['the same epoch that goes on', { lastEpoch: 2, logEndOffset: 20 }, [2, 30], { kind: 'agreed' }],
     [
-      'the same epoch that ends before',
+      'a log that ends before the leader’s log start',
+      { lastEpoch: 2, logEndOffset: 9 },
+      undefined,
+      { kind: 'restart', offset: 10 },
+    ],
+    ['an empty log within the leader’s offsets', { logEndOffset: 20 }, undefined, { kind: 'agreed' }],
+    ['an empty log beyond the leader’s log end', { logEndOffset: 51 }, undefined, { kind: 'restart', offset: 10 }],
+    [
+      'an epoch older than any of the leader’s',
+      { lastEpoch: 2, logEndOffset: 20 },
+      undefined,
+      { kind: 'restart', offset: 10 },
+    ],
+    ['the same epoch, which ends later on the leader', { lastEpoch: 2, logEndOffset: 20 }, [2, 30], { kind: 'agreed' }],
+    [
+      'the same epoch, which ends earlier on the leader',
       { lastEpoch: 2, logEndOffset: 31 },
       [2, 30],
       { kind: 'diverging', epoch: 2, endOffset: 30 },
     ],
-    ['an earlier epoch', { lastEpoch: 3, logEndOffset: 20 }, [2, 30], { kind: 'diverging', epoch: 2, endOffset: 30 }],
-  ])('for %s', (_, change, found, expected) => {
+    [
+      'an epoch that the leader does not have',
+      { lastEpoch: 3, logEndOffset: 20 },
+      [2, 30],
+      { kind: 'diverging', epoch: 2, endOffset: 30 },
+    ],
+  ])('returns the position for a follower with %s', (_, change, found, expected) => {
     const [leaderEpoch, endOffset] = (found ?? []) as number[];
     const at = leaderEpoch === undefined || endOffset === undefined ? undefined : { leaderEpoch, endOffset };
     expect(positionOf(leader, follow(change), at)).toEqual(expected);
   });
 });
 
-describe('the follower cuts off what the leader does not have', () => {
+describe('log truncation on the follower', () => {
   const own = { logStartOffset: 0, logEndOffset: 40 };
   const diverging = { kind: 'diverging', epoch: 2, endOffset: 30 } as const;
   it.each([
-    ['in the same epoch to the smaller end', { leaderEpoch: 2, endOffset: 35 }, { kind: 'truncate', to: 30 }],
-    ['in the same epoch to its own end', { leaderEpoch: 2, endOffset: 25 }, { kind: 'truncate', to: 25 }],
     [
-      'to the end of its epoch before one that only the leader knows',
+      'truncates to the leader’s end of the epoch if that is lower',
+      { leaderEpoch: 2, endOffset: 35 },
+      { kind: 'truncate', to: 30 },
+    ],
+    [
+      'truncates to its own end of the epoch if that is lower',
+      { leaderEpoch: 2, endOffset: 25 },
+      { kind: 'truncate', to: 25 },
+    ],
+    [
+      'truncates to the end of its previous epoch if it lacks the leader’s epoch',
       { leaderEpoch: 1, endOffset: 20 },
       { kind: 'truncate', to: 20 },
     ],
-    ['all of it, where nothing is as old', undefined, { kind: 'truncate', to: 0 }],
-    ['all of it, where that would cut off nothing', { leaderEpoch: 1, endOffset: 40 }, { kind: 'restart', at: 5 }],
-  ])('%s', (_, found, expected) => {
+    ['truncates its whole log if all its epochs are newer', undefined, { kind: 'truncate', to: 0 }],
+    [
+      'restarts at the leader’s log start if truncation would remove nothing',
+      { leaderEpoch: 1, endOffset: 40 },
+      { kind: 'restart', at: 5 },
+    ],
+  ])('a diverging follower %s', (_, found, expected) => {
     expect(adjustmentFor(own, diverging, found, 5)).toEqual(expected);
   });
 });
 
-describe('a follower that has deleted what its leader still has', () => {
+describe('a follower whose log start offset is higher than its leader’s', () => {
   const own = { logStartOffset: 8, logEndOffset: 18 };
   const diverging = { kind: 'diverging', epoch: 1, endOffset: 8 } as const;
 
-  it('cuts off all of its batches, and does not go below its log start, where everything was committed', () => {
+  it('truncates all of its batches, but never below its log start offset', () => {
     expect(adjustmentFor(own, diverging, undefined, 0)).toEqual({ kind: 'truncate', to: 8 });
     const emptied = follow({ logStartOffset: 8, logEndOffset: 8 });
     expect(positionOf({ logStartOffset: 0, logEndOffset: 8 }, emptied, undefined)).toEqual({ kind: 'agreed' });
   });
 
-  it('restarts at the log start of its leader if its own log is empty', () => {
+  it('restarts at the leader’s log start offset if its own log is empty', () => {
     const empty = { logStartOffset: 8, logEndOffset: 8 };
     expect(adjustmentFor(empty, diverging, undefined, 12)).toEqual({ kind: 'restart', at: 12 });
   });
 });
 
-/** Leaders come and go: each appends, and one other replica copies some of it. */
+/** A history of leader changes. Each leader appends records, and one other replica copies some of them. */
 const history = fc.array(fc.record({ leader: fc.nat(2), appended: fc.nat(4), other: fc.nat(2), copied: fc.nat(12) }), {
   maxLength: 8,
 });
@@ -91,7 +118,7 @@ function logsAfter(steps: readonly { leader: number; appended: number; other: nu
   for (const [epoch, { leader, appended, other, copied }] of steps.entries()) {
     const led = logs[leader] ?? [];
     for (let n = 0; n < appended; n++) led.push(epoch);
-    // What both have; where they part an epoch differs, since an epoch has one leader, which wrote one log.
+    // Find the common prefix. The logs diverge where their epochs differ, because each epoch has one leader.
     const before = logs[other] ?? [];
     let common = 0;
     while (common < Math.min(led.length, before.length) && led[common] === before[common]) common += 1;
@@ -100,7 +127,7 @@ function logsAfter(steps: readonly { leader: number; appended: number; other: nu
   return logs;
 }
 
-it('agrees on what both have after some rounds, whatever happened, and cuts off nothing of it', () => {
+it('a follower truncates to exactly the prefix that it shares with the leader, for any history', () => {
   fc.assert(
     fc.property(history, (steps) => {
       const [leader = [], original = []] = logsAfter(steps);

@@ -1,8 +1,8 @@
-/** How a leader believes its followers, and which of them it proposes for the ISR. */
+/** Which follower acknowledgements a leader accepts, and which followers it proposes for the ISR. */
 import { Harness, proposalsOf } from './test-kit/replica-harness.js';
 
-describe('what a follower says', () => {
-  it('counts only on the stream on which it last asked, and from its first acknowledgement there', () => {
+describe('follower acknowledgements', () => {
+  it('counts an acknowledgement only if it arrives on the follower’s latest stream', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2] });
     harness.produce(partition, 'all');
@@ -16,7 +16,7 @@ describe('what a follower says', () => {
     expect(partition.highWatermark).toBe(10);
   });
 
-  it('is asked again where it may have been removed and added in between, and not believed before it knows', () => {
+  it('ignores a follower that may have been removed and re-added, until it knows the partition epoch', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1], replicas: [1, 2] });
     harness.send({ type: 'started' });
@@ -32,7 +32,7 @@ describe('what a follower says', () => {
     expect(proposalsOf(harness)).toEqual([[1, 2]]);
   });
 
-  it('admits it once it has reached the high watermark and the start of the epoch, if its broker serves as it spoke', () => {
+  it('adds a follower to the ISR once it has caught up and its broker is unfenced in the same broker epoch', () => {
     const harness = new Harness();
     const partition = harness.assign({ isr: [1], replicas: [1, 2], leaderEpoch: 3, partitionEpoch: 3 });
     harness.send({ type: 'started' });
@@ -54,14 +54,14 @@ describe('what a follower says', () => {
     expect(proposalsOf(harness)).toEqual([[1, 2]]);
   });
 
-  it('takes it out when it has not had everything for longer than replica.lag.time.max.ms', () => {
+  it('removes a follower from the ISR when it lags for longer than replica.lag.time.max.ms', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2], replicas: [1, 2] });
     harness.send({ type: 'started' });
     const sink = harness.follow(partition, 2);
     harness.acknowledge(partition, 2, sink, 0);
     harness.now = 100_000;
-    // Idle, it lacks nothing.
+    // An idle follower is not lagging.
     harness.send({ type: 'isrCheck', now: harness.now });
     harness.produce(partition, 'leader');
     harness.now += 30_000;
@@ -74,7 +74,7 @@ describe('what a follower says', () => {
 });
 
 describe('a follower whose disk is full', () => {
-  it('leaves the ISR as soon as it lacks records, and joins again once it takes some', () => {
+  it('leaves the ISR as soon as it lags, and rejoins once it accepts records again', () => {
     const harness = new Harness();
     const at = { replicas: [1, 2], leaderEpoch: 1 };
     const partition = harness.online({ ...at, isr: [1, 2], partitionEpoch: 1 });

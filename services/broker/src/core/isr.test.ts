@@ -8,8 +8,8 @@ const proposal = (partitionEpoch: number, ...isr: number[]): IsrProposal => ({
   isr: isr.map(member),
 });
 
-describe('a pending change', () => {
-  it('counts new members from the moment it is proposed, and leaving ones until it is committed', () => {
+describe('a pending ISR change', () => {
+  it('the maximal ISR includes added replicas once proposed, and removed replicas until committed', () => {
     const isr = new InSyncSet([1, 2], 4);
     isr.propose(proposal(4, 1, 3));
     expect(isr.committed).toEqual([1, 2]);
@@ -18,14 +18,14 @@ describe('a pending change', () => {
     expect([isr.committed, isr.maximal, isr.pending]).toEqual([[1, 3], [1, 3], undefined]);
   });
 
-  it('is dropped when it is refused for certain', () => {
+  it('drops a proposal that the controller has definitely rejected', () => {
     const isr = new InSyncSet([1], 4);
     isr.propose(proposal(4, 1, 2));
     expect(isr.onResponse({ kind: 'refused' }, member)).toBeUndefined();
     expect([isr.maximal, isr.pending]).toEqual([[1], undefined]);
   });
 
-  it('stays, and counts, when a change that this broker has not heard of overtook it', () => {
+  it('keeps a superseded proposal in the maximal ISR until the newer state arrives', () => {
     const isr = new InSyncSet([1], 4);
     isr.propose(proposal(4, 1, 2));
     expect(isr.onResponse({ kind: 'superseded' }, member)).toBeUndefined();
@@ -34,7 +34,7 @@ describe('a pending change', () => {
     expect(isr.maximal).toEqual([1]);
   });
 
-  it('counts who may yet be admitted, though a later attempt was refused, until the partition epoch has moved', () => {
+  it('keeps a proposal of unknown outcome in the maximal ISR until the partition epoch changes', () => {
     const isr = new InSyncSet([1, 2], 4);
     const first = proposal(4, 1, 2, 3);
     isr.propose(first);
@@ -42,7 +42,7 @@ describe('a pending change', () => {
     const voiding = isr.onResponse({ kind: 'refused' }, member);
     expect(voiding).toEqual(proposal(4, 1, 2));
     expect(isr.maximal).toEqual([1, 2, 3]);
-    // That may be lost as well.
+    // The response to the cancelling proposal may be lost too.
     expect(isr.onResponse({ kind: 'unknown' }, member)).toBe(voiding);
     expect(isr.maximal).toEqual([1, 2, 3]);
     expect(isr.commit([1, 2], 5)).toBe(true);
@@ -50,7 +50,7 @@ describe('a pending change', () => {
     isr.propose(proposal(5, 1, 2, 3));
   });
 
-  it('is one, and builds on what is committed', () => {
+  it('allows only one pending proposal, based on the committed partition epoch', () => {
     const isr = new InSyncSet([1], 4);
     expect(() => isr.propose(proposal(3, 1, 2))).toThrow('P9');
     isr.propose(proposal(4, 1, 2));

@@ -1,4 +1,4 @@
-/** Real cores joined by a lossy bag of messages; see test-kit/model-cluster.ts. */
+/** Real replica managers connected by a lossy simulated network; see test-kit/model-cluster.ts. */
 import { SeededRandom } from '@barnabas/common';
 import { runs } from '../../../../test/support/runs.js';
 import { ModelCluster } from './test-kit/model-cluster.js';
@@ -21,7 +21,7 @@ function live(seed: number, options: Partial<ModelOptions> = {}): ModelCluster {
   return cluster;
 }
 
-it('never loses or contradicts what was committed, and heals', () => {
+it('never loses or contradicts committed records under random faults, and recovers afterwards', () => {
   const total = { truncations: 0, rebuilds: 0, admissions: 0, restarts: 0, acknowledged: 0 };
   for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
     const { counts, acknowledged } = live(seed, { minIsr: 1 + (seed % 2) });
@@ -31,18 +31,18 @@ it('never loses or contradicts what was committed, and heals', () => {
     total.restarts += counts.restarts;
     total.acknowledged += acknowledged.length;
   }
-  // It has seen what it is there to see.
+  // Check that the runs covered every kind of event.
   if (process.env['MODEL_SEEDS'] !== undefined) process.stdout.write(`${JSON.stringify(total)}\n`);
   for (const count of Object.values(total)) expect(count).toBeGreaterThan(SEEDS / 10);
 });
 
-/** Bugs that the model is there for: each is found within a few lives. */
+/** Injected bugs that the model must detect, each within a few randomized runs. */
 it.each<[string, ModelPlant, number]>([
-  ['followers acknowledge what their disks do not have', { acknowledgesUnsynced: true }, 1],
-  ['a corrupt log is emptied while other replicas count on it', { rebuildsAtOnce: true }, 2],
-  ['a proposal that is still on its way does not count', { forgetsProposals: true }, 1],
-  ['logs are taken to agree', { agreesBlindly: true }, 1],
-])('finds it when %s', (_, plant, minIsr) => {
+  ['followers acknowledge records that are not on disk', { acknowledgesUnsynced: true }, 1],
+  ['a corrupt log is emptied while other replicas depend on it', { rebuildsAtOnce: true }, 2],
+  ['the leader ignores an in-flight ISR proposal', { forgetsProposals: true }, 1],
+  ['followers skip the divergence check', { agreesBlindly: true }, 1],
+])('detects the injected bug: %s', (_, plant, minIsr) => {
   const lives = Array.from({ length: 60 }, (_unused, index) => () => live(index + 1, { plant, minIsr }));
   expect(lives.some(fails)).toBe(true);
 });

@@ -1,12 +1,12 @@
-/** Produce requests at a leader, and changes of what it leads. */
+/** Produce requests on a leader, and changes of its partition assignments. */
 import { BarnabasError } from '@barnabas/protocol';
 import fc from 'fast-check';
 import type { Acks } from './index.js';
 import { Harness, refusedWith, typesOf } from './test-kit/replica-harness.js';
 import type { Request } from './test-kit/replica-harness.js';
 
-describe('a leader alone in its ISR', () => {
-  it('answers acks=all and acks=leader once the append is stable, acks=none at once', () => {
+describe('a leader that is the only in-sync replica', () => {
+  it('responds to acks=all and acks=leader once the append is durable, and to acks=none at once', () => {
     const harness = new Harness();
     const partition = harness.online();
     const all = harness.produce(partition, 'all');
@@ -24,7 +24,7 @@ describe('a leader alone in its ISR', () => {
     expect(harness.manager.purgatorySize).toBe(0);
   });
 
-  it('opens its log at the first produce and appends in order what came meanwhile', () => {
+  it('opens the log on the first produce request, and appends queued requests in order', () => {
     const harness = new Harness();
     const partition = harness.assign();
     const requests = [harness.produce(partition, 'all'), harness.produce(partition, 'all')];
@@ -38,7 +38,7 @@ describe('a leader alone in its ISR', () => {
     ]);
   });
 
-  it('fails with REQUEST_TIMED_OUT at the deadline, and still counts the bytes later', () => {
+  it('fails with REQUEST_TIMED_OUT at the deadline, although the records are committed later', () => {
     const harness = new Harness();
     const partition = harness.online();
     const request = harness.produce(partition, 'all', 100);
@@ -51,7 +51,7 @@ describe('a leader alone in its ISR', () => {
     expect(partition.appends.committedBytes).toBe(10);
   });
 
-  it('wakes for the earliest deadline, also when it comes later', () => {
+  it('times out the request with the earliest deadline first, even if it arrived later', () => {
     const harness = new Harness();
     const partition = harness.online();
     const late = harness.produce(partition, 'all', 30_000);
@@ -63,7 +63,7 @@ describe('a leader alone in its ISR', () => {
     expect(refusedWith(late)).toBe('REQUEST_TIMED_OUT');
   });
 
-  it('does not append what timed out while the log was being opened', () => {
+  it('does not append a request that timed out while the log was opening', () => {
     const harness = new Harness();
     const partition = harness.assign();
     const request = harness.produce(partition, 'all', 50);
@@ -73,7 +73,7 @@ describe('a leader alone in its ISR', () => {
     expect(harness.disk(partition).logEndOffset).toBe(0);
   });
 
-  it('passes on what the log refuses and goes on', () => {
+  it('returns the log’s error for a rejected append, and accepts the next request', () => {
     const harness = new Harness();
     const partition = harness.online();
     harness.disk(partition).failsAppends = true;
@@ -84,7 +84,7 @@ describe('a leader alone in its ISR', () => {
     expect(next.outcome).toMatchObject({ kind: 'appended', baseOffset: 0 });
   });
 
-  it('answers a duplicate with the first offsets, and not before those are safe', () => {
+  it('responds to a duplicate batch with the original offsets, once those are committed', () => {
     const harness = new Harness();
     const partition = harness.online();
     const first = harness.produce(partition, 'all');
@@ -105,7 +105,7 @@ describe('a leader alone in its ISR', () => {
 });
 
 describe('a leader with followers', () => {
-  it('moves the high watermark to the lowest log end of the ISR', () => {
+  it('advances the high watermark to the lowest log end offset in the ISR', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2] });
     const all = harness.produce(partition, 'all');
@@ -119,7 +119,7 @@ describe('a leader with followers', () => {
     expect(partition.highWatermark).toBe(10);
   });
 
-  it('tells of a conflict once that which has come is committed, and not if it is lost', () => {
+  it('returns APPEND_CONFLICT only once the conflicting records are committed', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2] });
     const refuse = () => {
@@ -137,11 +137,11 @@ describe('a leader with followers', () => {
     expect(refusedWith(first)).toBe('APPEND_CONFLICT');
     const second = refuse();
     harness.assign({ isr: [1, 2], leader: 2, leaderEpoch: 1, partitionEpoch: 1 });
-    // Whether its first attempt stands in the successor's log is not known here.
+    // This broker cannot know whether the new leader's log contains the first attempt.
     expect(refusedWith(second)).toBe('REQUEST_TIMED_OUT');
   });
 
-  it('takes no report of an earlier leader epoch', () => {
+  it('ignores a follower acknowledgement from an earlier leader epoch', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2] });
     harness.produce(partition, 'all');
@@ -159,7 +159,7 @@ describe('a leader with followers', () => {
     ]);
   });
 
-  it('refuses acks=all before the append while the ISR is too small, and takes acks=leader', () => {
+  it('rejects acks=all but accepts acks=leader while the ISR is below min.insync.replicas', () => {
     const harness = new Harness();
     const partition = harness.online({ config: { 'min.insync.replicas': 2 } });
     expect(refusedWith(harness.produce(partition, 'all'))).toBe('NOT_ENOUGH_REPLICAS');
@@ -169,7 +169,7 @@ describe('a leader with followers', () => {
     expect(leader.outcome).toMatchObject({ kind: 'appended' });
   });
 
-  it('waits while the ISR is below the minimum, and says so at the deadline', () => {
+  it('fails with NOT_ENOUGH_REPLICAS_AFTER_APPEND at the deadline if the ISR shrinks below the minimum', () => {
     const harness = new Harness();
     const config = { 'min.insync.replicas': 2 };
     const partition = harness.online({ isr: [1, 2], config });
@@ -184,8 +184,8 @@ describe('a leader with followers', () => {
   });
 });
 
-describe('a change of assignment', () => {
-  it('answers what waits when leadership moves: written, with the leader that decides about it now', () => {
+describe('partition assignment changes', () => {
+  it('fails pending requests with REQUEST_TIMED_OUT and the new leader when leadership moves', () => {
     const harness = new Harness();
     const partition = harness.online();
     const request = harness.produce(partition, 'all');
@@ -195,12 +195,12 @@ describe('a change of assignment', () => {
     });
     expect(refusedWith(harness.produce(partition, 'all'))).toBe('NOT_LEADER_OR_FOLLOWER');
     expect(harness.unavailable.map((error) => error.errorName)).toEqual(['NOT_LEADER_OR_FOLLOWER']);
-    // A late answer of the disk has no effect.
+    // A late disk completion has no effect.
     harness.stable(partition);
     expect(partition.highWatermark).toBe(0);
   });
 
-  it('keeps incarnations of a topic apart by their ids', () => {
+  it('distinguishes a recreated topic from its predecessor by topic id', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const old = harness.online();
@@ -220,7 +220,7 @@ describe('a change of assignment', () => {
     expect(fresh.highWatermark).toBe(0);
   });
 
-  it('deletes nothing on the word of an image that may be older than its registration', () => {
+  it('deletes no log based on metadata that may be older than the broker’s registration', () => {
     const harness = new Harness();
     const unassign = (partition: number) => {
       const change = { kind: 'unassign', topicId: 'id-1', partition, deleted: false } as const;
@@ -230,18 +230,18 @@ describe('a change of assignment', () => {
     const gone = harness.assign({ partition: 1 });
     unassign(0);
     unassign(1);
-    // It was moved away once and came back since; the other did not.
+    // The first replica was moved away and has since come back. The second has not.
     const back = harness.assign({ isr: [1, 2, 3], leader: 2, leaderEpoch: 7, partitionEpoch: 9 });
     expect(harness.deleted).toEqual([]);
     harness.send({ type: 'started' });
     expect(harness.deleted).toEqual([gone]);
-    // What comes now is of the present.
+    // From here on, the metadata is current.
     unassign(0);
     expect(harness.deleted).toEqual([gone, back]);
     expect(back).not.toBe(moved);
   });
 
-  it('checks the leader epoch that a client knows', () => {
+  it('rejects a client’s leader epoch that is older or newer than the current one', () => {
     const harness = new Harness();
     const partition = harness.online({ leaderEpoch: 5 });
     expect(partition.refusal(4)?.errorName).toBe('FENCED_LEADER_EPOCH');
@@ -251,8 +251,8 @@ describe('a change of assignment', () => {
   });
 });
 
-describe('a log that fails', () => {
-  it('takes its partition offline and no other', () => {
+describe('log failures', () => {
+  it('takes only the partition with the failed log offline', () => {
     const harness = new Harness();
     const broken = harness.online();
     const sound = harness.online({ partition: 1 });
@@ -266,7 +266,7 @@ describe('a log that fails', () => {
     expect(other.outcome).toMatchObject({ kind: 'appended' });
   });
 
-  it('is opened again if its disk was full and no other replica could lead', () => {
+  it('reopens a log that failed on a full disk if no other replica can lead', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const partition = harness.online({ replicas: [1], isr: [1] });
@@ -280,12 +280,12 @@ describe('a log that fails', () => {
     harness.send({ type: 'opened', partition, logStartOffset: 0, logEndOffset: 0, highWatermark: 0 });
     harness.stable(partition);
     expect(request.outcome).toMatchObject({ kind: 'appended' });
-    // A pause that ends late.
+    // A late retry timer has no effect.
     harness.send({ type: 'reopen', partition });
     expect(partition.log.kind).toBe('online');
   });
 
-  it('that cannot be opened refuses what waited for it', () => {
+  it('fails queued requests with KAFKA_STORAGE_ERROR if the log cannot be opened', () => {
     const harness = new Harness();
     const partition = harness.assign();
     const request = harness.produce(partition, 'all');
@@ -294,7 +294,7 @@ describe('a log that fails', () => {
   });
 });
 
-/** One step of a random life: which partition, what happens, and a number to use. */
+/** One step of a randomized run: a partition, an action, and a numeric argument. */
 const step = fc.record({
   partition: fc.nat(2),
   action: fc.constantFrom<Action>(
@@ -331,7 +331,7 @@ type Action =
   | 'refuse'
   | 'recreate'; // prettier-ignore
 
-/** Three partitions under random events; the harness checks each answer, the core its invariants. */
+/** Three partitions under random events. The harness checks each response, and the core checks its invariants. */
 class RandomLife {
   readonly harness = new Harness();
   readonly #assignments = [0, 1, 2].map((partition) => ({
@@ -367,7 +367,7 @@ class RandomLife {
       case 'follower':
         if (isOpen) {
           const logEndOffset = Math.min(number * 10, harness.disk(partition).logEndOffset);
-          // A new stream each time: whether an earlier stream still counts is the subject of other tests.
+          // Use a new stream each time. Other tests cover acknowledgements on an earlier stream.
           harness.acknowledge(partition, 2, harness.follow(partition, 2), logEndOffset);
         }
         return;
@@ -412,7 +412,7 @@ class RandomLife {
   }
 }
 
-it('puts the log of a topic aside that the metadata may have lost, and deletes that of one that was deleted', () => {
+it('keeps the log of a topic that is missing from the metadata, and deletes the log of a deleted topic', () => {
   for (const isMissingWithoutDeletion of [true, false]) {
     const harness = new Harness();
     harness.send({ type: 'started' });
@@ -425,7 +425,7 @@ it('puts the log of a topic aside that the metadata may have lost, and deletes t
   }
 });
 
-it('asks no leader for a replica that was removed while it followed, even after late events', () => {
+it('ignores late link events for a follower replica that has been removed', () => {
   const harness = new Harness();
   harness.send({ type: 'started' });
   const follower = harness.online({ leader: 2, isr: [2] });
@@ -445,7 +445,7 @@ it('asks no leader for a replica that was removed while it followed, even after 
   expect(harness.effects.slice(before)).toEqual([]);
 });
 
-it('answers every entry once, and never before its acks are satisfied, whatever happens', () => {
+it('responds to every produce entry exactly once, never before its acks are satisfied, under random events', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 150 }), (steps) => {
       const life = new RandomLife();
@@ -461,8 +461,8 @@ it('answers every entry once, and never before its acks are satisfied, whatever 
   );
 });
 
-describe('a mirror of another cluster', () => {
-  it('takes records of its source alone, and of producers alone once it is promoted', () => {
+describe('a mirror partition', () => {
+  it('accepts records only from its source, and only from producers after promotion', () => {
     const harness = new Harness();
     const partition = harness.online({ isMirror: true });
     expect(refusedWith(harness.produce(partition, 'leader'))).toBe('POLICY_VIOLATION');
@@ -474,7 +474,7 @@ describe('a mirror of another cluster', () => {
     expect(harness.produce(partition, 'none').outcome?.kind).toBe('appended');
   });
 
-  it('is cut before it is led on, once in each leader epoch', () => {
+  it('truncates a mirror’s log once per leader epoch, before it accepts more records', () => {
     const harness = new Harness();
     const partition = harness.online({ isMirror: true });
     const waiting = harness.produce(partition, 'all', 1000, 'mirror');
@@ -491,13 +491,13 @@ describe('a mirror of another cluster', () => {
     expect(harness.effects.filter(({ type }) => type === 'cutLog')).toHaveLength(1);
   });
 
-  it('is cut when its log opens at a leader that had it closed', () => {
+  it('applies a pending mirror truncation when the leader opens the log', () => {
     const harness = new Harness();
     const partition = harness.assign({ isMirror: true, leaderEpoch: 3, cut: { offset: 4, leaderEpoch: 2 } });
     harness.send({ type: 'wanted', partition });
     harness.open(partition, { end: 9, highWatermark: 9 });
     expect(partition.log.kind).toBe('opening');
-    // The one place where a watermark goes back within an epoch: readers have been sent away.
+    // Only here does the high watermark decrease within an epoch. Readers have been disconnected.
     harness.highWatermarks.clear();
     harness.open(partition, { end: 4, highWatermark: 4 });
     expect([partition.log.kind, partition.highWatermark]).toEqual(['online', 4]);

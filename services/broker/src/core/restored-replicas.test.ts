@@ -63,7 +63,7 @@ describe('the last of several replicas', () => {
     expect(harness.effects.at(-1)).toMatchObject({ type: 'reviveLog', corrupt: false });
   });
 
-  it('waits for the operator after a disk failure', () => {
+  it('does not reopen its log automatically after a disk failure', () => {
     expect(typesOf(failed(false).harness)).not.toContain('reopenLater');
   });
 });

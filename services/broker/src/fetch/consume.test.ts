@@ -36,7 +36,7 @@ function valuesOf(consumed: Consumed, partition?: number): (string | undefined)[
 }
 
 describe('Consume', () => {
-  it('streams whole records, and ends at the end when told to', async () => {
+  it('streams records with key, value, headers and timestamp, and ends with stop_at_end', async () => {
     await broker.topic('orders');
     const record = v1.Record.create({
       key: Buffer.from('k'),
@@ -64,14 +64,14 @@ describe('Consume', () => {
     expect(second).toMatchObject({ offset: 1, key: undefined, value: undefined, headers: [] });
   });
 
-  it('ends at once where there is nothing', async () => {
+  it('ends at once with stop_at_end if all partitions are empty', async () => {
     await broker.topic('orders', 3);
     const consumed = consume({ start: EARLIEST, stopAtEnd: true });
     expect(await consumed.end()).toBeUndefined();
     expect(consumed.messages).toEqual([]);
   });
 
-  it('reads all partitions, each in order, and leaves out what came after the call', async () => {
+  it('reads every partition of the topic, each in order', async () => {
     await broker.topic('orders', 2);
     await produce(['a', 'b'], 0);
     await produce(['c'], 1);
@@ -82,11 +82,11 @@ describe('Consume', () => {
     expect([valuesOf(consumed, 0).slice(0, 2), valuesOf(consumed, 1)]).toEqual([['a', 'b'], ['c']]);
   });
 
-  it('goes on with what is produced meanwhile, and ends after max_records', async () => {
+  it('streams newly produced records, and ends after max_records', async () => {
     await broker.topic('orders');
     await produce(['before']);
     const consumed = consume({ maxRecords: 3 });
-    // Nothing says when it has begun, so produce until it ends: it sees a run of what came.
+    // The test cannot tell when consuming starts, so it produces until the stream ends.
     let number = 0;
     while (consumed.closed === undefined) await produce([`${number++}`]);
     expect(await consumed.end()).toBeUndefined();
@@ -95,7 +95,7 @@ describe('Consume', () => {
     expect(values).toEqual([values[0], (values[0] ?? 0) + 1, (values[0] ?? 0) + 2]);
   });
 
-  it('begins at an offset within a batch, or at a time', async () => {
+  it('starts at an offset within a batch, or at a timestamp', async () => {
     await broker.topic('orders');
     const records = [10, 20, 30, 40].map((timestampMs) =>
       v1.Record.create({ value: Buffer.from(String(timestampMs)), timestampMs }),
@@ -114,7 +114,7 @@ describe('Consume', () => {
     expect(await from(undefined)).toEqual([]);
   });
 
-  it('fails for what it cannot read', async () => {
+  it('fails for an invalid request, or a partition that this broker cannot serve', async () => {
     await broker.topic('orders');
     const elsewhere = broker.controller.createTopic('elsewhere', [{ leader: 1 }, { leader: 2 }]);
     await broker.caughtUp();
@@ -133,7 +133,7 @@ describe('Consume', () => {
     expect((await led.end())?.errorName).toBe('LEADER_NOT_AVAILABLE');
   });
 
-  it('gives what can be read, and names a partition that has no leader', async () => {
+  it('delivers the available partitions, and reports a partition that has no leader', async () => {
     const topicId = broker.controller.createTopic('orders', [{ leader: 1 }, { leader: 1 }]);
     await broker.caughtUp();
     await produce(['a'], 0);
@@ -151,7 +151,7 @@ describe('Consume', () => {
     consumed.stream.cancel();
   });
 
-  it('decodes no faster than the client reads', async () => {
+  it('fetches no faster than the client reads', async () => {
     await broker.topic('orders', 1, { 'flush.messages': '1000000' });
     const total = 16 * MiB;
     const batch = batchOf(Array.from({ length: 64 }, () => Buffer.alloc(8 * KiB)));
@@ -167,7 +167,7 @@ describe('Consume', () => {
     expect(recordsOf(consumed)).toHaveLength(total / (8 * KiB));
   });
 
-  it('ends quietly for a client that goes away', async () => {
+  it('ends without an error when the client cancels', async () => {
     await broker.topic('orders');
     const consumed = consume({ start: EARLIEST });
     await produce(['a']);

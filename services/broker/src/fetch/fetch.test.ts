@@ -43,7 +43,7 @@ async function produce(topic: string, batches: readonly Buffer[], partition = 0)
   }
 }
 
-/** Base offsets of all batches that came for a subscription. */
+/** Returns the base offsets of all batches received for a subscription. */
 function offsetsOf(fetched: Fetched, subscriptionId = 1): number[] {
   const offsets: number[] = [];
   for (const message of fetched.messages) {
@@ -62,12 +62,12 @@ const ended =
   (message: v1.FetchResponse) =>
     message.subscriptionId === subscriptionId && message.ended;
 
-/** The error with which a subscription ends. */
+/** Returns the name of the error that ended a subscription. */
 async function endOf(fetched: Fetched, subscriptionId = 1): Promise<string | undefined> {
   return errorCodeOf((await fetched.find(ended(subscriptionId))).error);
 }
 
-/** Lets everything that is on its way arrive. */
+/** Waits until all in-flight messages have arrived. */
 async function settle(): Promise<void> {
   for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -75,7 +75,7 @@ async function settle(): Promise<void> {
 describe('Fetch', () => {
   beforeEach(() => broker.topic('orders', 2));
 
-  it('says where the partition stands, and sends batches once there is credit', async () => {
+  it('reports the partition’s offsets first, and sends batches once the client grants credit', async () => {
     await produce('orders', [batchOf(['a', 'b']), batchOf(['c'])]);
     const fetched = send(open(), subscribe());
     expect(await fetched.find(() => true)).toMatchObject({
@@ -95,7 +95,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('pushes what is appended later, in order, without being asked', async () => {
+  it('pushes newly appended batches in order, without further requests', async () => {
     const fetched = send(open(), subscribe(), credit(MiB));
     for (let offset = 0; offset < 5; offset++) {
       await produce('orders', [batchOf([`value ${offset}`])]);
@@ -105,7 +105,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('begins at the batch that holds the offset', async () => {
+  it('starts at the batch that contains the requested offset', async () => {
     await produce('orders', [batchOf(['a', 'b']), batchOf(['c', 'd', 'e']), batchOf(['f'])]);
     const fetched = send(open(), subscribe({ offset: 3 }), credit(MiB));
     await fetched.find(reached(6));
@@ -113,7 +113,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('never sends what is not below the high watermark', async () => {
+  it('never sends records at or above the high watermark', async () => {
     const topicId = await broker.topic('slow');
     await produce('slow', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ topic: 'slow' }), credit(MiB));
@@ -121,7 +121,7 @@ describe('Fetch', () => {
     const release = broker.store(topicId).stallWrites();
     const answer = broker.log.produce(produceRequest([recordsEntry('slow', ['b'])], v1.Acks.ALL));
     await until(() => broker.metrics.total('barnabas_messages_in_total') === 2, 'the second is appended');
-    // A consumer that subscribes only now, from the start of the log, sees the first batch alone too.
+    // A consumer that subscribes now, from the start of the log, also sees only the first batch.
     const late = send(open(), subscribe({ topic: 'slow' }), credit(MiB));
     await late.find(reached(1));
     await settle();
@@ -137,7 +137,7 @@ describe('Fetch', () => {
     late.stream.cancel();
   });
 
-  it('overdraws credit by one message at most', async () => {
+  it('exceeds the client’s credit by at most one message', async () => {
     await produce(
       'orders',
       Array.from({ length: 6 }, () => batchOf([Buffer.alloc(KiB)])),
@@ -146,7 +146,7 @@ describe('Fetch', () => {
     await fetched.find(reached(1));
     await settle();
     expect(offsetsOf(fetched)).toEqual([0]);
-    // What was overdrawn is owed first.
+    // New credit first pays off the overdraft.
     send(fetched, credit(100));
     await settle();
     expect(offsetsOf(fetched)).toEqual([0]);
@@ -157,7 +157,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('keeps messages within max_bytes, but sends a batch that is larger alone', async () => {
+  it('keeps messages within max_bytes, but sends an oversized batch in its own message', async () => {
     await produce('orders', [
       batchOf([Buffer.alloc(5 * KiB)]),
       ...Array.from({ length: 6 }, () => batchOf([Buffer.alloc(KiB)])),
@@ -173,7 +173,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('holds back until min_bytes have come together', async () => {
+  it('delays batches until min_bytes have accumulated', async () => {
     const batch = batchOf([Buffer.alloc(KiB)]);
     await produce('orders', [batch]);
     const patient = { minBytes: 3 * batch.length, maxWaitMs: 600_000 };
@@ -194,7 +194,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('holds back no longer than max_wait_ms', async () => {
+  it('waits for min_bytes no longer than max_wait_ms', async () => {
     await produce('orders', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ minBytes: MiB, maxWaitMs: 20 }), credit(MiB));
     await fetched.find(reached(1));
@@ -203,7 +203,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('lets subscriptions take turns', async () => {
+  it('serves the subscriptions of a stream in round-robin order', async () => {
     const batches = Array.from({ length: 8 }, () => batchOf([Buffer.alloc(10 * KiB)]));
     await produce('orders', batches, 0);
     await produce('orders', batches, 1);
@@ -228,7 +228,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('stops when unsubscribed, and nothing follows', async () => {
+  it('sends nothing more after an unsubscribe', async () => {
     const fetched = send(open(), subscribe(), credit(MiB));
     await produce('orders', [batchOf(['a'])]);
     await fetched.find(reached(1));
@@ -238,13 +238,13 @@ describe('Fetch', () => {
     await produce('orders', [batchOf(['b'])]);
     await settle();
     expect(fetched.messages).toHaveLength(before);
-    // The id is free again.
+    // The subscription id can be reused.
     send(fetched, subscribe({ offset: 1 }));
     await fetched.find(reached(2));
     fetched.stream.cancel();
   });
 
-  it('goes on for a client that has said all it will say, as long as there is credit', async () => {
+  it('keeps sending after the client half-closes the stream, until the credit is used up', async () => {
     await produce('orders', [batchOf([Buffer.alloc(KiB)])]);
     const fetched = send(open(), subscribe(), credit(KiB + 200));
     fetched.stream.end();
@@ -256,10 +256,10 @@ describe('Fetch', () => {
   });
 });
 
-describe('a subscription ends', () => {
+describe('the end of a fetch subscription', () => {
   beforeEach(() => broker.topic('orders'));
 
-  it('at once, for what does not exist or is not served here', async () => {
+  it('ends a subscription at once if it is invalid or this broker does not serve the partition', async () => {
     broker.controller.createTopic('elsewhere', [{ leader: 2 }, { leader: -1, replicas: [2], isr: [2] }]);
     await broker.caughtUp();
     const refused: [Partial<v1.FetchSubscribe>, string][] = [
@@ -285,7 +285,7 @@ describe('a subscription ends', () => {
     fetched.stream.cancel();
   });
 
-  it('when leadership moves, and an older epoch is fenced afterwards', async () => {
+  it('ends a subscription when the broker loses leadership, and fences an older leader epoch', async () => {
     const topicId = await broker.topic('moving');
     const fetched = send(open(), subscribe({ topic: 'moving' }));
     await fetched.find(() => true);
@@ -299,7 +299,7 @@ describe('a subscription ends', () => {
     fetched.stream.cancel();
   });
 
-  it('when the log is not the one that the client has read', async () => {
+  it('ends a subscription with the diverging offset if the log differs from what the client has read', async () => {
     const topicId = await broker.topic('parted');
     await produce('parted', [batchOf(['a', 'b'])]);
     broker.controller.changePartition(topicId, 0, { leader: 1 });
@@ -308,17 +308,17 @@ describe('a subscription ends', () => {
     const fetched = open();
     const ask = (subscriptionId: number, offset: number, lastFetchedEpoch: number) =>
       send(fetched, subscribe({ subscriptionId, topic: 'parted', offset, lastFetchedEpoch }));
-    // What was read is here: each record in the epoch in which it was written.
+    // These positions match the log: each record is in the epoch in which it was read.
     ask(1, 2, 0);
     ask(2, 3, 1);
     ask(3, 0, -1);
     for (const id of [1, 2, 3]) await fetched.find(({ subscriptionId, ended }) => subscriptionId === id && !ended);
-    // Offset 2 was read in epoch 0, which ended before it.
+    // Offset 2 was read in epoch 0, but that epoch ends before offset 2.
     ask(4, 3, 0);
     const parted = await fetched.find(({ subscriptionId, ended }) => subscriptionId === 4 && ended);
     expect(parted.error?.code).toBe(v1.ErrorCode.OFFSET_OUT_OF_RANGE);
     expect(parted.diverging).toEqual({ leaderEpoch: 0, endOffset: 2 });
-    // Read in an epoch that this log has nothing of, though it has begun here.
+    // The client read in an epoch that has started on this broker, but has no records in this log.
     broker.controller.changePartition(topicId, 0, { leader: 1 });
     await broker.caughtUp();
     const later = open();
@@ -331,7 +331,7 @@ describe('a subscription ends', () => {
     later.stream.cancel();
   });
 
-  it('and not as a log that was cut off, when this broker has not heard of the epoch in which it was read', async () => {
+  it('returns UNKNOWN_LEADER_EPOCH, not a divergence, if the last fetched epoch is newer than the broker’s', async () => {
     await broker.topic('behind');
     await produce('behind', [batchOf(['a', 'b'])]);
     const fetched = send(open(), subscribe({ subscriptionId: 1, topic: 'behind', offset: 7, lastFetchedEpoch: 1 }));
@@ -340,7 +340,7 @@ describe('a subscription ends', () => {
     fetched.stream.cancel();
   });
 
-  it('at a follower that is behind, to go back to the leader, and not as a log that was cut off', async () => {
+  it('a lagging follower returns OFFSET_NOT_AVAILABLE, not a divergence', async () => {
     broker.controller.createTopic('followed', [{ leader: 2, replicas: [1, 2], isr: [2] }]);
     await broker.caughtUp();
     const change = { subscriptionId: 1, topic: 'followed', offset: 3, lastFetchedEpoch: 0, rack: 'r1' };
@@ -350,7 +350,7 @@ describe('a subscription ends', () => {
     fetched.stream.cancel();
   });
 
-  it('when the topic is deleted, and the name can be used again', async () => {
+  it('ends a subscription when its topic is deleted, and serves a new topic with the same name', async () => {
     const topicId = await broker.topic('passing');
     await produce('passing', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ topic: 'passing' }), credit(MiB));
@@ -364,7 +364,7 @@ describe('a subscription ends', () => {
     fetched.stream.cancel();
   });
 
-  it('when what it would read has been deleted', async () => {
+  it('ends a subscription with OFFSET_OUT_OF_RANGE when its next records have been deleted', async () => {
     await produce('orders', [batchOf(['a']), batchOf(['b'])]);
     const fetched = send(open(), subscribe());
     await fetched.find(() => true);
@@ -376,7 +376,7 @@ describe('a subscription ends', () => {
     fetched.stream.cancel();
   });
 
-  it('when the log is offline', async () => {
+  it('ends a subscription with KAFKA_STORAGE_ERROR when the log goes offline', async () => {
     const topicId = await broker.topic('broken');
     await produce('broken', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ topic: 'broken' }), credit(MiB));
@@ -387,18 +387,18 @@ describe('a subscription ends', () => {
     fetched.stream.cancel();
   });
 
-  it('together with the stream, for what no client may do', async () => {
+  it('fails the whole stream for a duplicate subscription id or an empty message', async () => {
     const twice = send(open(), subscribe(), subscribe());
     expect(await twice.end()).toMatchObject({ errorName: 'INVALID_REQUEST' });
     const empty = send(open(), {});
     expect(await empty.end()).toMatchObject({ errorName: 'INVALID_REQUEST' });
   });
 
-  it('when the broker stops', async () => {
+  it('closes fetch streams when the broker stops', async () => {
     const fetched = send(open(), subscribe());
     await fetched.find(() => true);
     await broker.role.stop(1000);
-    // With the stream: a server that stops must not wait for its clients.
+    // The whole stream ends, because a stopping server must not wait for its clients.
     expect(await fetched.end()).toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
   });
 });
@@ -413,7 +413,7 @@ describe('a consumer that never reads', () => {
     for (let bytes = 0; bytes < TOTAL; bytes += 8 * 512 * KiB) await broker.log.produce(produceRequest(entries));
   }
 
-  it('makes the broker hold no more than the transport takes and a few messages', async () => {
+  it('makes the broker buffer only a few messages beyond the transport’s capacity', async () => {
     await fill();
     const fetched = open();
     fetched.stream.pause();
@@ -429,7 +429,7 @@ describe('a consumer that never reads', () => {
     fetched.stream.cancel();
   });
 
-  it('does so over gRPC', async () => {
+  it('makes the broker send only a bounded amount over gRPC', async () => {
     await fill();
     const connector = createConnector({ limits: { flowControlWindowBytes: MiB } });
     const fetched = open(connector.channel(await broker.serveGrpc()).client(v1.LogServiceDefinition));
@@ -444,7 +444,7 @@ describe('a consumer that never reads', () => {
     connector.close();
   });
 
-  it('cannot make it hold more by talking on', async () => {
+  it('is subject to backpressure if it keeps sending requests', async () => {
     await broker.stop();
     broker = await TestBroker.start({ writeHighWaterBytes: 4 * KiB });
     await broker.topic('orders');

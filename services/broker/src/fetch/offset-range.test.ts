@@ -1,8 +1,8 @@
-/** Offsets behind the end of a log, where another broker may have the rest. */
+/** Offsets beyond the end of a log, whose records another broker may have. */
 import { toBarnabasError } from '@barnabas/protocol';
 import { checkInLog } from './offset-range.js';
 
-/** A log from 10 to 20. */
+/** A log with offsets 10 to 20. */
 const log = (change: { readonly isLeader?: boolean } = {}) => ({
   topic: 't',
   partition: 0,
@@ -21,14 +21,14 @@ async function outcome(offset: number, at = log(), whenSure: () => Promise<void>
   );
 }
 
-test('a leader that is sure says what is out of range', async () => {
+test('a confirmed leader returns OFFSET_OUT_OF_RANGE for offsets outside its log', async () => {
   expect(await outcome(10)).toBe('fine');
   expect(await outcome(20)).toBe('fine');
   expect(await outcome(9)).toBe('OFFSET_OUT_OF_RANGE');
   expect(await outcome(21)).toBe('OFFSET_OUT_OF_RANGE');
 });
 
-test('a leader that the controller does not answer may have been replaced: it reports no range', async () => {
+test('a leader that the controller has not confirmed returns NOT_LEADER_OR_FOLLOWER beyond its log end', async () => {
   expect(await outcome(21, log(), async () => {})).toBe('NOT_LEADER_OR_FOLLOWER');
   expect(await outcome(20, log(), async () => {})).toBe('fine');
 });
@@ -37,7 +37,7 @@ test.each([
   [21, {}, 'OFFSET_OUT_OF_RANGE'],
   [21, { logEndOffset: 30 }, 'fine'],
   [31, { isLeader: false }, 'NOT_LEADER_OR_FOLLOWER'],
-])('what is true once it is sure counts: %d, %j', async (offset, change, expected) => {
+])('checks offset %d against the log state after leadership is confirmed: %j', async (offset, change, expected) => {
   const at = log();
   let isSure = false;
   const whenSure = () => {
@@ -48,11 +48,11 @@ test.each([
   expect(await outcome(offset, at, whenSure)).toBe(expected);
 });
 
-test('a follower does not know', async () => {
+test('a follower returns OFFSET_NOT_AVAILABLE for an offset beyond its log end', async () => {
   expect(await outcome(21, log({ isLeader: false }))).toBe('OFFSET_NOT_AVAILABLE');
 });
 
-test('an offset below the log start, or beyond the end of the only replica, needs no controller', async () => {
+test('rejects an offset below the log start, or beyond the only replica’s end, without the controller', async () => {
   const unconfirmed = () => new Promise<void>(() => {});
   expect(await outcome(9, log(), unconfirmed)).toBe('OFFSET_OUT_OF_RANGE');
   expect(await outcome(21, Object.assign(log(), { replicas: [1] }), unconfirmed)).toBe('OFFSET_OUT_OF_RANGE');

@@ -25,13 +25,13 @@ function logOf(kinds: readonly Kind[], logStartOffset = 0) {
 
 const repeated = (kinds: readonly Kind[], times: number) => Array.from({ length: times }, () => kinds).flat();
 
-test('markers, aborted records and deleted records are not lag', async () => {
+test('transaction markers, aborted records and deleted records do not count as lag', async () => {
   const kinds: Kind[] = ['committed', 'marker', 'committed', 'committed', 'marker', 'aborted', 'marker'];
   expect(await Promise.all([0, 1, 3, 4, 7, 9].map(logOf(kinds).lagFrom))).toEqual([3, 2, 1, 0, 0, 0]);
   expect(await logOf(kinds, 3).lagFrom(0)).toBe(1);
 });
 
-test('a long backlog costs a bounded number of reads, and none when it is sampled again', async () => {
+test('measures a long backlog with a bounded number of reads, and with none the second time', async () => {
   const plain = logOf(repeated(['plain'], 50_000));
   expect([await plain.lagFrom(0), await plain.lagFrom(0), plain.read.mock.calls.length]).toEqual([50_000, 50_000, 1]);
   const marked = logOf(repeated(['committed', 'marker'], 25_000));

@@ -7,7 +7,7 @@ import type { ReplicaReadParts } from './replica-reads.js';
 
 const MiB = 1024 * 1024;
 
-/** Plenty: nothing is held back any more. */
+/** Enough credit for all remaining records. */
 const ALL = 2 ** 31;
 
 interface Reader {
@@ -22,7 +22,7 @@ const step = fc.oneof(
     kind: fc.constant('produce' as const),
     partition: fc.nat(1),
     records: fc.integer({ min: 1, max: 5 }),
-    // Large batches are messages of their own.
+    // A large batch gets its own message.
     bytes: fc.constantFrom(100, 100, 70_000),
   }),
   fc.record({ kind: fc.constant('credit' as const), bytes: fc.oneof(fc.nat(2_000), fc.nat(300_000)) }),
@@ -38,12 +38,12 @@ const step = fc.oneof(
 );
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-/** One stream under random use. Checks credit as messages arrive, and what every reader got at the end. */
+/** Runs random operations on one stream. Checks credit as messages arrive, and each reader's batches at the end. */
 class RandomUse {
   readonly #fetched: Recorded<v1.FetchResponse, v1.FetchRequest>;
   readonly #readers: Reader[] = [];
   readonly #ends = [0, 0];
-  /** Granted and not yet used; a message may overdraw it once. */
+  /** Unused credit. One message may exceed it. */
   #credit = 0;
   #seen = 0;
 
@@ -108,7 +108,7 @@ class RandomUse {
     this.#fetched.stream.write(credit(bytes));
   }
 
-  /** F3: what came was covered by credit when it was sent, apart from one message's overdraft. */
+  /** F3: every message was covered by credit when it was sent, apart from one message's overdraft. */
   #checkCredit(): void {
     for (; this.#seen < this.#fetched.messages.length; this.#seen++) {
       const bytes = this.#fetched.messages[this.#seen]?.batches.length ?? 0;
@@ -117,7 +117,7 @@ class RandomUse {
     }
   }
 
-  /** F2: whole batches, without gap or repetition, from the one that holds the first offset. */
+  /** F2: whole batches without gaps or duplicates, starting with the one that contains the first offset. */
   #check(reader: Reader): void {
     const own = this.#fetched.messages.filter(({ subscriptionId }) => subscriptionId === reader.id);
     const firstEnded = own.findIndex(({ ended }) => ended);
@@ -131,7 +131,7 @@ class RandomUse {
         else expect(header.baseOffset).toBe(next);
         next = header.lastOffset + 1;
       });
-      // F1, as far as a client can see it.
+      // F1, as far as a client can observe it.
       expect(nextOffset).toBeLessThanOrEqual(highWatermark);
       expect(nextOffset).toBe(next ?? reader.from);
     }
@@ -143,7 +143,7 @@ class RandomUse {
   }
 }
 
-it('gives every reader every batch once and in order, within its credit, however it is used', async () => {
+it('delivers every batch to every subscription once, in order and within credit, under random operations', async () => {
   const broker = await TestBroker.start();
   let topics = 0;
   await fc.assert(
@@ -159,7 +159,7 @@ it('gives every reader every batch once and in order, within its credit, however
   await broker.stop();
 });
 
-test('nothing comes of a read that its client closes at the first of several messages', async () => {
+test('sends no further messages for a read that is closed after its first message', async () => {
   const batches = [0, 1, 2].map((baseOffset) => {
     const builder = new BatchBuilder({ maxBytes: MiB, maxBatchBytes: MiB });
     builder.tryAppend({ key: null, value: Buffer.alloc(100 * 1024), headers: [], timestamp: 1 });

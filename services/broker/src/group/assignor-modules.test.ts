@@ -15,7 +15,7 @@ const logger = {
   error: (message: string) => void logged.push(message),
 };
 
-/** As a program loads it; Jest has modules of its own. */
+/** Returns a module loader that bypasses Jest's module registry. */
 const load = (module: unknown) => () => Promise.resolve(module);
 const example = (): unknown => jest.requireActual(EXAMPLE);
 
@@ -34,7 +34,7 @@ beforeEach(() => {
   logged.length = 0;
 });
 
-test('an assignor of the operator’s own stands beside the built-in ones, in the order given', async () => {
+test('loads a custom assignor alongside the built-in ones, in the configured order', async () => {
   const files: string[] = [];
   const assignors = await loadAssignors(['range', './mine.cjs', 'uniform'], logger, (file) => {
     files.push(file);
@@ -52,14 +52,14 @@ test('an assignor of the operator’s own stands beside the built-in ones, in th
 test.each<[string, unknown, RegExp]>([
   ['exports nothing', {}, /does not export an assignor/],
   ['has no name', { assignor: { assign: () => new Map() } }, /does not export an assignor/],
-  ['has the name of another', { assignor: { ...uniformAssignor } }, /uniform already exists/],
-])('a module that %s is refused', async (_what, module, why) => {
+  ['has a duplicate name', { assignor: { ...uniformAssignor } }, /uniform already exists/],
+])('rejects an assignor module that %s', async (_what, module, why) => {
   const loading = loadAssignors(['uniform', '/mine.cjs'], logger, load(module));
   await expect(loading).rejects.toThrow(why);
   await expect(loading).rejects.toMatchObject({ errorName: 'INVALID_CONFIG' });
 });
 
-test('a module that cannot be loaded is refused with what is wrong with it', async () => {
+test('rejects an assignor module that cannot be loaded, and reports the cause', async () => {
   const loading = loadAssignors(['./none.cjs'], logger, () => Promise.reject(new Error('Cannot find module')));
   await expect(loading).rejects.toBeInstanceOf(BarnabasError);
   await expect(loading).rejects.toThrow(/cannot load .*none\.cjs: .*Cannot find module/);
@@ -73,8 +73,8 @@ test.each<[string, () => unknown]>([
     },
   ],
   ['returns nothing', () => undefined],
-  ['leaves partitions out', () => new Map(INPUT.members.map(({ id }) => [id, new Set()]))],
-])('one that %s leaves the group to uniform, and the log says so', async (_what, assign) => {
+  ['leaves partitions unassigned', () => new Map(INPUT.members.map(({ id }) => [id, new Set()]))],
+])('falls back to the uniform assignor and logs an error if a custom assignor %s', async (_what, assign) => {
   const [assignor] = await loadAssignors(['/mine.cjs'], logger, load({ assignor: { name: 'mine', assign } }));
   expect(assignor?.assign(INPUT)).toEqual(uniformAssignor.assign(INPUT));
   expect(logged).toEqual([expect.stringContaining('using the uniform assignor')]);

@@ -1,12 +1,12 @@
 /**
- * Random lives of a group whose coordinators lose the lead, their disks' tails and their in-sync replicas,
- * seen from outside: by what members are told and do.
+ * Randomized runs of a group whose coordinators lose leadership, uncommitted records and in-sync replicas.
+ * The checks use only what members receive and do.
  *
- *   CLT1  no two members believe that they own one partition. A member believes what it was last told, until
- *         it is told otherwise. (No member here is silent for a whole session: group-lives.test.ts tests that.)
- *   CLT2  an offset that was acknowledged is never taken back
- *   CLT3  an offset that is fetched was committed by some member
- *   CLT4  when all is well again the group settles, and every partition has an owner
+ *   CLT1  no two members believe that they own the same partition, according to their latest responses.
+ *         (No member here is silent for a whole session: group-lives.test.ts tests that.)
+ *   CLT2  an acknowledged offset commit is never rolled back
+ *   CLT3  every fetched offset was committed by some member
+ *   CLT4  once faults end, the group becomes stable, and every partition has an owner
  */
 import { InvariantError, SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -30,7 +30,7 @@ class Member {
   version = -1;
   incarnation = 1;
   owned: readonly TopicPartitionId[] = [];
-  /** Counts what it has begun: an answer to something of before is void. */
+  /** Counts restarts, so that responses to requests from before a restart are ignored. */
   life = 0;
 
   constructor(readonly id: string) {}
@@ -43,7 +43,7 @@ class Member {
   }
 
   apply({ memberEpoch, assignment }: HeartbeatResponse): void {
-    // Answers may overtake each other: an older one says nothing new.
+    // Responses may be reordered, so ignore an older one.
     if (memberEpoch < this.epoch) return;
     this.epoch = memberEpoch;
     if (assignment === undefined || assignment.version < this.version) return;
@@ -64,7 +64,7 @@ class Life {
   readonly at = new Coordinators({ settings: { sessionTimeoutMs: 3_600_000, heartbeatIntervalMs: 5_000 } });
   readonly random: SeededRandom;
   readonly members = Array.from({ length: MEMBERS }, (_, index) => new Member(`m${index}`));
-  /** By partition: what was acknowledged, and what was asked for. */
+  /** The acknowledged and the requested offsets, by partition. */
   readonly acknowledged = new Map<number, number>();
   readonly asked = new Map<number, number>();
   #offset = 0;
@@ -158,7 +158,7 @@ class Life {
   #leave(member: Member): void {
     if (member.epoch === 0) return;
     const { id: memberId, incarnation } = member;
-    // It stops first, whatever becomes of the word.
+    // The member stops consuming first, whether or not its leave request arrives.
     member.beginAnew();
     this.#ask(undefined, async () => {
       const runner = await this.at.at(this.#anyBroker()).runnerFor('g');
@@ -179,7 +179,7 @@ class Life {
     this.at.tell(this.at.metadata.grow('orders', this.#partitions));
   }
 
-  /** Mostly the leader, sometimes another broker. */
+  /** Returns the leader most of the time, and sometimes another broker. */
   #anyBroker(): number {
     const { leader } = this.at;
     return leader === -1 || this.random.below(10) === 0 ? 1 + this.random.below(3) : leader;
@@ -238,7 +238,8 @@ class Life {
   }
 }
 
-// Each life has a time limit of its own: a busy machine takes minutes for all of them.
-test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))('the life of seed %i', (seed) =>
-  new Life(seed).run(),
+// Each run is its own test with its own timeout, because all of them take minutes on a busy machine.
+test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
+  'keeps ownership exclusive and offsets durable under coordinator faults (seed %i)',
+  (seed) => new Life(seed).run(),
 );

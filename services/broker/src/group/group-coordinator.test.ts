@@ -1,4 +1,4 @@
-/** How coordinators run their shards: what leaves when, what waits, and what becomes of both when the lead moves. */
+/** The group coordinator's runtime: when responses are sent, which requests wait, and what a failover does to them. */
 import { deferred } from '@barnabas/common';
 import { BarnabasError, BatchBuilder, CONSUMER_OFFSETS_TOPIC, coordinatorPartition } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
@@ -18,11 +18,11 @@ afterEach(() => end());
 
 function end(): void {
   for (const coordinator of at.all.values()) coordinator.stop(new BarnabasError('BROKER_NOT_AVAILABLE', 'the end'));
-  // No timer is left, so no request still waits for an answer.
+  // No timer is left, so no request is still waiting.
   expect(at.time.nextDeadline()).toBeUndefined();
 }
 
-/** A promise with what has become of it so far. */
+/** Tracks the outcome of a promise, so that a test can inspect it synchronously. */
 class Watched<T> {
   value: T | undefined;
   error: ErrorName | undefined;
@@ -97,8 +97,8 @@ async function committed(groupId = 'g'): Promise<number> {
 const numbers = (partitions: readonly TopicPartitionId[] | undefined) =>
   partitions?.map(({ partition }) => partition).sort();
 
-describe('an answer', () => {
-  test('waits until what it says is committed', async () => {
+describe('coordinator responses', () => {
+  test('a response waits until its records are committed', async () => {
     at.partition.commits = false;
     const join = watch(joining('one'));
     await at.pass(4_000);
@@ -108,7 +108,7 @@ describe('an answer', () => {
     expect(join.value).toMatchObject({ memberEpoch: 1 });
   });
 
-  test('that changes nothing waits for what others have written', async () => {
+  test('a read waits until earlier writes are committed', async () => {
     at.partition.commits = false;
     const write = new Watched(commit(5));
     const read = new Watched(committed());
@@ -119,7 +119,7 @@ describe('an answer', () => {
     expect([write.error, read.value]).toEqual([undefined, 5]);
   });
 
-  test('waits for its own part of the log only, in order', async () => {
+  test('applies pending commits in order as the high watermark advances', async () => {
     at.partition.commits = false;
     const first = new Watched(commit(5));
     await at.settle();
@@ -129,33 +129,33 @@ describe('an answer', () => {
     at.partition.commit(end);
     await at.settle();
     expect([first.isSettled, second.isSettled]).toEqual([false, false]);
-    // `commit` resolves with nothing: what it has read is the proof.
+    // `commit` resolves to undefined, so read the offset to check the result.
     at.partition.commit();
     await at.settle();
     expect(await committed()).toBe(6);
   });
 
-  test('a refusal waits too: it may rest on what will be lost', async () => {
+  test('an error response also waits, because it may depend on uncommitted records', async () => {
     const one = await beat(joining('one'));
     at.partition.commits = false;
     const leaving = watch(living('one', one, { memberEpoch: -1 }));
     const late = watch(living('one', one));
     await at.settle();
     expect([leaving.isSettled, late.isSettled]).toEqual([false, false]);
-    // The leader dies with it: the next one still has the member.
+    // The leader fails and loses the leave record, so the next coordinator still has the member.
     await at.move(2, { lost: true });
     expect([leaving.error, late.error]).toEqual(['NOT_COORDINATOR', 'NOT_COORDINATOR']);
     at.partition.commits = true;
     expect(await beat(living('one', one))).toMatchObject({ memberEpoch: 1 });
   });
 
-  test('for which nothing is written waits while the broker may have been succeeded', async () => {
+  test('a response that writes nothing waits until the broker has confirmed its leadership', async () => {
     const one = await beat(joining('one'));
     await commitAs('one', one, 5);
     const sure = deferred<void>();
     at.confirmLeadership = () => sure.promise;
     const [read, alive] = [new Watched(committed()), watch(living('one', one))];
-    // What is committed needs no other proof.
+    // A committed write needs no further confirmation.
     await commitAs('one', one, 6);
     await at.settle();
     expect([read.isSettled, alive.isSettled]).toEqual([false, false]);
@@ -167,7 +167,7 @@ describe('an answer', () => {
     expect(await committed()).toBe(6);
   });
 
-  test('that takes longer than offsets.commit.timeout.ms is unknown if something was written', async () => {
+  test('after offsets.commit.timeout.ms, a write fails with REQUEST_TIMED_OUT and a read with COORDINATOR_NOT_AVAILABLE', async () => {
     at.partition.commits = false;
     const write = new Watched(commit(5));
     const read = new Watched(committed());
@@ -180,8 +180,8 @@ describe('an answer', () => {
   });
 });
 
-describe('an append', () => {
-  test('that is refused leaves nothing behind', async () => {
+describe('appends to __consumer_offsets', () => {
+  test('a rejected append leaves the coordinator’s state unchanged', async () => {
     at.partition.refusal = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
     await expect(beat(joining('one'))).rejects.toMatchObject({ errorName: 'COORDINATOR_NOT_AVAILABLE' });
     await expect(commit(5)).rejects.toMatchObject({ errorName: 'COORDINATOR_NOT_AVAILABLE' });
@@ -191,7 +191,7 @@ describe('an append', () => {
     expect(runner.shard.size).toBe(0);
   });
 
-  test('too large for one batch is cut, and what is cut off in between is made whole by the next', async () => {
+  test('splits a write that exceeds one batch, and a retry completes it after a partial failure', async () => {
     at.metadata.addTopic('many', 500);
     at.tell(at.metadata.grow('many', 600));
     at.partition.maxBatchBytes = 2_500;
@@ -208,7 +208,7 @@ describe('an append', () => {
     expect((await at.at().runnerFor('g')).shard.group('g')?.members.size).toBe(1);
   });
 
-  test('of a record that no batch can hold is refused before anything is written', async () => {
+  test('rejects a record that exceeds the maximum batch size before writing anything', async () => {
     at.partition.maxBatchBytes = 500;
     const topicNames = Array.from({ length: 50 }, (_, index) => `a-topic-with-a-long-name-${index}`);
     const end = at.partition.logEndOffset;
@@ -216,7 +216,7 @@ describe('an append', () => {
     expect(at.partition.logEndOffset).toBe(end);
   });
 
-  test('is not made for heartbeats that change nothing', async () => {
+  test('writes nothing for heartbeats that change nothing', async () => {
     const one = await beat(joining('one'));
     const { appends } = at.partition;
     for (let times = 0; times < 100; times++) await beat(living('one', one));
@@ -224,8 +224,8 @@ describe('an append', () => {
   });
 });
 
-describe('a coordinator', () => {
-  test('that moves has everything that was committed, and names its successor to callers that wait', async () => {
+describe('coordinator failover and loading', () => {
+  test('a new coordinator has all committed state, and waiting callers are redirected to it', async () => {
     await commit(7, 'empty');
     const one = await beat(joining('one'));
     at.partition.commits = false;
@@ -245,7 +245,7 @@ describe('a coordinator', () => {
     expect(await beat(living('one', one))).toMatchObject({ memberEpoch: 1, assignment: undefined });
   });
 
-  test('starts from an empty state in another leader epoch, also where the same broker leads again', async () => {
+  test('reloads its state in a new leader epoch, even if the same broker leads again', async () => {
     await commit(7);
     const before = await at.at().runnerFor('g');
     await at.move(1);
@@ -256,12 +256,12 @@ describe('a coordinator', () => {
     expect(await committed()).toBe(7);
   });
 
-  test('without a successor answers COORDINATOR_NOT_AVAILABLE', async () => {
+  test('returns COORDINATOR_NOT_AVAILABLE if the partition has no leader', async () => {
     await at.move(-1);
     await expect(at.at(1).runnerFor('g')).rejects.toMatchObject({ errorName: 'COORDINATOR_NOT_AVAILABLE' });
   });
 
-  test('says that it loads while it does, and stops when the lead moves on meanwhile', async () => {
+  test('returns COORDINATOR_LOAD_IN_PROGRESS while loading, and stops loading if leadership moves', async () => {
     await commit(7);
     let open!: () => void;
     at.partition.readGate = new Promise((resolve) => (open = resolve));
@@ -275,7 +275,7 @@ describe('a coordinator', () => {
     expect(await committed()).toBe(7);
   });
 
-  test('first loads the partition that a request needs', async () => {
+  test('loads the partition that a request needs before the others', async () => {
     end();
     at = new Coordinators({ partitions: 12 });
     let open!: () => void;
@@ -293,7 +293,7 @@ describe('a coordinator', () => {
     expect(at.at().runners()).toHaveLength(12);
   });
 
-  test('reads again what it could not read', async () => {
+  test('retries loading after a read error', async () => {
     await commit(7);
     at.partition.readErrors.push(new BarnabasError('KAFKA_STORAGE_ERROR', 'the disk hiccups'));
     await at.move(2);
@@ -302,7 +302,7 @@ describe('a coordinator', () => {
     expect(await committed()).toBe(7);
   });
 
-  test('does not guess: what it does not know ends the load', async () => {
+  test('stays unavailable if the log contains an unknown record type', async () => {
     await commit(7);
     const builder = new BatchBuilder({ maxBytes: 1_000 });
     builder.tryAppend({ key: Buffer.from([0, 99]), value: null, headers: [], timestamp: 1 });
@@ -317,11 +317,11 @@ describe('a coordinator', () => {
     await expect(at.at().runnerFor('g')).rejects.toMatchObject({ errorName: 'COORDINATOR_NOT_AVAILABLE' });
   });
 
-  test('lets others go on while it reads a long log', async () => {
+  test('yields to the event loop while it loads a long log', async () => {
     for (let group = 0; group < 500; group++) await commit(group, `g${group}`);
     let turns = 0;
     const timers = { after: (ms: number, callback: () => void) => (turns++, at.time.after(ms, callback)) };
-    // Every look at the clock finds that ten milliseconds have passed.
+    // Every clock reading advances time by 10 ms.
     let now = 0;
     const clock = { now: () => 0, monotonic: () => (now += 10) };
     const shard = new GroupShard(DEFAULT_GROUP_SETTINGS);
@@ -333,15 +333,15 @@ describe('a coordinator', () => {
   });
 });
 
-describe('time', () => {
-  test('a member that is silent is removed, and the others are told at once', async () => {
+describe('timers', () => {
+  test('removes a member whose session expires, and notifies the other members at once', async () => {
     const one = await beat(joining('one'));
     let two = await beat(joining('two'));
     const gives = await beat(living('one', one));
     await beat(living('one', gives));
     two = await beat(living('two', two));
     expect(numbers(two.assignment?.partitions)).toHaveLength(2);
-    // Two lives on, one does not.
+    // Member two keeps sending heartbeats, and member one stops.
     await at.pass(30_000);
     await beat(living('two', two));
     const held = watch(living('two', two), 20_000);
@@ -349,7 +349,7 @@ describe('time', () => {
     expect(numbers(held.value?.assignment?.partitions)).toEqual([0, 1, 2, 3]);
   });
 
-  test('a removal that cannot be written is made later', async () => {
+  test('retries a member’s removal if the append fails', async () => {
     await beat(joining('one'));
     await at.pass(44_000);
     at.partition.refusal = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
@@ -361,7 +361,7 @@ describe('time', () => {
     expect(shard.group('g')?.members.size).toBe(0);
   });
 
-  test('offsets expire, and then their group', async () => {
+  test('expires offsets, and then deletes their empty group', async () => {
     end();
     at = new Coordinators({ settings: { offsetsRetentionMs: 60_000, offsetsRetentionCheckIntervalMs: 10_000 } });
     await at.start();
@@ -374,8 +374,8 @@ describe('time', () => {
   });
 });
 
-describe('metadata', () => {
-  test('new partitions of a topic are assigned, and a member hears of them while its heartbeat waits', async () => {
+describe('metadata changes', () => {
+  test('assigns new partitions of a topic, and completes a waiting heartbeat with them', async () => {
     const one = await beat(joining('one'));
     const held = watch(living('one', one), 5_000);
     await at.settle();
@@ -384,7 +384,7 @@ describe('metadata', () => {
     expect(numbers(held.value?.assignment?.partitions)).toEqual([0, 1, 2, 3, 4, 5]);
   });
 
-  test('what could not be written of it is looked at again, deletions too', async () => {
+  test('retries the effects of a topic deletion if the append fails', async () => {
     await commit(5);
     const { shard } = await at.at().runnerFor('g');
     at.partition.refusal = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
@@ -396,7 +396,7 @@ describe('metadata', () => {
     expect([shard.group('g')?.offsets.size, shard.group('g')?.deletedTopics.size]).toEqual([0, 1]);
   });
 
-  test('a deletion that is seen while the coordinator loads counts', async () => {
+  test('applies a topic deletion that arrives while the coordinator is loading', async () => {
     await commit(5);
     let open!: () => void;
     at.partition.readGate = new Promise((resolve) => (open = resolve));
@@ -408,15 +408,15 @@ describe('metadata', () => {
     expect([shard.group('g')?.offsets.size, shard.group('g')?.deletedTopics.size]).toEqual([0, 1]);
   });
 
-  test('without __consumer_offsets no group has a coordinator', async () => {
+  test('no group has a coordinator if __consumer_offsets does not exist', async () => {
     at.tell(at.metadata.remove(CONSUMER_OFFSETS_TOPIC));
     await expect(at.at().runnerFor('g')).rejects.toMatchObject({ errorName: 'COORDINATOR_NOT_AVAILABLE' });
     expect(at.at().runners()).toEqual([]);
   });
 });
 
-describe('a heartbeat that may wait', () => {
-  test('is answered when its time is over, and costs nothing meanwhile', async () => {
+describe('long-polling heartbeats', () => {
+  test('a waiting heartbeat completes at its timeout without writing anything', async () => {
     const one = await beat(joining('one'));
     const { appends } = at.partition;
     const held = watch(living('one', one), 5_000);
@@ -427,7 +427,7 @@ describe('a heartbeat that may wait', () => {
     expect(at.partition.appends).toBe(appends);
   });
 
-  test('is answered at once when there is something to say', async () => {
+  test('a heartbeat returns at once if there is an assignment or an error to report', async () => {
     expect(await beat(joining('one'), 5_000)).toMatchObject({ memberEpoch: 1 });
     const two = await beat(joining('two'), 5_000);
     expect(two).toMatchObject({ memberEpoch: 2, assignment: { partitions: [] } });
@@ -435,7 +435,7 @@ describe('a heartbeat that may wait', () => {
     expect(await beat(living('two', two, { memberEpoch: -1 }), 5_000)).toMatchObject({ memberEpoch: -1 });
   });
 
-  test('is forgotten when its caller is gone', async () => {
+  test('discards a waiting heartbeat when its caller cancels', async () => {
     const one = await beat(joining('one'));
     const gone = new AbortController();
     const held = watch(living('one', one), 5_000, gone.signal);
@@ -450,21 +450,21 @@ describe('a heartbeat that may wait', () => {
     });
   });
 
-  test('is answered with what a later one of its member is told, and never refused for it', async () => {
+  test('a waiting heartbeat gets the same response as a later heartbeat of its member', async () => {
     const one = await beat(joining('one'));
     await beat(joining('two'));
     const gives = await beat(living('one', one));
     const held = watch(living('one', gives, { owned: one.assignment?.partitions ?? [] }), 5_000);
     await at.settle();
     expect(held.isSettled).toBe(false);
-    // It moves on to another epoch; the request that waits is of the one before, and owns too much for it.
+    // The member advances its epoch. The waiting request has the old epoch and owns too many partitions.
     const moved = await beat(living('one', gives));
     await at.settle();
     expect(moved.memberEpoch).toBe(2);
     expect([held.value, held.error]).toEqual([moved, undefined]);
   });
 
-  test('of an earlier stream of the member is fenced when a later one speaks', async () => {
+  test('fences a waiting heartbeat when its member sends one on a newer stream', async () => {
     const one = await beat(joining('one'));
     const held = watch(living('one', one), 5_000);
     await at.settle();
@@ -479,7 +479,7 @@ describe('a heartbeat that may wait', () => {
     expect(later.value).toMatchObject({ memberEpoch: 1 });
   });
 
-  test('is told that its member is late to give partitions up, when that ends the membership', async () => {
+  test('fails a waiting heartbeat when its member is removed at the rebalance timeout', async () => {
     const one = await beat(joining('one', { rebalanceTimeoutMs: 2_000 }));
     await beat(joining('two'));
     const gives = await beat(living('one', one));
@@ -488,7 +488,7 @@ describe('a heartbeat that may wait', () => {
     expect(held.error).toBe('UNKNOWN_MEMBER_ID');
   });
 
-  test('rebalances as fast as members confirm: no member waits for a heartbeat interval', async () => {
+  test('completes a rebalance without waiting for a heartbeat interval', async () => {
     const members = Array.from({ length: 60 }, (_, index) => `m${index}`);
     at.tell(at.metadata.grow('orders', 120));
     const lives = new Map<string, { last: HeartbeatResponse; owned: number }>();
@@ -511,14 +511,14 @@ describe('a heartbeat that may wait', () => {
   });
 });
 
-test('a rebalance that is asked for is made, although nothing has changed', async () => {
+test('rebalances on request, even if nothing has changed', async () => {
   const one = await beat(joining('one'));
   const asked = await beat(living('one', one, { enforceRebalance: true }));
   expect(asked.memberEpoch).toBe(2);
   expect(asked.assignment).toBeUndefined();
 });
 
-test('counts commits, rebalances and groups', async () => {
+test('reports commit, rebalance and group counts as metrics', async () => {
   const metrics = new CountedMetrics();
   at = new Coordinators({ metrics });
   await at.start();
@@ -530,7 +530,7 @@ test('counts commits, rebalances and groups', async () => {
   expect(sampled.map((name) => metrics.sample(`barnabas_${name}`))).toEqual([1, 1, 1, 0]);
 });
 
-describe('members who assign', () => {
+describe('classic groups', () => {
   const asking = (memberId: string): ClassicJoin => ({
     groupId: 'work',
     memberId,
@@ -553,14 +553,14 @@ describe('members who assign', () => {
     const request = { groupId: 'work', memberId, instanceId: '', generation, assignments };
     return runner.question(request, (shard, now) => shard.syncGroup(request, now), { waitMs: 5_000 });
   };
-  /** Both are in generation 1, and a leads. */
+  /** Joins two members in generation 1. `a` is the leader. */
   const both = async () => {
     const joined = [new Watched(join('a')), new Watched(join('b'))];
     await at.pass(DEFAULT_GROUP_SETTINGS.initialRebalanceDelayMs + 100);
     expect(joined.map(({ value }) => value?.generation)).toEqual([1, 1]);
   };
 
-  test('are answered when the others have come, and when the assignment is committed', async () => {
+  test('SyncGroup completes only when the leader’s assignment is committed', async () => {
     await both();
     const b = new Watched(sync('b', 1, []));
     await at.settle();
@@ -574,7 +574,7 @@ describe('members who assign', () => {
     expect([a.value?.toString(), b.value?.toString()]).toEqual(['a', 'b']);
   });
 
-  test('are told that nothing has come, and of another coordinator', async () => {
+  test('a waiting JoinGroup returns empty at its timeout, and NOT_COORDINATOR after a failover', async () => {
     const first = new Watched(join('a', 1_000).then((joined) => joined ?? 'nothing yet'));
     await at.pass(1_100);
     expect(first.value).toBe('nothing yet');
@@ -583,7 +583,7 @@ describe('members who assign', () => {
     expect(again.error).toBe('NOT_COORDINATOR');
   });
 
-  test('have one question at a time, beside their heartbeats', async () => {
+  test('a member’s new SyncGroup replaces its waiting one, but a heartbeat does not', async () => {
     await both();
     const [early, late] = [new Watched(sync('b', 1, [])), new Watched(sync('b', 1, []))];
     const runner = await at.at().runnerFor('work');

@@ -1,4 +1,4 @@
-/** The unary calls of GroupService at one broker, over memory disks and the local network. */
+/** The unary RPCs of GroupService on one broker, with in-memory disks and the in-process network. */
 import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, CONSUMER_OFFSETS_TOPIC, coordinatorPartition, v1 } from '@barnabas/protocol';
@@ -18,7 +18,7 @@ async function start(options: TestBrokerOptions = {}, partitions = 4): Promise<v
   await broker.topic('orders', partitions);
 }
 
-/** Until the coordinator of the group has loaded. */
+/** Waits until the group's coordinator has loaded. */
 async function ready(groupId: string): Promise<void> {
   let response: v1.FetchOffsetsResponse;
   do response = await broker.groups.fetchOffsets(v1.FetchOffsetsRequest.create({ groupId }));
@@ -32,7 +32,7 @@ function member(groupId: string, id: string, options: Partial<v1.ConsumerGroupHe
   return new WireMember(() => broker.groups, groupId, id, options);
 }
 
-test('a group begins with the first heartbeat: the topic is made, partitions are shared, offsets kept', async () => {
+test('the first heartbeat creates __consumer_offsets, then members share partitions and commit offsets', async () => {
   await start();
   const one = member('g', 'one');
   expect(errorCodeOf((await one.beat()).error)).toBe('COORDINATOR_LOAD_IN_PROGRESS');
@@ -60,7 +60,7 @@ test('a group begins with the first heartbeat: the topic is made, partitions are
   expect(broker.controller.internalTopicRequests).toHaveLength(1);
 });
 
-test('a broker that starts again has everything that was committed, and who is a member', async () => {
+test('committed offsets and group members survive a broker restart', async () => {
   await start();
   await ready('g');
   const one = member('g', 'one');
@@ -88,8 +88,8 @@ test('clients cannot write to __consumer_offsets or delete its records', async (
   expect(errorCodeOf(deleted.results[0]?.error)).toBe('INVALID_TOPIC_EXCEPTION');
 });
 
-describe('the topic', () => {
-  test('is asked for once, however many need it, and again when that failed', async () => {
+describe('creation of __consumer_offsets', () => {
+  test('concurrent requests share one topic creation, which is retried after a failure', async () => {
     await start();
     broker.controller.internalTopicErrors.push(new BarnabasError('INVALID_REPLICATION_FACTOR', 'no broker serves'));
     const find = () => broker.groups.findCoordinator({ groupIds: ['g'] });
@@ -103,13 +103,13 @@ describe('the topic', () => {
     expect(broker.controller.internalTopicRequests).toHaveLength(2);
   });
 
-  test('is not made for a list of groups', async () => {
+  test('ListGroups does not create the offsets topic', async () => {
     await start();
     expect(await broker.groups.listGroups({ states: [] })).toEqual({ groups: [], errors: [] });
     expect(broker.controller.internalTopicRequests).toEqual([]);
   });
 
-  test('causes no warning about its replicas in a cluster of one broker', async () => {
+  test('logs no replication factor warning in a single-broker cluster', async () => {
     const lines: string[] = [];
     const logger: Logger = {
       ...silentLogger,
@@ -137,7 +137,7 @@ describe('offsets', () => {
     return error === undefined ? results.map((result) => errorCodeOf(result.error)) : [errorCodeOf(error)];
   }
 
-  test('are committed and fetched by name or by id, each partition for itself', async () => {
+  test('commits and fetches offsets by topic name or id, with a result per partition', async () => {
     await start({ config: { 'offset.metadata.max.bytes': 4 } });
     const other = await broker.topic('other', 1);
     await ready('g');
@@ -185,7 +185,7 @@ describe('offsets', () => {
     expect(some.offsets[1]?.partition?.topicId).not.toBe('');
   });
 
-  test('are deleted where no member subscribes to their topic', async () => {
+  test('deletes offsets only if no member subscribes to their topic', async () => {
     await start();
     await ready('g');
     await commit(offset({ topic: 'orders' }, 5));
@@ -209,7 +209,7 @@ describe('offsets', () => {
   });
 });
 
-test('groups are listed, described and deleted', async () => {
+test('lists, describes and deletes groups', async () => {
   await start();
   await ready('g');
   await member('g', 'one', { clientId: 'tests', clientHost: 'here', instanceId: 'place' }).beat();
@@ -260,7 +260,7 @@ test('groups are listed, described and deleted', async () => {
   expect(await list()).toHaveLength(2);
 });
 
-test('what cannot be understood is refused on arrival, by name', async () => {
+test('rejects invalid group requests with the matching error code', async () => {
   await start();
   const { groups } = broker;
   const beat = async (change: Partial<v1.ConsumerGroupHeartbeatRequest>) =>
@@ -286,7 +286,7 @@ test('what cannot be understood is refused on arrival, by name', async () => {
   }
 });
 
-test('a member that says nothing of its clients is as it was', async () => {
+test('keeps a member’s client id and host when later heartbeats omit them', async () => {
   await start();
   await ready('g');
   const one = member('g', 'one', { clientId: 'tests' });
@@ -296,7 +296,7 @@ test('a member that says nothing of its clients is as it was', async () => {
   expect(groups[0]?.members).toMatchObject([{ clientId: 'tests', clientHost: 'local' }]);
 });
 
-test('FindCoordinator names the leader of the group’s partition, and makes the topic', async () => {
+test('FindCoordinator creates the offsets topic and returns the leader of the group’s partition', async () => {
   await start();
   const groupIds = ['g', '', 'other'];
   const { coordinators } = await broker.groups.findCoordinator({ groupIds });
@@ -308,7 +308,7 @@ test('FindCoordinator names the leader of the group’s partition, and makes the
   expect(coordinators[0]?.address).toBe('127.0.0.1:2');
 });
 
-test('a heartbeat that has nothing to learn waits, and is answered when there is', async () => {
+test('a heartbeat waits until the member’s assignment changes', async () => {
   await start({ config: { 'group.consumer.heartbeat.interval.ms': 40_000 } });
   await ready('g');
   const [one, two] = [member('g', 'one'), member('g', 'two')];
@@ -318,7 +318,7 @@ test('a heartbeat that has nothing to learn waits, and is answered when there is
   await two.beat();
   await waiting;
   expect([one.partitions.length, two.partitions]).toEqual([2, []]);
-  // Two waits for what one is about to confirm.
+  // Member two waits for the partitions that member one is about to release.
   const free = two.beat({ maxWaitMs: 30_000 });
   await one.beat();
   await free;

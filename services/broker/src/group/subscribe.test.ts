@@ -1,4 +1,4 @@
-/** Subscribe at one broker, over gRPC, with its own coordinator and its own logs. */
+/** The Subscribe RPC over gRPC, on one broker that is both the coordinator and the partition leader. */
 import { createConnector } from '@barnabas/rpc';
 import type { Connector, MessageStream } from '@barnabas/rpc';
 import { v1 } from '@barnabas/protocol';
@@ -25,7 +25,7 @@ afterEach(async () => {
 
 class Member {
   readonly values: string[] = [];
-  /** Of what it owns: where it is, as the node says it. */
+  /** The position in each owned partition, as last reported by the broker. */
   readonly owned = new Map<number, v1.SubscribePosition>();
   joined: v1.SubscribeJoined | undefined;
   epoch = 0;
@@ -61,7 +61,7 @@ class Member {
   }
 }
 
-test('a member over gRPC joins, reads, acknowledges, is cut off, resumes and leaves', async () => {
+test('a member joins, reads, acknowledges, disconnects, resumes and leaves over gRPC', async () => {
   await broker.log.produce(
     produceRequest([batchEntry('orders', batchOf(['a', 'b']), 0), batchEntry('orders', batchOf(['c']), 1)]),
   );
@@ -85,7 +85,7 @@ test('a member over gRPC joins, reads, acknowledges, is cut off, resumes and lea
   expect(groups[0]).toMatchObject({ state: v1.GroupState.EMPTY, members: [] });
 });
 
-test('a client that read its stream slowly is epochs behind when it resumes, and keeps what it has', async () => {
+test('a client that resumes several epochs behind keeps its current partitions', async () => {
   const one = new Member();
   await until(() => one.owned.size === 2, 'one.owned.size === 2');
   const { memberId = '' } = one.joined ?? {};
@@ -104,7 +104,7 @@ test('a client that read its stream slowly is epochs behind when it resumes, and
   await until(() => again.closed !== undefined, 'again.closed !== undefined');
 });
 
-test('a broker that stops tells its members to go on elsewhere', async () => {
+test('a broker that stops closes its members’ streams with BROKER_NOT_AVAILABLE', async () => {
   const member = new Member();
   await until(() => member.owned.size === 2, 'member.owned.size === 2');
   await broker.role.stop(1_000);

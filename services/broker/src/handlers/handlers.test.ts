@@ -30,7 +30,7 @@ async function find(spec: v1.ListOffsetsEntry['spec'], change: Partial<v1.ListOf
 }
 
 describe('ListOffsets', () => {
-  it('finds both ends, times and the greatest time', async () => {
+  it('finds the earliest, latest and max-timestamp offsets, and offsets by timestamp', async () => {
     await produce([100, 300, 200]);
     expect(await find({ $case: 'earliest', earliest: true })).toMatchObject({ offset: 0, timestampMs: -1 });
     expect(await find({ $case: 'latest', latest: true })).toMatchObject({ offset: 3, timestampMs: -1, leaderEpoch: 0 });
@@ -39,7 +39,7 @@ describe('ListOffsets', () => {
     expect(await find({ $case: 'maxTimestamp', maxTimestamp: true })).toMatchObject({ offset: 1, timestampMs: 300 });
   });
 
-  it('answers for the topic that is meant, and for no other of its name', async () => {
+  it('returns INCONSISTENT_TOPIC_ID if the topic id does not match the name', async () => {
     await produce([100]);
     const latest = { $case: 'latest' as const, latest: true };
     const topicId = broker.logs?.logs()[0]?.topicId ?? '';
@@ -48,7 +48,7 @@ describe('ListOffsets', () => {
     expect([offset, error?.code]).toEqual([-1, v1.ErrorCode.INCONSISTENT_TOPIC_ID]);
   });
 
-  it('finds nothing that is not committed', async () => {
+  it('ignores uncommitted records', async () => {
     await produce([100]);
     const topicId = broker.logs?.logs()[0]?.topicId ?? '';
     const release = broker.store(topicId).stallWrites();
@@ -61,7 +61,7 @@ describe('ListOffsets', () => {
     expect(await find({ $case: 'timestampMs', timestampMs: 400 })).toMatchObject({ offset: 1 });
   });
 
-  it('finds the record at an offset, or the first behind it, with its time', async () => {
+  it('returns the offset and timestamp of the first record at or after a given offset', async () => {
     const at = (atOffset: number) => find({ $case: 'atOffset', atOffset });
     expect(await at(0)).toMatchObject({ offset: -1, timestampMs: -1, leaderEpoch: -1 });
     await produce([100, 300, 200]);
@@ -73,7 +73,7 @@ describe('ListOffsets', () => {
     expect(await at(0)).toMatchObject({ offset: 1, timestampMs: 300 });
   });
 
-  it('finds no record at an offset that is not committed', async () => {
+  it('finds no record at an uncommitted offset', async () => {
     await produce([100]);
     const release = broker.store(broker.logs?.logs()[0]?.topicId ?? '').stallWrites();
     const answer = produce([500]);
@@ -85,7 +85,7 @@ describe('ListOffsets', () => {
     expect(await find({ $case: 'atOffset', atOffset: 1 })).toMatchObject({ offset: 1, timestampMs: 500 });
   });
 
-  it('lets an epoch of which the log has no record end where the log starts', async () => {
+  it('returns the log start offset as the end of a leader epoch without records', async () => {
     const endOf = (endOfEpoch: number) => find({ $case: 'endOfEpoch', endOfEpoch });
     expect(await endOf(0)).toMatchObject({ offset: 0, leaderEpoch: 0 });
     expect(await endOf(-1)).toMatchObject({ offset: -1, leaderEpoch: -1 });
@@ -93,7 +93,7 @@ describe('ListOffsets', () => {
     expect(await endOf(0)).toMatchObject({ offset: 2, leaderEpoch: 0 });
   });
 
-  it('refuses a client that knows a later leader, and serves one that knows an earlier', async () => {
+  it('rejects a newer leader epoch than its own, and accepts the current epoch or none', async () => {
     const latest = { $case: 'latest' as const, latest: true };
     const { error } = await find(latest, { currentLeaderEpoch: 1 });
     expect(errorCodeOf(error)).toBe('UNKNOWN_LEADER_EPOCH');
@@ -102,7 +102,7 @@ describe('ListOffsets', () => {
     }
   });
 
-  it('answers each entry for itself', async () => {
+  it('returns a separate error for each invalid entry', async () => {
     const latest = { $case: 'latest' as const, latest: true };
     expect(errorCodeOf((await find(latest, { topic: 'missing' })).error)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     expect(errorCodeOf((await find(latest, { partition: 9 })).error)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
@@ -118,7 +118,7 @@ describe('DeleteRecords', () => {
     return [results[0]?.logStartOffset, errorCodeOf(results[0]?.error)];
   };
 
-  it('raises the log start offset, up to the high watermark', async () => {
+  it('advances the log start offset, at most to the high watermark', async () => {
     await produce([1, 2, 3]);
     expect(await cut(2)).toEqual([2, undefined]);
     expect(await cut(1)).toEqual([2, undefined]);
@@ -131,7 +131,7 @@ describe('DeleteRecords', () => {
     expect(results[0]).toMatchObject({ baseOffset: 3, logStartOffset: 3 });
   });
 
-  it('tells of records that were to be delivered later, by this clock', async () => {
+  it('reports how many deleted records were still waiting for delayed delivery', async () => {
     const headers = [{ key: 'barnabas.delay.ms', value: Buffer.from('60000') }];
     const records = [v1.Record.create({ headers }), v1.Record.create()];
     const payload = { $case: 'records' as const, records: { records } };
@@ -144,7 +144,7 @@ describe('DeleteRecords', () => {
 });
 
 describe('InitProducerId', () => {
-  it('hands out ids of its block, and asks for another when it is used up', async () => {
+  it('allocates producer ids from a block, and requests another block when it is used up', async () => {
     const answers = await Promise.all(Array.from({ length: 5 }, () => broker.log.initProducerId({})));
     expect(answers.map(({ producerId }) => producerId).sort()).toEqual([0, 1, 2, 3, 4]);
     expect(answers.every(({ producerEpoch }) => producerEpoch === 0)).toBe(true);
@@ -159,7 +159,7 @@ describe('DescribeConfigs', () => {
     return entry === undefined ? errorCodeOf(results[0]?.error) : [entry.value, v1.ConfigSource[entry.source]];
   };
 
-  it('tells where each value comes from', async () => {
+  it('reports the source of each configuration value', async () => {
     await broker.stop();
     broker = await TestBroker.start({ config: { 'log.retention.hours': 2, 'message.max.bytes': 5000 } });
     await broker.topic('orders', 1, { 'retention.bytes': '77' });
@@ -174,7 +174,7 @@ describe('DescribeConfigs', () => {
     expect(await describe(TOPIC, 'missing', 'retention.ms')).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  it('applies a change of a topic or of the broker at once', async () => {
+  it('applies a dynamic topic or broker configuration change at once', async () => {
     const large = produceRequest([recordsEntry('orders', ['x'.repeat(500)])]);
     expect((await broker.log.produce(large)).results[0]?.error).toBeUndefined();
     broker.controller.setConfig('orders', 'max.message.bytes', '400');

@@ -10,7 +10,7 @@ function read(history: BrokerHistory, subject: v1.HistorySubject, names: string[
   return Object.fromEntries(series.map(({ name, metric, values }) => [`${name} ${metric}`.trim(), values]));
 }
 
-test('counts traffic by topic, and without internal topics for the broker', () => {
+test('records traffic per topic, and excludes internal topics from the broker total', () => {
   const clock = time();
   const history = new BrokerHistory(1, clock);
   history.appended('orders', 3, 300);
@@ -25,7 +25,7 @@ test('counts traffic by topic, and without internal topics for the broker', () =
   expect(topics['__consumer_offsets records_in']).toEqual([1]);
 });
 
-test('looks at disks soon after the start, then every half minute, until it is stopped', async () => {
+test('samples disk usage soon after startup, then every 30 seconds until it is stopped', async () => {
   const clock = time();
   const history = new BrokerHistory(1, clock);
   let looks = 0;

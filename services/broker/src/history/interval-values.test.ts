@@ -7,7 +7,7 @@ const valuesOf = (values: IntervalValues, now: number, since = 0, names: readonl
   return [startMs, Object.fromEntries(series.map((one) => [`${one.name} ${one.metric}`, one.values]))];
 };
 
-test('counts by interval, with nothing between, from the first one on', () => {
+test('sums values per interval, and reports zero for intervals without values', () => {
   const values = new IntervalValues(OPTIONS, 1_005);
   values.add('a', 1_006, [1, 10]);
   values.add('a', 1_009, [2, 0]);
@@ -16,7 +16,7 @@ test('counts by interval, with nothing between, from the first one on', () => {
   expect(valuesOf(values, 1_035, 1_021)).toEqual([1_020, { 'a in': [5, 0], 'a out': [0, 0] }]);
 });
 
-test('forgets what is older, also where nothing has come since', () => {
+test('discards intervals outside the window, even if no new value has arrived', () => {
   const values = new IntervalValues(OPTIONS, 0);
   for (const at of [0, 10, 20, 30, 40]) values.add('a', at, [at, 1]);
   expect(valuesOf(values, 40)).toEqual([10, { 'a in': [10, 20, 30, 40], 'a out': [1, 1, 1, 1] }]);
@@ -25,7 +25,7 @@ test('forgets what is older, also where nothing has come since', () => {
   expect(valuesOf(values, 1_000)).toEqual([970, { 'a in': [0, 0, 0, 7], 'a out': [0, 0, 0, 7] }]);
 });
 
-test('of many names those stay that had a value last', () => {
+test('evicts the least recently updated name beyond maxNames', () => {
   const values = new IntervalValues(OPTIONS, 0);
   values.add('a', 0, [1, 0]);
   values.add('b', 0, [2, 0]);
@@ -38,7 +38,7 @@ test('of many names those stay that had a value last', () => {
   ]);
 });
 
-test('what is looked at has no value where nobody looked, and a clock that is set back changes nothing', () => {
+test('a gauge has no value in unsampled intervals, and tolerates a clock that moves backward', () => {
   const values = new IntervalValues({ ...OPTIONS, empty: Number.NaN }, 0);
   values.set('disk', 0, [1, 9]);
   values.set('disk', 20, [3, 9]);

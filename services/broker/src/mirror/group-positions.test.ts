@@ -12,7 +12,7 @@ const pair = {
 
 type Offsets = Readonly<Record<string, number | BarnabasError>>;
 
-/** A source in which each group has committed this offset, or cannot be asked; and a mirror that ends at 10. */
+/** A source cluster with an offset or an error for each group, and a mirror that ends at offset 10. */
 function positions(theirs: Offsets, hidden: Offsets = {}) {
   const state = { mirror: 'mirroring', theirs, hidden, end: 10 };
   const committed = new Map<string, OffsetToCommit>();
@@ -55,7 +55,7 @@ function positions(theirs: Offsets, hidden: Offsets = {}) {
   };
 }
 
-test('are copied as they are, at most up to the end of the mirror', async () => {
+test('copies the source’s committed offsets, capped at the end of the mirror', async () => {
   const { follow, committed, state, writes } = positions({ billing: 7, ahead: 12 });
   expect(await follow()).toEqual([]);
   const copy = { topic: 'west.orders', partition: 0, offset: 7, metadata: 'm', mirrored: true };
@@ -68,7 +68,7 @@ test('are copied as they are, at most up to the end of the mirror', async () => 
   expect(committed.get('ahead')).toMatchObject({ offset: 12 });
 });
 
-test('are copied again where they have gone, or somebody has committed others here', async () => {
+test('copies an offset again if it was deleted or overwritten locally', async () => {
   const { follow, committed } = positions({ billing: 7, audit: 7 });
   await follow();
   committed.delete('billing');
@@ -80,7 +80,7 @@ test('are copied again where they have gone, or somebody has committed others he
   ]);
 });
 
-test('of one group that cannot be copied keep back no other, and it is named', async () => {
+test('reports a group whose offsets cannot be copied, and still copies the others', async () => {
   const hidden = new BarnabasError('GROUP_AUTHORIZATION_FAILED', 'hidden');
   const { follow, committed } = positions({ secret: hidden, busy: 3, billing: 7 });
   const failures = await follow();
@@ -89,7 +89,7 @@ test('of one group that cannot be copied keep back no other, and it is named', a
   expect(failures.join()).toContain('committed offsets of group busy: The group has active members');
 });
 
-test('that the source has deleted go, and no others', async () => {
+test('deletes a mirrored offset only if the source has deleted it', async () => {
   const { follow, committed, state } = positions({ billing: 7, secret: 7 });
   await follow();
   committed.set('own', { topic: 'west.orders', partition: 0, offset: 3 });
@@ -101,7 +101,7 @@ test('that the source has deleted go, and no others', async () => {
   expect([...committed.keys()]).toEqual(['secret', 'own']);
 });
 
-test('that come after the topic was promoted do not take its readers back', async () => {
+test('does not overwrite offsets once the topic has been promoted', async () => {
   const { follow, committed, promoteWhenAsked } = positions({ billing: 7 });
   promoteWhenAsked();
   expect(await follow()).toEqual([]);

@@ -15,7 +15,7 @@ const dead = {
   mirror: { id: 'our-dead', name: 'west.dead', partitions: [{}] } as unknown as TopicImage,
 };
 
-/** A cluster's share groups, as its nodes answer for them. */
+/** A fake of a cluster's share group API. */
 class Groups {
   readonly states = new Map<string, v1.ShareGroupState>();
   readonly hidden = new Set<string>();
@@ -73,7 +73,7 @@ beforeEach(() => {
   follow = () => positions.follow([pair, dead], () => true);
 });
 
-test('are those of the source, up to the end of the mirror, and written only when they change', async () => {
+test('copies share group state up to the end of the mirror, and writes it only when it changes', async () => {
   there.states.set('workers', stateOf('workers', 4));
   expect(await follow()).toEqual([]);
   expect(here.states.get('workers')).toMatchObject({
@@ -88,14 +88,14 @@ test('are those of the source, up to the end of the mirror, and written only whe
   expect(here.states.get('workers')?.partitions).toMatchObject([{ startOffset: 5 }]);
 });
 
-test('of one group that cannot be copied keep back no other, and it is named', async () => {
+test('reports a share group that cannot be copied, and still copies the others', async () => {
   for (const id of ['busy', 'workers']) there.states.set(id, stateOf(id, 4));
   here.busy.add('busy');
   expect(await follow()).toEqual([expect.stringContaining('share group busy: The group has active members')]);
   expect([...here.states.keys()]).toEqual(['workers']);
 });
 
-test('go with their group, and not where it is hidden or this cluster’s own', async () => {
+test('deletes the copy of a deleted share group, but keeps unauthorized and local groups', async () => {
   for (const id of ['gone', 'hidden']) there.states.set(id, stateOf(id, 4));
   here.states.set('own', stateOf('own', 1));
   await follow();

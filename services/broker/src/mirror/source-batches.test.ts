@@ -24,8 +24,8 @@ function placesIn(batches: Buffer): readonly string[] {
   );
 }
 
-describe('what a source sends', () => {
-  test('continues the log as it is, and tells where leader epochs begin', () => {
+describe('batches from a source cluster', () => {
+  test('appends contiguous batches unchanged, and reports where leader epochs begin', () => {
     const sent = Buffer.concat([batch(5, ['a', 'b'], 3), batch(7, ['c'], 4), batch(8, ['d'], 4)]);
     const { batches, endOffset, epochs } = continuationOf(sent, 5, 3);
     expect(batches).toEqual(sent);
@@ -33,7 +33,7 @@ describe('what a source sends', () => {
     expect(epochs).toEqual([{ leaderEpoch: 4, startOffset: 7 }]);
   });
 
-  test('has no hole afterwards, whatever compaction has made of it', () => {
+  test('fills compaction gaps with empty batches', () => {
     const merged = fillerBatch({ baseOffset: 2, lastOffset: 8, partitionLeaderEpoch: 0 });
     const sent = Buffer.concat([batch(0, ['seen']), merged, batch(12, ['a'])]);
     const { batches, endOffset } = continuationOf(sent, 5, 0);
@@ -41,19 +41,19 @@ describe('what a source sends', () => {
     expect(endOffset).toBe(13);
   });
 
-  test('is refused where a batch with records begins within the log', () => {
+  test('rejects a non-empty batch that starts before the log end offset', () => {
     expect(() => continuationOf(batch(3, ['a', 'b', 'c']), 4, 0)).toThrow('batch that starts at offset 3');
   });
 
-  test('may be missing for more offsets than one batch can span', () => {
+  test('fills a gap that is too large for one batch with several empty batches', () => {
     expect(placesIn(fillers(1, 2 ** 31 + 5))).toEqual([`1-${2 ** 31} empty`, `${2 ** 31 + 1}-${2 ** 31 + 4} empty`]);
   });
 });
 
-describe('producer ids of a source', () => {
+describe('producer ids from a source cluster', () => {
   const [west, east, north] = ['west', 'east', 'north'] as const;
 
-  test('are others in the mirror, and themselves again on the way back', () => {
+  test('maps producer ids in the mirror, and restores them when mirroring back', () => {
     const sent = Buffer.concat([batch(0, ['a'], 0, 1000), batch(1, ['b'])]);
     mapProducers(sent, producerNamespace(west, east));
     const ids = [...splitBatches(sent)].map(({ header }) => header.producerId);
@@ -64,7 +64,7 @@ describe('producer ids of a source', () => {
     expect(readBatchHeader(sent, 0).producerId).toBe(1000);
   });
 
-  test('are not changed in a damaged batch, whose checksum would be made good', () => {
+  test('rejects a corrupt batch instead of recomputing its checksum', () => {
     const sent = batch(0, ['a'], 0, 1000);
     sent.writeUInt8(sent.readUInt8(sent.length - 2) ^ 1, sent.length - 2);
     expect(() => mapProducers(sent, producerNamespace(west, east))).toThrow(
@@ -72,7 +72,7 @@ describe('producer ids of a source', () => {
     );
   });
 
-  test('do not depend on the clusters between', () => {
+  test('maps a producer id to the same value regardless of intermediate clusters', () => {
     for (const id of [0, 4711, 2 ** 52 + 5, Number.MAX_SAFE_INTEGER]) {
       const over = mappedProducerId(
         mappedProducerId(id, producerNamespace(west, east)),
@@ -83,7 +83,7 @@ describe('producer ids of a source', () => {
     }
   });
 
-  test('cannot be told apart in one cluster', () => {
+  test('rejects a source that is this cluster itself', () => {
     expect(() => producerNamespace(west, west)).toThrow('this cluster itself');
   });
 });

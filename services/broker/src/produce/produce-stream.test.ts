@@ -35,7 +35,7 @@ describe('ProduceStream', () => {
     await broker.topic('orders');
   });
 
-  it('appends in the order sent, also before the log is open, and answers under correlation ids', async () => {
+  it('appends requests in order, even before the log is open, and responds by correlation id', async () => {
     const answers = open();
     for (let id = 0; id < 20; id++) send(answers, id, produceRequest([recordsEntry('orders', ['a', 'b'])]));
     for (let id = 0; id < 20; id++) {
@@ -46,7 +46,7 @@ describe('ProduceStream', () => {
     expect(await answers.end()).toBeUndefined();
   });
 
-  it('answers a request that it refuses, and goes on', async () => {
+  it('responds with an error to an invalid request, and keeps the stream open', async () => {
     const answers = open();
     send(answers, 1, undefined);
     send(answers, 2, produceRequest([]));
@@ -61,7 +61,7 @@ describe('ProduceStream', () => {
     expect(errorCodeOf(bad.response?.results[0]?.error)).toBe('CORRUPT_MESSAGE');
   });
 
-  it('answers the entries that are done while others wait for replicas, if the client takes that', async () => {
+  it('with answer_early, responds to completed entries while others wait for replicas', async () => {
     broker.controller.createTopic('waiting', [{ leader: 1, replicas: [1, 2], isr: [1, 2] }]);
     await broker.caughtUp();
     const answers = open();
@@ -72,7 +72,7 @@ describe('ProduceStream', () => {
     expect(response?.results).toMatchObject([{ entry: 1, topic: 'orders', baseOffset: 0, error: undefined }]);
   });
 
-  it('does not answer acks=none, whatever becomes of it', async () => {
+  it('sends no response for acks=none, even on failure', async () => {
     const answers = open();
     send(answers, 1, produceRequest([recordsEntry('orders', ['a'])], v1.Acks.NONE));
     send(answers, 2, produceRequest([recordsEntry('missing', ['a'])], v1.Acks.NONE));
@@ -84,7 +84,7 @@ describe('ProduceStream', () => {
     expect(answers.messages.map((message) => message.correlationId)).toEqual([4]);
   });
 
-  it('answers everything before it ends after the client has', async () => {
+  it('responds to all requests before it ends a stream that the client has half-closed', async () => {
     const answers = open();
     for (let id = 0; id < 5; id++) send(answers, id, produceRequest([recordsEntry('orders', ['a'])]));
     answers.stream.end();
@@ -92,7 +92,7 @@ describe('ProduceStream', () => {
     expect(answers.messages).toHaveLength(5);
   });
 
-  it('keeps what a client sent whole before it went away in the middle', async () => {
+  it('keeps the fully received requests of a client that cancels its stream', async () => {
     const answers = open();
     send(answers, 1, produceRequest([recordsEntry('orders', ['a'])]));
     await answerTo(answers, 1);
@@ -106,7 +106,7 @@ describe('ProduceStream', () => {
     expect(broker.metrics.sample('barnabas_queued_request_bytes')).toBe(0);
   });
 
-  it('survives a client that breaks its call off over gRPC', async () => {
+  it('keeps serving after a client cancels its gRPC call', async () => {
     const connector = createConnector();
     const channel = connector.channel(await broker.serveGrpc());
     const answers = open(channel.client(v1.LogServiceDefinition));
@@ -121,7 +121,7 @@ describe('ProduceStream', () => {
   });
 });
 
-describe('a slow disk', () => {
+describe('ProduceStream with a slow disk', () => {
   const config = { 'queued.max.request.bytes': 400 * KiB, 'barnabas.queued.max.stream.bytes': 200 * KiB };
   const batch = () => batchOf([Buffer.alloc(10 * KiB)]);
 
@@ -129,13 +129,13 @@ describe('a slow disk', () => {
     broker = await TestBroker.start({ config, writeHighWaterBytes: 50 * KiB });
   });
 
-  it('stops the reading of streams: what waits stays within bounds, and nothing is lost', async () => {
+  it('pauses streams to bound queued bytes, and loses no request', async () => {
     const topicId = await broker.topic('orders');
     await broker.log.produce(produceRequest([batchEntry('orders', batch())]));
     const release = broker.store(topicId).stallWrites();
     const streams = Array.from({ length: 4 }, () => open());
     const counts = streams.map(() => 0);
-    // Each client goes on until it is told to wait.
+    // Each client sends until it gets backpressure.
     streams.forEach((answers, index) => {
       while (counts[index] !== undefined && counts[index] < 100) {
         counts[index] += 1;
@@ -145,7 +145,7 @@ describe('a slow disk', () => {
     const queued = () => broker.metrics.sample('barnabas_queued_request_bytes');
     await until(() => queued() > 0, 'bytes wait for the disk');
     for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve));
-    // One message beyond the limit for each stream, and what was on its way when it was paused.
+    // Allow one message beyond the limit per stream, plus the messages in flight when it was paused.
     expect(queued()).toBeLessThanOrEqual(400 * KiB + 4 * (60 * KiB));
     release();
     for (const [index, answers] of streams.entries()) {
@@ -159,7 +159,7 @@ describe('a slow disk', () => {
     expect(await endOf('orders')).toBe(1 + counts.reduce((sum, count) => sum + count, 0));
   });
 
-  it('lets one stream have no more than its share, while others go on', async () => {
+  it('limits the queued bytes of one stream, while other streams continue', async () => {
     const slow = await broker.topic('slow');
     await broker.topic('orders');
     await broker.log.produce(produceRequest([batchEntry('slow', batch())]));
@@ -180,7 +180,7 @@ describe('a slow disk', () => {
     other.stream.cancel();
   });
 
-  it('stops the reading of a client that does not read its answers', async () => {
+  it('stops reading from a client that does not read its responses', async () => {
     await broker.topic('orders');
     const answers = open();
     answers.stream.pause();

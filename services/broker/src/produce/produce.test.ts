@@ -10,7 +10,7 @@ beforeEach(async () => {
 });
 afterEach(() => broker.stop());
 
-/** The error of the one entry of a request. */
+/** Returns the error name for a request with a single entry. */
 async function refusalOf(entry: v1.ProduceEntry, acks = v1.Acks.ALL): Promise<string | undefined> {
   const { results } = await broker.log.produce(produceRequest([entry], acks));
   expect(results).toHaveLength(1);
@@ -27,7 +27,7 @@ async function endOf(topic: string, partition = 0): Promise<number | undefined> 
 }
 
 describe('Produce', () => {
-  it('appends batches and records, and answers with their offsets', async () => {
+  it('appends batches and records, and returns their offsets', async () => {
     await broker.topic('orders');
     const first = await broker.log.produce(produceRequest([batchEntry('orders', batchOf(['a', 'b']))]));
     expect(first.results).toEqual([
@@ -47,9 +47,9 @@ describe('Produce', () => {
     expect(await endOf('orders')).toBe(3);
   });
 
-  it('leaves the batches of a caller in this process as they were', async () => {
+  it('does not modify the batch buffer of an in-process caller', async () => {
     await broker.topic('orders');
-    // In memory of its own, which the log would keep if it came over the network.
+    // Give the batch its own memory, which the log would take over if it had come from the network.
     const batch = Buffer.from(new Uint8Array(batchOf(['a', 'b'])).buffer);
     const before = Buffer.from(batch);
     for (const baseOffset of [0, 2]) {
@@ -59,7 +59,7 @@ describe('Produce', () => {
     expect(batch.equals(before)).toBe(true);
   });
 
-  it('takes many partitions, and one of them twice, and answers each entry for itself', async () => {
+  it('returns a result for each entry of a request, even if a partition appears twice', async () => {
     await broker.topic('orders', 2);
     const { results } = await broker.log.produce(
       produceRequest([
@@ -78,7 +78,7 @@ describe('Produce', () => {
     expect(errorCodeOf(results[1]?.error)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  it('answers acks=none without offsets, once the batch is in line for the disk', async () => {
+  it('responds to acks=none without offsets, once the batch is queued for the disk', async () => {
     await broker.topic('orders');
     const { results } = await broker.log.produce(produceRequest([batchEntry('orders', batchOf(['a']))], v1.Acks.NONE));
     expect(results[0]).toMatchObject({ baseOffset: -1, logStartOffset: -1, error: undefined });
@@ -86,7 +86,7 @@ describe('Produce', () => {
     expect(again.results[0]?.baseOffset).toBe(1);
   });
 
-  it('answers a retry of an idempotent producer with the first offsets', async () => {
+  it('returns the original offsets for an idempotent producer’s retry', async () => {
     await broker.topic('orders');
     const batch = batchOf(['a', 'b'], { producerId: 7, producerEpoch: 0, baseSequence: 0 });
     const once = await broker.log.produce(produceRequest([batchEntry('orders', batch)]));
@@ -96,14 +96,14 @@ describe('Produce', () => {
     expect(await endOf('orders')).toBe(2);
   });
 
-  it('stamps records with its own time where the topic has LogAppendTime', async () => {
+  it('sets the broker’s time on records if the topic uses LogAppendTime', async () => {
     await broker.topic('orders', 1, { 'message.timestamp.type': 'LogAppendTime' });
     const before = Date.now();
     const { results } = await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     expect(results[0]?.logAppendTimeMs).toBeGreaterThanOrEqual(before);
   });
 
-  it('does not answer before the batch is on disk', async () => {
+  it('does not respond before the batch is on disk', async () => {
     const topicId = await broker.topic('orders');
     await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     const release = broker.store(topicId).stallWrites();
@@ -119,7 +119,7 @@ describe('Produce', () => {
     expect(await endOf('orders')).toBe(2);
   });
 
-  it('fails with REQUEST_TIMED_OUT when the disk does not speak in time', async () => {
+  it('fails with REQUEST_TIMED_OUT if the disk write does not complete in time', async () => {
     const topicId = await broker.topic('orders');
     await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     const release = broker.store(topicId).stallWrites();
@@ -129,10 +129,10 @@ describe('Produce', () => {
   });
 });
 
-describe('Produce refuses a whole request', () => {
+describe('Produce request validation', () => {
   const call = (request: v1.ProduceRequest) => broker.log.produce(request);
 
-  it('without entries, with too many, and with a negative timeout', async () => {
+  it('rejects a request with no entries, too many entries or a negative timeout', async () => {
     await expect(call(produceRequest([]))).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
     const many = Array.from({ length: 10_001 }, () => recordsEntry('orders', []));
     await expect(call(produceRequest(many))).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
@@ -140,12 +140,12 @@ describe('Produce refuses a whole request', () => {
     await expect(call(negative)).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
   });
 
-  it('with acks that do not exist', async () => {
+  it('rejects a request with an invalid acks value', async () => {
     const request = produceRequest([recordsEntry('orders', ['a'])], 9 as v1.Acks);
     await expect(call(request)).rejects.toMatchObject({ errorName: 'INVALID_REQUIRED_ACKS' });
   });
 
-  it('beyond socket.request.max.bytes', async () => {
+  it('rejects a request larger than socket.request.max.bytes', async () => {
     const small = await TestBroker.start({
       config: { 'socket.request.max.bytes': 5000, 'message.max.bytes': 4000 },
     });
@@ -158,10 +158,10 @@ describe('Produce refuses a whole request', () => {
   });
 });
 
-describe('Produce refuses an entry', () => {
+describe('Produce entry validation', () => {
   beforeEach(() => broker.topic('orders'));
 
-  it('for a topic or partition that does not exist, or a name that none may have', async () => {
+  it('rejects an unknown topic or partition, and an invalid topic name', async () => {
     const batch = batchOf(['a']);
     expect(await refusalOf(batchEntry('missing', batch))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     expect(await refusalOf(batchEntry('orders', batch, 1))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
@@ -171,7 +171,7 @@ describe('Produce refuses an entry', () => {
     expect(await refusalOf(batchEntry('x'.repeat(250), batch))).toBe('INVALID_TOPIC_EXCEPTION');
   });
 
-  it('without partition, without payload, and with an empty one', async () => {
+  it('rejects an entry without a partition, or with a missing or empty payload', async () => {
     const payload = { $case: 'batch' as const, batch: batchOf(['a']) };
     expect(await refusalOf({ topic: 'orders', partition: undefined, payload })).toBe('INVALID_REQUEST');
     expect(await refusalOf({ topic: 'orders', partition: 0 })).toBe('INVALID_REQUEST');
@@ -179,7 +179,7 @@ describe('Produce refuses an entry', () => {
     expect(await refusalOf(recordsEntry('orders', []))).toBe('INVALID_REQUEST');
   });
 
-  it('whose batch is larger than max.message.bytes, as a batch and as a record', async () => {
+  it('rejects a batch or a record larger than max.message.bytes', async () => {
     await broker.topic('small', 1, { 'max.message.bytes': '200' });
     expect(await refusalOf(batchEntry('small', batchOf(['x'.repeat(300)])))).toBe('MESSAGE_TOO_LARGE');
     expect(await refusalOf(recordsEntry('small', ['x'.repeat(300)]))).toBe('MESSAGE_TOO_LARGE');
@@ -188,7 +188,7 @@ describe('Produce refuses an entry', () => {
     expect(await endOf('small')).toBe(3);
   });
 
-  it('whose bytes are no batch, are cut short, or were damaged', async () => {
+  it('rejects a malformed, truncated or corrupt batch', async () => {
     const batch = batchOf(['a', 'b']);
     const damaged = Buffer.from(batch);
     damaged[batch.length - 1] = (damaged[batch.length - 1] ?? 0) ^ 1;
@@ -203,7 +203,7 @@ describe('Produce refuses an entry', () => {
     expect(await endOf('orders')).toBe(0);
   });
 
-  it('whose attributes or counts only a server may write', async () => {
+  it('rejects a control batch from a client', async () => {
     const { BatchBuilder } = await import('@barnabas/protocol');
     const builder = new BatchBuilder({ maxBytes: 1000 });
     builder.tryAppend({ key: null, value: null, headers: [], timestamp: 1 });
@@ -211,7 +211,7 @@ describe('Produce refuses an entry', () => {
     expect(await refusalOf(batchEntry('orders', control))).toBe('INVALID_RECORD');
   });
 
-  it('whose sequence or producer epoch is wrong', async () => {
+  it('rejects an out-of-order sequence number or a stale producer epoch', async () => {
     const batch = batchOf(['a'], { producerId: 7, producerEpoch: 1, baseSequence: 0 });
     await broker.log.produce(produceRequest([batchEntry('orders', batch)]));
     setProducerState(batch, 0, { producerId: 7, producerEpoch: 1, baseSequence: 5 });
@@ -220,13 +220,13 @@ describe('Produce refuses an entry', () => {
     expect(await refusalOf(batchEntry('orders', batch))).toBe('INVALID_PRODUCER_EPOCH');
   });
 
-  it('whose timestamps lie too far ahead', async () => {
+  it('rejects a timestamp that is too far in the future', async () => {
     const records = [v1.Record.create({ value: Buffer.from('a'), timestampMs: Date.now() + 7_200_000 })];
     const payload = { $case: 'records' as const, records: { records } };
     expect(await refusalOf({ topic: 'orders', partition: 0, payload })).toBe('INVALID_TIMESTAMP');
   });
 
-  it('for a partition that another broker leads, naming that broker, or that has no leader', async () => {
+  it('rejects an entry for a partition that has another leader or none', async () => {
     broker.controller.createTopic('elsewhere', [{ leader: 2 }, { leader: -1, replicas: [2], isr: [2] }]);
     await broker.caughtUp();
     const { results } = await broker.log.produce(
@@ -239,7 +239,7 @@ describe('Produce refuses an entry', () => {
     expect(results[0]?.error?.message).toContain('leader of elsewhere-0 is broker 2');
   });
 
-  it('of a client that knows a later leader, whatever it would say of the sequence', async () => {
+  it('returns UNKNOWN_LEADER_EPOCH for a newer leader epoch before it checks the sequence number', async () => {
     const topicId = await broker.topic('led');
     broker.controller.changePartition(topicId, 0, { leader: 1 });
     await broker.caughtUp();
@@ -250,7 +250,7 @@ describe('Produce refuses an entry', () => {
     expect(await Promise.all(epochs)).toEqual(['UNKNOWN_PRODUCER_ID', 'UNKNOWN_PRODUCER_ID', 'UNKNOWN_LEADER_EPOCH']);
   });
 
-  it('with acks=all while the ISR is below min.insync.replicas, and writes nothing', async () => {
+  it('rejects acks=all without writing while the ISR is below min.insync.replicas', async () => {
     broker.controller.createTopic('safe', [{ leader: 1, replicas: [1, 2], isr: [1] }]);
     broker.controller.setConfig('safe', 'min.insync.replicas', '2');
     await broker.caughtUp();
@@ -261,7 +261,7 @@ describe('Produce refuses an entry', () => {
   });
 });
 
-it('takes only its own partition offline when a disk fails, and says so', async () => {
+it('a failed disk write takes only its partition offline, with KAFKA_STORAGE_ERROR', async () => {
   const topicId = await broker.topic('orders', 2);
   const entries = (partition: number) => produceRequest([recordsEntry('orders', ['a'], partition)]);
   await broker.log.produce(entries(0));
@@ -273,7 +273,7 @@ it('takes only its own partition offline when a disk fails, and says so', async 
   expect((await broker.log.produce(entries(1))).results[0]).toMatchObject({ baseOffset: 1, error: undefined });
 });
 
-it('keeps what it acknowledged when the machine dies', async () => {
+it('keeps acknowledged records after a machine crash', async () => {
   await broker.topic('orders');
   await broker.log.produce(produceRequest([recordsEntry('orders', ['a', 'b'])]));
   broker.disks.crash();

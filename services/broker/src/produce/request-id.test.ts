@@ -1,4 +1,4 @@
-/** Produce with a request id: sent again it writes nothing twice. */
+/** Produce requests with a request id, which makes retries idempotent. */
 import { v1 } from '@barnabas/protocol';
 import { errorCodeOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
 import { TestBroker } from '../test-kit/test-broker.js';
@@ -17,7 +17,7 @@ async function send(requestId: string, ...values: string[]): Promise<[number | u
   return [results[0]?.baseOffset, errorCodeOf(results[0]?.error)];
 }
 
-test('a request that comes again is answered as before, and writes nothing', async () => {
+test('a retry with the same request id returns the original result and writes nothing', async () => {
   expect(await send('one', 'a', 'b')).toEqual([0, undefined]);
   expect(await send('one', 'a', 'b')).toEqual([0, undefined]);
   const [offset] = await send('two', 'a', 'b');
@@ -28,7 +28,7 @@ test('a request that comes again is answered as before, and writes nothing', asy
   expect(results.reduce((sum, one) => sum + one.offset, 0)).toBe(4);
 });
 
-test('an id that was used for something else is refused, and so is what it cannot help', async () => {
+test('rejects a request id that is reused for other records, or sent without acks=all', async () => {
   await send('one', 'a', 'b');
   expect(await send('one', 'a')).toEqual([-1, 'INVALID_REQUEST']);
   const request = { ...produceRequest([recordsEntry('orders', ['a'])], v1.Acks.LEADER), requestId: 'two' };

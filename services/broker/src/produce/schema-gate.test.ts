@@ -1,4 +1,4 @@
-/** Records in topics that take registered schemas only: what is let in, what is refused, and in which order. */
+/** Schema validation on produce: which records are accepted or rejected, and in which order. */
 import { BatchBuilder } from '@barnabas/protocol';
 import type { SchemaRegistry } from '@barnabas/schemas/registry';
 import type { ReplicaPartition } from '../runtime/replica-partition.js';
@@ -42,14 +42,14 @@ test.each([
   ['subject', [framed(3)], 'schema id 3, which is not registered'],
   ['subject', [Buffer.from('{"id":1}')], 'does not start with a schema id'],
   ['subject', [Buffer.alloc(0)], 'does not start with a schema id'],
-] as const)('%s: %j', async (validation, values, expected) => {
+] as const)('checks schema ids with value.schema.validation=%s: %j', async (validation, values, expected) => {
   const gate = new SchemaGate({ registry, onFault: fail });
   const outcome = await passed(gate, partitionWith(validation), Buffer.concat([batch(framed(1)), batch(...values)]));
   expect(outcome).toContain(expected);
   if (expected !== 'appended') expect(outcome).toMatch(/^INVALID_RECORD: Topic orders/);
 });
 
-test('entries of a partition keep their order, and one that is refused holds none up', async () => {
+test('keeps the order of a partition’s entries, and a rejected entry does not block later ones', async () => {
   let release = (): void => undefined;
   const slow = new Promise<void>((resolve) => (release = resolve));
   let reads = 0;

@@ -3,7 +3,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { StreamListener } from '@barnabas/rpc';
 import { CoalescingStream } from './coalescing-stream.js';
 
-/** The stream under it: what was written, and what the other side says. */
+/** A fake of the underlying stream, which records writes and control calls. */
 class Wire {
   readonly written: number[][] = [];
   readonly said: string[] = [];
@@ -55,7 +55,7 @@ beforeEach(() => {
 
 const turn = () => Promise.resolve();
 
-it('puts what is written in one turn into one message, in order', async () => {
+it('combines the writes of one event loop turn into one message, in order', async () => {
   stream.write(1);
   stream.write(2);
   expect(wire.written).toEqual([]);
@@ -68,7 +68,7 @@ it('puts what is written in one turn into one message, in order', async () => {
   expect(stream.bufferedBytes).toBe(7);
 });
 
-it('sends at once what is enough for a message, in bytes or in parts', () => {
+it('flushes at once when a message reaches the byte or part limit', () => {
   stream.write(1);
   stream.write(256 * 1024);
   expect(wire.written).toEqual([[1, 256 * 1024]]);
@@ -76,7 +76,7 @@ it('sends at once what is enough for a message, in bytes or in parts', () => {
   expect(wire.written.map(({ length }) => length)).toEqual([2, 128]);
 });
 
-it('takes no part for refused when the stream under it is full, but says so, and when it drains', async () => {
+it('signals backpressure and drain from the underlying stream without dropping parts', async () => {
   wire.isFull = true;
   expect(stream.write(1)).toBe(true);
   await turn();
@@ -89,7 +89,7 @@ it('takes no part for refused when the stream under it is full, but says so, and
   expect(wire.written).toEqual([[1], [2, 3]]);
 });
 
-it('hands parts on one by one, and none behind an end of its own', () => {
+it('delivers parts one at a time, and none after the stream is ended locally', () => {
   onPart = (part) => {
     if (part === 2) stream.end(new BarnabasError('STALE_BROKER_EPOCH', 'another stream'));
   };
@@ -99,9 +99,9 @@ it('hands parts on one by one, and none behind an end of its own', () => {
 });
 
 it.each([
-  ['a cancel', () => stream.cancel()],
-  ['the end of the stream under it', () => wire.listener?.onClose(undefined)],
-])('neither delivers nor writes behind %s', async (_, finish) => {
+  ['it is cancelled', () => stream.cancel()],
+  ['the underlying stream closes', () => wire.listener?.onClose(undefined)],
+])('neither delivers nor writes after %s', async (_, finish) => {
   stream.write(1);
   onPart = () => finish();
   wire.listener?.onMessage({ parts: [1, 2] });
@@ -111,7 +111,7 @@ it.each([
   expect(wire.written).toEqual([]);
 });
 
-it('sends what was written before it ends', () => {
+it('flushes pending parts before it ends', () => {
   stream.write(1);
   stream.end();
   expect(wire.written).toEqual([[1]]);

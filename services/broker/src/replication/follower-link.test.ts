@@ -1,4 +1,4 @@
-/** One link in virtual time, a leader whose every word the test says, and a driver that writes down what it is told. */
+/** One follower link in virtual time, with a scripted leader and a driver that records its calls. */
 import { SeededRandom, VirtualTime, silentLogger } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
@@ -92,7 +92,7 @@ class World {
     return leader;
   }
 
-  /** Attached, linked, and with a question open. */
+  /** Attaches the partition, completes the handshake, and sends a follow request. */
   asked(handle = 1): void {
     this.link.attach(this.partition);
     this.leader.hello();
@@ -139,8 +139,8 @@ afterEach(() => world.link.stop());
 
 const turn = () => Promise.resolve();
 
-describe('a stream to a leader', () => {
-  it('is opened for the first partition, says who follows, and lets it ask once the leader has answered', () => {
+describe('a follower’s stream to its leader', () => {
+  it('opens with a hello for the first partition, and links partitions after the leader’s hello', () => {
     world.link.attach(world.partition);
     expect(world.leader.heard).toEqual([
       {
@@ -154,12 +154,12 @@ describe('a stream to a leader', () => {
     world.leader.hello();
     expect(world.told).toEqual(['linked']);
     expect(world.leader.heard[1]).toEqual({ part: { $case: 'credit', credit: { bytes: WINDOW, throttledBytes: 0 } } });
-    // A second time: it is there already.
+    // Attaching again reuses the open stream.
     world.link.attach(world.partition);
     expect(world.told).toEqual(['linked', 'linked']);
   });
 
-  it('is opened again with growing pauses and later sessions when it breaks, and partitions ask again', () => {
+  it('reconnects with exponential backoff and a new session number after the stream breaks', () => {
     world.asked();
     world.leader.listener?.onClose(undefined);
     expect(world.told).toEqual(['linked', 'unlinked 1']);
@@ -181,7 +181,7 @@ describe('a stream to a leader', () => {
     expect(sessions).toEqual(sessions.map((_, index) => index + 1));
   });
 
-  it('waits for the metadata log to say where the leader is, and for its own registration', () => {
+  it('connects only once the leader’s address and its own broker epoch are known', () => {
     world.isKnown = false;
     world.link.attach(world.partition);
     world.time.advance(100);
@@ -194,7 +194,7 @@ describe('a stream to a leader', () => {
     expect(world.leaders).toHaveLength(1);
   });
 
-  it('is given up when nothing is heard for replica.socket.timeout.ms, in spite of pings', () => {
+  it('reconnects if the leader is silent for replica.socket.timeout.ms despite pings', () => {
     world.asked();
     const { leader } = world;
     world.time.advance(TIMEOUT_MS / 2);
@@ -208,7 +208,7 @@ describe('a stream to a leader', () => {
     expect(world.leaders.length).toBeGreaterThan(1);
   });
 
-  it('is replaced when this broker has registered again, and ends with its last partition', () => {
+  it('reconnects when the broker registers again, and closes with its last partition', () => {
     world.asked();
     world.link.registeredAs(7);
     expect(world.leader.cancelled).toBe(false);
@@ -224,9 +224,9 @@ describe('a stream to a leader', () => {
     expect(world.leaders).toHaveLength(2);
   });
 
-  it('is not opened again once the link has stopped, although its partitions ask for a new one', () => {
+  it('does not reconnect after the link has stopped, even if partitions attach again', () => {
     world.asked();
-    // As the core does: it goes on wanting what it follows.
+    // Like the core, attach the partition again whenever it is unlinked.
     world.onUnlinked = () => world.link.attach(world.partition);
     world.link.stop();
     expect(world.leader.cancelled).toBe(true);
@@ -234,10 +234,10 @@ describe('a stream to a leader', () => {
     expect(world.leaders).toHaveLength(1);
   });
 
-  it('is opened once when it ended while the leader’s address was not known', () => {
+  it('reconnects only once if the stream ended while the leader’s address was unknown', () => {
     world.asked();
     world.isKnown = false;
-    // As the core does, in the same turn: an attempt that fails at once, and has its pause before the end is over.
+    // Like the core, attach in the same turn. That attempt fails at once, and starts its backoff during the close.
     world.onUnlinked = () => world.link.attach(world.partition);
     world.leader.listener?.onClose(undefined);
     world.time.advance(100);
@@ -250,7 +250,7 @@ describe('a stream to a leader', () => {
     expect(world.told).toEqual(['linked', 'unlinked 1', 'linked']);
   });
 
-  it('breaks off with a leader that is another broker, or says what makes no sense', () => {
+  it('cancels the stream if the hello comes from the wrong broker', () => {
     world.link.attach(world.partition);
     world.leader.say({ $case: 'hello', hello: { leaderId: 3, leaderBrokerEpoch: 5 } });
     expect(world.leader.cancelled).toBe(true);
@@ -258,8 +258,8 @@ describe('a stream to a leader', () => {
   });
 });
 
-describe('a partition that has asked', () => {
-  it('is told what the leader says of its handle, and nothing of another', () => {
+describe('a partition with an active follow request', () => {
+  it('forwards the leader’s messages for the current handle only', () => {
     world.asked(4);
     const { leader } = world;
     const answer = { $case: 'agreed', agreed: {} } as const;
@@ -272,7 +272,7 @@ describe('a partition that has asked', () => {
     expect(world.told).toEqual(['linked', 'positioned 4', 'batches 4', 'marked 4', 'ended 4']);
   });
 
-  it('takes back the earlier question with a new one', () => {
+  it('cancels the previous follow request before it sends a new one', () => {
     world.asked(4);
     world.ask(5);
     expect(world.leader.cases().filter((one) => one === 'follow' || one === 'unfollow')).toEqual([
@@ -282,7 +282,7 @@ describe('a partition that has asked', () => {
     ]);
   });
 
-  it('acknowledges once for what happens in one turn, as it is when the message leaves', async () => {
+  it('sends one acknowledgement per event loop turn, with the latest offsets', async () => {
     world.asked(4);
     world.link.acknowledge(world.partition, 4);
     world.link.acknowledge(world.partition, 4);
@@ -293,7 +293,7 @@ describe('a partition that has asked', () => {
     expect(world.leader.heard.slice(3)).toEqual([{ part: { $case: 'acknowledge', acknowledge: { partitions } } }]);
   });
 
-  it('says once that there is no room for what has come', async () => {
+  it('reports a full disk in only one acknowledgement', async () => {
     world.asked(4);
     world.link.acknowledge(world.partition, 4, true);
     world.link.acknowledge(world.partition, 4);
@@ -306,7 +306,7 @@ describe('a partition that has asked', () => {
     expect(said).toEqual([true, undefined]);
   });
 
-  it('does not acknowledge into a full stream, and catches up when it drains', async () => {
+  it('holds acknowledgements while the stream is full, and sends them when it drains', async () => {
     world.asked(4);
     world.leader.isFull = true;
     world.link.acknowledge(world.partition, 4);
@@ -320,7 +320,7 @@ describe('a partition that has asked', () => {
     expect(world.leader.cases().at(-1)).toBe('acknowledge');
   });
 
-  it('grants credit again for what is on the disk, in parts of the window', () => {
+  it('returns credit for written batches once it reaches a fraction of the window', () => {
     world.asked(4);
     for (let n = 0; n < 2; n++) {
       world.leader.say({ $case: 'batches', batches: { handle: 4, batches: Buffer.alloc(60), mark: MARK } });

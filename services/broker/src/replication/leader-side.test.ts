@@ -1,4 +1,4 @@
-/** A leader over the network of the process, and a follower whose every word a test says. */
+/** A leader on the in-process network, with a scripted follower. */
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, internal } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
@@ -55,7 +55,7 @@ const acknowledge = (stableEndOffset: number, handle = 7) =>
   request({ $case: 'acknowledge', acknowledge: { partitions: [{ handle, stableEndOffset, logStartOffset: 0 }] } });
 const credit = (bytes: number) => request({ $case: 'credit', credit: { bytes, throttledBytes: 0 } });
 
-/** A follower that has said hello and been answered. */
+/** Connects a follower and completes the handshake. */
 async function following(session = 1): Promise<Follower> {
   const follower = connect();
   follower.stream.write(hello({ session }));
@@ -76,24 +76,24 @@ const endOf = async (follower: Follower, handle = 7) => {
 const batchesOf = (follower: Follower) =>
   follower.messages.flatMap(({ part }) => (part?.$case === 'batches' ? [part.batches] : []));
 
-describe('the hello', () => {
+describe('the replication handshake', () => {
   it.each([
-    ['another cluster', { clusterId: 'b' }, 'INCONSISTENT_CLUSTER_ID'],
-    ['another broker', { leaderId: 3 }, 'INVALID_REQUEST'],
-    ['an earlier registration', { followerEpoch: FOLLOWER_EPOCH - 1 }, 'STALE_BROKER_EPOCH'],
-  ])('is refused for %s', async (_, change, code) => {
+    ['another cluster id', { clusterId: 'b' }, 'INCONSISTENT_CLUSTER_ID'],
+    ['another leader id', { leaderId: 3 }, 'INVALID_REQUEST'],
+    ['a stale broker epoch', { followerEpoch: FOLLOWER_EPOCH - 1 }, 'STALE_BROKER_EPOCH'],
+  ])('rejects a hello with %s', async (_, change, code) => {
     const follower = connect();
     follower.stream.write(hello(change));
     expect(await follower.end()).toMatchObject({ errorName: code });
   });
 
-  it('comes first', async () => {
+  it('rejects a stream that does not start with a hello', async () => {
     const follower = connect();
     follower.stream.write(follow());
     expect(await follower.end()).toMatchObject({ errorName: 'INVALID_REQUEST' });
   });
 
-  it('ends the earlier stream of the same follower, and an earlier one that comes late is refused', async () => {
+  it('a new session closes the follower’s previous stream, and an older session is rejected', async () => {
     const first = await following(5);
     const second = await following(6);
     expect(await first.end()).toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
@@ -104,8 +104,8 @@ describe('the hello', () => {
   });
 });
 
-describe('a follow', () => {
-  it('is answered with where logs part', async () => {
+describe('follow requests', () => {
+  it('reports whether and where the follower’s log diverges', async () => {
     await produce('a', 'b');
     const follower = await following();
     follower.stream.write(follow({ handle: 1 }));
@@ -116,7 +116,7 @@ describe('a follow', () => {
     expect(await answerOf(follower, 3)).toEqual({ $case: 'diverging', diverging: { epoch: 0, endOffset: 2 } });
   });
 
-  it('restarts a follower at the batch in which the log starts', async () => {
+  it('restarts a follower at the batch that contains the log start offset', async () => {
     await produce('a', 'b', 'c');
     const request = { entries: [{ topic: 'orders', partition: 0, beforeOffset: 2 }] };
     // A fenced follower does not hold back the high watermark.
@@ -142,9 +142,9 @@ describe('a follow', () => {
   });
 
   it.each([
-    ['a topic that is not here', { topicId: 'nowhere' }, 'UNKNOWN_TOPIC_ID'],
-    ['a later epoch', { leaderEpoch: 4 }, 'UNKNOWN_LEADER_EPOCH'],
-  ])('is ended for %s, and the stream goes on', async (_, change, code) => {
+    ['an unknown topic', { topicId: 'nowhere' }, 'UNKNOWN_TOPIC_ID'],
+    ['a future leader epoch', { leaderEpoch: 4 }, 'UNKNOWN_LEADER_EPOCH'],
+  ])('rejects a follow request for %s, and keeps the stream open', async (_, change, code) => {
     const follower = await following();
     follower.stream.write(follow({ handle: 1, ...change }));
     expect(await endOf(follower, 1)).toBe(code);
@@ -152,7 +152,7 @@ describe('a follow', () => {
     expect(await answerOf(follower, 2)).toMatchObject({ $case: 'agreed' });
   });
 
-  it('ends with the leader epoch', async () => {
+  it('ends a follow request with FENCED_LEADER_EPOCH when the leader epoch changes', async () => {
     const follower = await following();
     follower.stream.write(follow());
     await answerOf(follower);
@@ -165,8 +165,8 @@ describe('a follow', () => {
   });
 });
 
-describe('batches', () => {
-  it('come byte for byte, within the credit, and as soon as they are appended', async () => {
+describe('replicated batches', () => {
+  it('sends batches unchanged and within credit, as soon as they are appended', async () => {
     await produce('a');
     const follower = await following();
     follower.stream.write(follow());
@@ -174,7 +174,7 @@ describe('batches', () => {
     expect(batchesOf(follower)).toEqual([]);
     follower.stream.write(credit(1));
     await follower.until(() => batchesOf(follower).length === 1);
-    // Overdrawn by the first: the second waits.
+    // The first batch exceeded the credit, so the second one waits.
     await produce('b');
     follower.stream.write(request({ $case: 'ping', ping: { number: 1 } }));
     await follower.find(({ part }) => part?.$case === 'pong');
@@ -192,7 +192,7 @@ describe('batches', () => {
   });
 });
 
-it('a partition in sync does not wait for one that catches up and has used the credit', async () => {
+it('an in-sync partition does not wait for credit that a lagging partition has used up', async () => {
   await produce('a');
   const follower = await following();
   follower.stream.write(follow({ handle: 1 }));
@@ -212,8 +212,8 @@ it('a partition in sync does not wait for one that catches up and has used the c
   expect(batchesOf(follower)).toHaveLength(2);
 });
 
-describe('acknowledgements', () => {
-  it('admit the follower, move the watermark, and the follower hears of it while idle', async () => {
+describe('follower acknowledgements', () => {
+  it('acknowledgements add the follower to the ISR and advance the high watermark, which it then receives', async () => {
     const follower = await following();
     follower.stream.write(follow());
     await answerOf(follower);
@@ -234,7 +234,7 @@ describe('acknowledgements', () => {
     await follower.find(({ part }) => part?.$case === 'marks' && part.marks.partitions[0]?.highWatermark === 1);
   });
 
-  it('of what the leader does not have end the stream, and of a handle that is over are nothing', async () => {
+  it('fails the stream for an acknowledgement beyond the log end, and ignores an unknown handle', async () => {
     const follower = await following();
     follower.stream.write(acknowledge(5, 99));
     follower.stream.write(follow());
@@ -244,7 +244,7 @@ describe('acknowledgements', () => {
     expect(broker.controller.proposals).toEqual([]);
   });
 
-  it('a proposal that is refused is made again when the follower is heard of', async () => {
+  it('retries a rejected ISR expansion when the follower’s registration changes', async () => {
     broker.controller.proposalErrors.push(new BarnabasError('INELIGIBLE_REPLICA', 'not now'));
     const follower = await following();
     follower.stream.write(follow());
@@ -266,7 +266,7 @@ describe('acknowledgements', () => {
   });
 });
 
-it('a follower that goes silent is given up', async () => {
+it('closes the stream of a follower that is silent for replica.socket.timeout.ms', async () => {
   await broker.stop();
   broker = await TestBroker.start({ config: { 'replica.socket.timeout.ms': 30 } });
   const follower = connect();

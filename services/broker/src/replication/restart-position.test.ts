@@ -10,7 +10,10 @@ test.each<[string, [compactedTo: number, expiredTo: number], [logEnd: number, ex
   ['its copy began at a leader that was compacted further', [40, 0], [10, 60], true],
   ['it has just started again, at a leader with a partial copy', [120, 120], [0, 100], false],
   ['it runs an older release', [80, 50], [10], false],
-])('%s', (_name, [compactedTo, expiredTo], [logEndOffset, tombstonesExpiredTo], isAtRisk) => {
-  const leader = { logEndOffset: 100, compactedTo, tombstonesExpiredTo: expiredTo };
-  expect(mayMissTombstones(leader, { logEndOffset, tombstonesExpiredTo } as Follow)).toBe(isAtRisk);
-});
+])(
+  'decides whether a follower may miss tombstones when %s',
+  (_name, [compactedTo, expiredTo], [logEndOffset, tombstonesExpiredTo], isAtRisk) => {
+    const leader = { logEndOffset: 100, compactedTo, tombstonesExpiredTo: expiredTo };
+    expect(mayMissTombstones(leader, { logEndOffset, tombstonesExpiredTo } as Follow)).toBe(isAtRisk);
+  },
+);

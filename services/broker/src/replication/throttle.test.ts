@@ -6,7 +6,7 @@ const time = () => new VirtualTime();
 const behind = { topic: 'orders', partition: 0, isr: [1] };
 
 describe('a token bucket', () => {
-  it('gives its rate, at most a second of it at once, and takes back what was overdrawn', () => {
+  it('refills at its rate, holds at most one second of tokens, and can be overdrawn', () => {
     const clock = time();
     const bucket = new TokenBucket(() => 100, clock);
     expect(bucket.tokens).toBe(100);
@@ -18,7 +18,7 @@ describe('a token bucket', () => {
     expect(bucket.tokens).toBe(100);
   });
 
-  it('without a rate is no limit, and follows a rate that is set while it runs', () => {
+  it('is unlimited without a rate, and applies a rate that is set later', () => {
     const clock = time();
     let rate = Infinity;
     const bucket = new TokenBucket(() => rate, clock);
@@ -30,10 +30,10 @@ describe('a token bucket', () => {
   });
 });
 
-describe('the throttle of a leader', () => {
+describe('leader replication throttle', () => {
   const rules = { rate: () => 1000, names: (_topic: string, partition: number) => partition === 0 };
 
-  it('holds back who catches up and is named, and says when it has room', () => {
+  it('delays a throttled replica that is catching up, and notifies it when it may continue', () => {
     const clock = time();
     const throttle = new LeaderThrottle(rules, clock, clock);
     let opened = 0;
@@ -50,7 +50,7 @@ describe('the throttle of a leader', () => {
     throttle.stop();
   });
 
-  it('never holds back a replica in sync, nor one that is not named, and counts neither', () => {
+  it('neither delays nor counts in-sync or unthrottled replicas', () => {
     const clock = time();
     const throttle = new LeaderThrottle(rules, clock, clock);
     const waiting = { throttleOpened: () => {} };
@@ -65,8 +65,8 @@ describe('the throttle of a leader', () => {
   });
 });
 
-describe('the credit of a follower that is throttled', () => {
-  it('comes at the rate of the broker, over all leaders, and only while something is throttled', () => {
+describe('follower replication throttle', () => {
+  it('grants credit at the broker’s rate across all leaders, and only while a partition is throttled', () => {
     const clock = time();
     const bucket = new TokenBucket(() => 1000, clock);
     const granted = [0, 0];
@@ -87,7 +87,7 @@ describe('the credit of a follower that is throttled', () => {
     expect((granted[0] ?? 0) + (granted[1] ?? 0)).toBe(2000);
   });
 
-  it('is never more than the window', () => {
+  it('never grants more outstanding credit than the window', () => {
     const clock = time();
     let granted = 0;
     const bucket = new TokenBucket(() => 1e9, clock);

@@ -10,7 +10,7 @@ beforeEach(() => {
   log = new AggregatingLogger({ ...silentLogger, info: (message, facts = {}) => void lines.push([message, facts]) });
 });
 
-it('writes a few lines as they are, at the end of the turn', () => {
+it('writes a few log lines unchanged when it flushes', () => {
   log.info('changed', { topic: 'a', partition: 0 });
   log.info('cut', { topic: 'b' });
   log.info('changed', { topic: 'a', partition: 1 });
@@ -25,7 +25,7 @@ it('writes a few lines as they are, at the end of the turn', () => {
   expect(lines).toHaveLength(3);
 });
 
-it('makes one line of many, with their count and the first of them', () => {
+it('aggregates many similar lines into one, with their count and the first partition', () => {
   for (let partition = 0; partition < 1000; partition++) log.info('changed', { topic: 'a', partition });
   log.flush();
   expect(lines).toEqual([['changed', { partitions: 1000, firstTopic: 'a', firstPartition: 0 }]]);

@@ -1,4 +1,4 @@
-/** When disks count as full, and for whom. */
+/** When a disk counts as full, and which writes it then rejects. */
 import { silentLogger } from '@barnabas/common';
 import type { DiskSpace } from '@barnabas/store';
 import { DiskSpaceMonitor, reserveOf } from './disk-space-monitor.js';
@@ -27,7 +27,7 @@ beforeEach(() => {
 });
 
 const at = (partition: number, topic = 't') => ({ topic, topicId: topic, partition });
-/** Of 100 MiB. */
+/** Sets the free space of a 100 MiB disk. */
 function usable(partition: number, mib: number): void {
   disks.set(`/disk${partition}`, { totalBytes: 100 * MIB, usableBytes: mib * MIB });
   now += 1_000;
@@ -39,15 +39,15 @@ test.each([
   ['400 MiB', 400 * MIB, 32 * MIB],
   ['10 GiB', 10_240 * MIB, 512 * MIB],
   ['4 TiB', 4 * 1024 * 1024 * MIB, 1024 * MIB],
-])('a disk of %s keeps what it can spare', (_size, totalBytes, expected) => {
+])('computes the reserved free space for a disk of %s', (_size, totalBytes, expected) => {
   expect(reserveOf(totalBytes)).toBe(expected);
 });
 
-test('records are refused before the disk is full, with where and what to do; coordinators go on for longer', () => {
+test('rejects client writes before the disk is full, and accepts coordinator writes for longer', () => {
   usable(0, 21);
   usable(1, 90);
   expect(room.refusal(at(0), MIB)).toBeUndefined();
-  // The disk has not been looked at since: what was taken counts.
+  // The next check finds only the reserve left.
   usable(0, 20);
   const refused = room.refusal(at(0), 1);
   expect(refused?.errorName).toBe('KAFKA_STORAGE_ERROR');
@@ -60,7 +60,7 @@ test('records are refused before the disk is full, with where and what to do; co
   expect(room.refusal(at(0, '__consumer_offsets'), MIB)?.errorName).toBe('KAFKA_STORAGE_ERROR');
 });
 
-test('a full disk takes records again by itself, once there is room for more than a few', () => {
+test('accepts writes again once a full disk has free space well above the reserve', () => {
   usable(0, 20);
   expect(room.refusal(at(0), 1)).toBeDefined();
   usable(0, 22);
@@ -74,7 +74,7 @@ test('a full disk takes records again by itself, once there is room for more tha
   ]);
 });
 
-test('the controller hears which replicas another broker should lead', () => {
+test('reports the replicas on full disks whose leadership should move', () => {
   const on = (partition: number, topic = 't') => ({ ...at(partition, topic), replicas: [7, 8] });
   const all = [on(0), on(1), on(2), on(0, '__consumer_offsets'), { ...at(0, 'alone'), replicas: [7] }];
   for (const partition of [0, 1, 2]) usable(partition, partition === 1 ? 90 : 15);
@@ -84,19 +84,19 @@ test('the controller hears which replicas another broker should lead', () => {
     { topicId: 't', partitions: [0, 2] },
     { topicId: '__consumer_offsets', partitions: [0] },
   ]);
-  // A little more than what is held back is not enough.
+  // Slightly more than the reserve is not enough.
   for (const partition of [0, 2]) usable(partition, 21);
   expect(room.fullReplicas(all)).toEqual([{ topicId: 't', partitions: [0, 2] }]);
   for (const partition of [0, 2]) usable(partition, 30);
   expect(room.fullReplicas(all)).toEqual([]);
 });
 
-test('logs without a disk are never full', () => {
+test('a log directory without disk statistics is never full', () => {
   expect(room.refusal(at(5), 1_000_000 * MIB)).toBeUndefined();
   expect(room.mayOpen(at(5))).toBe(true);
 });
 
-test('a log that has failed for want of room is opened where there is some', () => {
+test('allows reopening a log only once its disk has free space', () => {
   usable(0, 2);
   expect(room.mayOpen(at(0))).toBe(false);
   usable(0, 8);

@@ -16,7 +16,7 @@ function imageOf(...states: readonly State[]): MetadataImage {
   return delta.apply({ offset: 1, term: 1 });
 }
 
-/** Whether broker 1 is ready with this image at once; else it is when its time is over. */
+/** Returns whether broker 1 is ready at once with these partitions, rather than at the timeout. */
 async function isReady(...states: readonly State[]): Promise<boolean> {
   const image = imageOf(...states);
   let met = false;
@@ -25,14 +25,14 @@ async function isReady(...states: readonly State[]): Promise<boolean> {
   return met;
 }
 
-it('a broker is ready when it is in sync wherever another one leads', async () => {
+it('a broker is ready once it is in the ISR of every partition that it follows', async () => {
   expect(await isReady()).toBe(true);
   const inSync = { leader: 2, isr: [2, 1] };
   expect(await isReady(inSync, { leader: 2, isr: [2], replicas: [2, 3] })).toBe(true);
   expect(await isReady(inSync, { leader: 2, isr: [2] })).toBe(false);
 });
 
-it('a broker does not wait for brokers that may wait for it', async () => {
+it('readiness ignores leaderless partitions, its own leaderships and replicas being added', async () => {
   expect(await isReady({ leader: -1, isr: [2] })).toBe(true);
   expect(await isReady({ leader: 1, isr: [1] })).toBe(true);
   expect(await isReady({ leader: 2, isr: [2], addingReplicas: [1] })).toBe(true);

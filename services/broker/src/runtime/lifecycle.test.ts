@@ -1,4 +1,4 @@
-/** What a broker knows of itself between heartbeats. Its registration, fencing and leave: broker.test.ts. */
+/** How a broker confirms its leadership between heartbeats. broker.test.ts covers registration and shutdown. */
 import { SeededRandom, silentLogger, VirtualTime } from '@barnabas/common';
 import { emptyImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -11,7 +11,7 @@ const time = new VirtualTime();
 const broker = { id: 1, epoch: 5, fenced: false };
 const image = { ...emptyImage, offset: 10, brokers: new Map([[1, broker]]) } as unknown as MetadataImage;
 let answer: () => Promise<internal.BrokerHeartbeatResponse>;
-/** How far the broker has followed the metadata log, and who waits for more. */
+/** The broker's metadata offset, and the callbacks that wait for it to advance. */
 let followed: number;
 let waiting: (() => void)[];
 let lifecycle: BrokerLifecycle;
@@ -24,7 +24,7 @@ async function settle(): Promise<void> {
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Time passes in steps in which heartbeats go and come. */
+/** Advances time in small steps, so that heartbeats complete. */
 async function pass(ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 100) {
     await settle();
@@ -76,14 +76,14 @@ beforeEach(async () => {
 });
 afterEach(() => lifecycle.stop());
 
-test('a broker that the controller answers is sure of what it leads', async () => {
+test('leadership is confirmed at once while heartbeats succeed', async () => {
   for (let beats = 0; beats < 5; beats++) {
     await pass(1_900);
     expect(lifecycle.confirmLeadership()).toBeUndefined();
   }
 });
 
-test('a broker whose watched stream closes is unsure until its next heartbeat, and opens another stream', async () => {
+test('when the WatchBroker stream closes, leadership is unconfirmed until a heartbeat, and the stream reopens', async () => {
   await pass(3 * INTERVAL_MS);
   expect(watches).toHaveLength(1);
   watches[0]?.();
@@ -92,8 +92,8 @@ test('a broker whose watched stream closes is unsure until its next heartbeat, a
   expect([lifecycle.confirmLeadership(), watches.length]).toEqual([undefined, 2]);
 });
 
-test('one that has stood still asks first, and has then heard what was decided meanwhile', async () => {
-  // At once: nothing that comes meanwhile is looked at.
+test('after a stall, confirming leadership waits for a heartbeat and for metadata to catch up', async () => {
+  // Advance time in one step, as if the process had been paused.
   time.advance(10 * INTERVAL_MS);
   answer = async () => ({ ...(await calm()), metadataOffset: 20 });
   let isSure = false;
@@ -107,7 +107,7 @@ test('one that has stood still asks first, and has then heard what was decided m
   expect(lifecycle.confirmLeadership()).toBeUndefined();
 });
 
-test('one that no controller answers goes on when that is plain, and asks again', async () => {
+test('without a controller, confirming leadership waits for one failed heartbeat each time', async () => {
   answer = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'cut off'));
   await pass(3 * INTERVAL_MS);
   let isSure = false;
@@ -121,7 +121,7 @@ test('one that no controller answers goes on when that is plain, and asks again'
   expect(lifecycle.confirmLeadership()).toBeUndefined();
 });
 
-test('who waits for a heartbeat that is on its way goes on when the broker stops', async () => {
+test('stopping the broker releases callers that wait for an in-flight heartbeat', async () => {
   time.advance(10 * INTERVAL_MS);
   let cutOff: (error: Error) => void = () => undefined;
   answer = () => new Promise((_, reject) => (cutOff = reject));

@@ -78,7 +78,7 @@ const noReplication: ReplicationPort = {
   propose() {},
 };
 
-/** Resolves with the one answer. */
+/** Produces the batches, and resolves with the outcome. */
 function produced(driven: Driven, batches: Buffer, ownsBuffer = false): Promise<ProduceOutcome> {
   const { promise, resolve } = deferred<ProduceOutcome>();
   const token = { answer: resolve, appended() {}, written() {} };
@@ -86,9 +86,9 @@ function produced(driven: Driven, batches: Buffer, ownsBuffer = false): Promise<
   return promise;
 }
 
-describe('a driver that is stopped', () => {
-  // Otherwise a reader that comes meanwhile is told that its offset is out of range of an empty log.
-  it('hands out no log, not even one whose opening was under way', async () => {
+describe('a stopped replica driver', () => {
+  // Otherwise a concurrent reader would get OFFSET_OUT_OF_RANGE from an empty log.
+  it('returns no log after it stops, even if the log was already opening', async () => {
     const { driver, partition } = await aDriver();
     const opening = driver.openLog(partition);
     const stopping = driver.stop();
@@ -98,8 +98,8 @@ describe('a driver that is stopped', () => {
   });
 });
 
-describe('a log whose batches are of a leader epoch that there never was', () => {
-  it('goes offline alone, and the broker goes on', async () => {
+describe('a log with batches from a future leader epoch', () => {
+  it('takes the partition offline without failing the broker', async () => {
     const { driver, partition, logs, faults } = await aDriver();
     const damaged = await logs.openLog(partition, DEFAULT_LOG_CONFIG);
     await damaged.appendAsLeader(aBatch(), { leaderEpoch: 9, now: 1 }).stable;
@@ -113,8 +113,8 @@ describe('a log whose batches are of a leader epoch that there never was', () =>
   });
 });
 
-describe('a replica that is taken away and comes back', () => {
-  it('has nothing to do with appends to the log that went', async () => {
+describe('a replica that is removed and assigned again', () => {
+  it('starts with an empty log, unaffected by pending appends to the old one', async () => {
     const driven = await aDriver();
     const { driver, factory } = driven;
     driver.startReplication(noReplication);
@@ -138,15 +138,18 @@ describe('a replica that is taken away and comes back', () => {
 });
 
 describe('a produce entry', () => {
-  // The log writes the base offset into what it keeps.
+  // The log writes the base offset into the buffer that it keeps.
   it.each([
     [true, 1n],
     [false, 0n],
-  ])('is kept by the log as it is only if it was handed over: %s', async (handedOver, baseOffset) => {
-    const driven = await aDriver();
-    await produced(driven, aBatch());
-    const batch = aBatch();
-    await expect(produced(driven, batch, handedOver)).resolves.toMatchObject({ kind: 'appended', baseOffset: 1 });
-    expect(batch.readBigInt64BE(0)).toBe(baseOffset);
-  });
+  ])(
+    'modifies the batch buffer in place only if the caller transferred ownership: %s',
+    async (handedOver, baseOffset) => {
+      const driven = await aDriver();
+      await produced(driven, aBatch());
+      const batch = aBatch();
+      await expect(produced(driven, batch, handedOver)).resolves.toMatchObject({ kind: 'appended', baseOffset: 1 });
+      expect(batch.readBigInt64BE(0)).toBe(baseOffset);
+    },
+  );
 });

@@ -7,7 +7,7 @@ type Driver = NonNullable<ReturnType<TenantMeterOptions['driver']>>;
 
 const entries = new Map([['max.stored.bytes', '100']]);
 const configs = ConfigsImage.empty.with('tenant', ConfigsImage.empty.tenants.set('shop', entries));
-/** Undefined: the log is not open. */
+/** Log sizes by topic. Undefined means that the log is not open. */
 const sizes: Record<string, number | undefined> = {};
 const partitions = [
   { topic: 'shop.a', isLeader: true },
@@ -22,7 +22,7 @@ const driver = {
   openLog: ({ topic }: { readonly topic: string }) => Promise.resolve((sizes[topic] = 30)),
 } as unknown as Driver;
 
-test('leaders tell what is in their logs, opening those whose size they do not know, and how fast it grows', () => {
+test('reports a tenant’s stored bytes and throughput for led partitions, opening logs of unknown size', () => {
   Object.assign(sizes, { 'shop.a': 12, 'shop.followed': 1_000, other: 1_000 });
   const clock = new VirtualTime();
   const meter = new TenantMeter({
@@ -39,7 +39,7 @@ test('leaders tell what is in their logs, opening those whose size they do not k
   meter.appended('other', 5_000);
   meter.fetched('shop.b', 1_000);
   expect(told()).toMatchObject({ writeRate: 500, readRate: 100 });
-  // What was written more than two windows ago counts no more.
+  // Writes from more than two windows ago no longer count.
   for (let window = 0; window < 3; window += 1) {
     clock.advance(15_000);
     told();
@@ -47,7 +47,7 @@ test('leaders tell what is in their logs, opening those whose size they do not k
   expect(told()?.writeRate).toBe(0);
 });
 
-test('producers are refused while the controller says that their tenant is full', () => {
+test('rejects produce requests while the controller reports the tenant’s storage as full', () => {
   const meter = new TenantMeter({
     clock: new VirtualTime(),
     metrics: noMetrics,

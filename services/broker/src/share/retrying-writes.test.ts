@@ -1,4 +1,4 @@
-/** A share coordinator whose log refuses to take records for a while. */
+/** A share coordinator whose log temporarily rejects appends. */
 import { VirtualTime } from '@barnabas/common';
 import { emptyImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -81,7 +81,7 @@ function group() {
 
 const lacksReplicas = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
 
-test('what was accepted while the log refused it holds, though its lock has ended meanwhile', async () => {
+test('an acknowledgement survives rejected appends, even if the record’s lock expires meanwhile', async () => {
   const { time, state, writes, partition, acknowledge } = group();
   state.refusal = lacksReplicas;
   const accepted = acknowledge(v1.AcknowledgeType.ACCEPT);
@@ -93,7 +93,7 @@ test('what was accepted while the log refused it holds, though its lock has ende
   expect([writes.isPaused, partition?.startOffset, partition?.progress.tried(0)]).toEqual([false, 1, undefined]);
 });
 
-test('what is written is answered when it is committed, however long that takes', async () => {
+test('responds to an acknowledgement when it is committed, even after the commit timeout', async () => {
   const { time, state, acknowledge } = group();
   state.commits = false;
   let answer: readonly number[] | undefined;
@@ -107,7 +107,7 @@ test('what is written is answered when it is committed, however long that takes'
   expect(await accepted).toEqual([]);
 });
 
-test('what waits ends with the coordinator', async () => {
+test('pending acknowledgements fail when the coordinator stops', async () => {
   const { state, runtime, writes, acknowledge } = group();
   state.refusal = lacksReplicas;
   const released = acknowledge(v1.AcknowledgeType.RELEASE);

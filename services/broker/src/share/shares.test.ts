@@ -1,4 +1,4 @@
-/** Share groups over the wire of one broker: what consumers get, again, and no more. */
+/** Share groups through the RPCs of one broker: delivery, redelivery and dead letters. */
 import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { SHARE_GROUP_STATE_TOPIC, v1 } from '@barnabas/protocol';
@@ -37,7 +37,7 @@ async function send(value: string, { key, headers = {}, partition = 0, timestamp
   expect(results[0]?.error).toBeUndefined();
 }
 
-/** A consumer as any language has it. */
+/** A consumer that uses the RPCs directly, as a client in any language would. */
 class WireConsumer {
   readonly recorded: Recorded<v1.ShareConsumeResponse, v1.ShareConsumeRequest>;
   #correlationId = 0;
@@ -60,13 +60,13 @@ class WireConsumer {
     );
   }
 
-  /** Values and delivery counts of the first records, once there are so many. */
+  /** Waits for `count` records, and returns all records so far as value/deliveryCount. */
   async got(count: number): Promise<string[]> {
     await this.recorded.until(() => this.records.length >= count);
     return this.records.map(({ record, deliveryCount }) => `${String(record?.value)}/${deliveryCount}`);
   }
 
-  /** The offsets that were refused. */
+  /** Acknowledges a record, and returns the offsets that the broker rejected. */
   async acknowledge(
     index: number,
     type: v1.AcknowledgeType,
@@ -107,7 +107,7 @@ async function dead(): Promise<v1.ConsumedRecord[]> {
   return consumed.messages.flatMap(({ records }) => records);
 }
 
-test('consumers share the records of a topic, and what is accepted stays so when the broker starts again', async () => {
+test('consumers share a topic’s records, and accepted records stay accepted after a broker restart', async () => {
   for (const value of ['a', 'b', 'c', 'd']) await send(value);
   const one = new WireConsumer({}, { maxRecords: 2 });
   expect(await one.got(2)).toEqual(['a/1', 'b/1']);
@@ -125,7 +125,7 @@ test('consumers share the records of a topic, and what is accepted stays so when
   expect(await next.got(2)).toEqual(['a/1', 'd/1']);
 });
 
-test('a released record is delivered again, and dead with its reason at the limit', async () => {
+test('redelivers a released record, and dead-letters it with the reason at the delivery limit', async () => {
   const consumer = new WireConsumer({ deliveryCountLimit: 2, deadLetterTopic: 'dead' });
   await send('broken', { key: 'k', headers: { trace: '1' } });
   await consumer.got(1);
@@ -146,7 +146,7 @@ test('a released record is delivered again, and dead with its reason at the limi
   });
 });
 
-test('a record that is dropped at the limit is logged and counted', async () => {
+test('logs and counts a record that is dropped at the delivery limit', async () => {
   const warn = jest.fn();
   await broker.stop();
   const logger: Logger = { ...silentLogger, warn, child: () => logger };
@@ -163,7 +163,7 @@ test('a record that is dropped at the limit is logged and counted', async () => 
   );
 });
 
-test('a key waits for its first record, and others go on', async () => {
+test('holds back a record until the previous one with its key is accepted, without blocking other keys', async () => {
   const consumer = new WireConsumer({ retryBackoffMs: 1 });
   for (const [key, value] of [
     ['a', 'a1'],
@@ -178,7 +178,7 @@ test('a key waits for its first record, and others go on', async () => {
   expect((await consumer.got(4))[3]).toBe('a2/1');
 });
 
-test('records wait for their time, and are not delivered after it', async () => {
+test('delivers a delayed record when it is due, and never delivers an expired one', async () => {
   const consumer = new WireConsumer();
   const now = Date.now();
   await send('later', { headers: { 'barnabas.deliver.at.ms': String(now + 300) } });
@@ -194,7 +194,7 @@ test('records wait for their time, and are not delivered after it', async () => 
   });
 });
 
-test('a group begins with records of a time, and at the end of a log that has none of them', async () => {
+test('BY_DURATION starts at the first recent record, or at the log end if there is none', async () => {
   await send('of yesterday', { timestampMs: Date.now() - 86_400_000 });
   await send('of this hour');
   await send('old too', { partition: 1, timestampMs: Date.now() - 86_400_000 });
@@ -206,7 +206,7 @@ test('a group begins with records of a time, and at the end of a log that has no
   expect(settings).toMatchObject(hour);
 });
 
-test('a record that has expired was not delivered, and lets the next of its key go on', async () => {
+test('dead-letters an expired record without delivering it, and unblocks its key', async () => {
   await send('too late', { key: 'k', headers: { 'barnabas.expires.at.ms': '1' } });
   await send('in time', { key: 'k' });
   const consumer = new WireConsumer({ deadLetterTopic: 'dead' });
@@ -216,7 +216,7 @@ test('a record that has expired was not delivered, and lets the next of its key 
   expect([String(letter?.value), String(deliveries)]).toEqual(['too late', '0']);
 });
 
-test('a dead letter that was sent back comes to its own group alone', async () => {
+test('delivers a redriven dead letter only to its own group', async () => {
   await send('for others', { headers: { 'barnabas.group.id': 'others' } });
   await send('for workers', { headers: { 'barnabas.group.id': 'workers' } });
   const consumer = new WireConsumer();
@@ -225,7 +225,7 @@ test('a dead letter that was sent back comes to its own group alone', async () =
   expect((await described()).partitions[0]).toMatchObject({ startOffset: 2, depth: 0 });
 });
 
-test('what a consumer holds goes to others when its lock ends or it leaves', async () => {
+test('redelivers a record when its lock expires or its consumer leaves', async () => {
   const slow = new WireConsumer({ recordLockDurationMs: 200 }, { maxRecords: 1 });
   await send('a');
   await slow.got(1);
@@ -266,7 +266,7 @@ test('a draining consumer gets no more records, and still acknowledges those tha
   await next.close();
 });
 
-/** How many replicas in sync the coordinator's log asks for. It has one of two. */
+/** Sets min.insync.replicas of the share state topic, which has one of its two replicas in sync. */
 async function stateNeeds(replicas: number): Promise<void> {
   broker.controller.setConfig(SHARE_GROUP_STATE_TOPIC, 'min.insync.replicas', String(replicas));
   await broker.caughtUp();
@@ -275,7 +275,7 @@ async function stateNeeds(replicas: number): Promise<void> {
 const stateTopic = (): string =>
   broker.controller.createTopic(SHARE_GROUP_STATE_TOPIC, [{ leader: 1, replicas: [1, 2], isr: [1] }]);
 
-test('while the log of the coordinator lacks replicas, consumers keep their records, and are answered afterwards', async () => {
+test('while the state topic lacks replicas, consumers keep their records and acknowledgements wait', async () => {
   stateTopic();
   await send('a', { key: 'k' });
   await send('b', { key: 'k' });
@@ -292,12 +292,12 @@ test('while the log of the coordinator lacks replicas, consumers keep their reco
   expect(next).toBe('b/1');
 });
 
-test('a consumer that is gone while the log lacks replicas leaves its locks, and its work can still be accepted', async () => {
+test('keeps the locks of a consumer that disconnects while the state topic lacks replicas', async () => {
   stateTopic();
   for (const value of ['done', 'open']) await send(value);
   const gone = new WireConsumer();
   await gone.got(2);
-  // It has started both.
+  // The consumer has started processing both records.
   await gone.acknowledge(1, RENEW);
   await stateNeeds(2);
   gone.recorded.stream.cancel();
@@ -312,7 +312,7 @@ test('a consumer that is gone while the log lacks replicas leaves its locks, and
   expect(next.records).toEqual([]);
 });
 
-test('a record is rejected for good, and bad requests are refused', async () => {
+test('dead-letters a rejected record, resets and deletes the group, and rejects invalid requests', async () => {
   const consumer = new WireConsumer({ deadLetterTopic: 'dead' });
   await send('a');
   await consumer.got(1);
@@ -336,7 +336,7 @@ test('a record is rejected for good, and bad requests are refused', async () => 
   expect(SHARE_GROUP_STATE_TOPIC).toBe('__share_group_state');
 });
 
-test('what retention has deleted is passed over, and a deleted topic ends its consumers', async () => {
+test('skips deleted records, and closes consumer streams when the topic is deleted', async () => {
   for (const value of ['a', 'b', 'c', 'd']) await send(value);
   const first = new WireConsumer();
   await first.got(4);
@@ -353,7 +353,7 @@ test('what retention has deleted is passed over, and a deleted topic ends its co
   expect((await described()).partitions).toEqual([]);
 });
 
-test('a record that waits for another delivery outlives the time for which its topic keeps records', async () => {
+test('appends a released record again if retention could delete it before its redelivery', async () => {
   await broker.stop();
   broker = await TestBroker.start({ config: { ...config, 'log.retention.ms': 1_000 } });
   await broker.topic('orders', 2);

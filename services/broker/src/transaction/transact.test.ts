@@ -1,4 +1,4 @@
-/** TransactStream, where one stream is one transaction, whatever ends it; and its unary twin. */
+/** The TransactStream RPC, in which each stream is one transaction, and the unary Transact RPC. */
 import { TRANSACTION_VERSION } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import { Recorded } from '../test-kit/requests.js';
@@ -55,12 +55,12 @@ async function committed(): Promise<[string[], number | undefined]> {
   return [values, found.offsets[0]?.offset];
 }
 
-test('what a stream has sent is committed with its offsets', async () => {
+test('commits a stream’s records together with its offsets', async () => {
   expect(await transact(BEGIN, records('a', 'b'), offsets(7), records('c'), COMMIT)).toBe(true);
   expect(await committed()).toEqual([['a', 'b', 'c'], 7]);
 });
 
-test('a whole transaction is one call', async () => {
+test('commits records and offsets in a single unary call', async () => {
   const client = broker.connector.channel(BROKER_ADDRESS).client(v1.TransactionServiceDefinition);
   const request = v1.TransactRequest.create({ ...BEGIN, ...records('a'), ...offsets(3) });
   expect(await client.transact(request)).toMatchObject({ committed: true });
@@ -68,7 +68,7 @@ test('a whole transaction is one call', async () => {
   await expect(client.transact(v1.TransactRequest.create())).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
 });
 
-test('transactions of one partition that follow each other write nothing but their records', async () => {
+test('consecutive single-partition transactions write no markers after the first', async () => {
   const client = broker.connector.channel(BROKER_ADDRESS).client(v1.TransactionServiceDefinition);
   const send = (value: string, more: Request = {}) =>
     client.transact(v1.TransactRequest.create({ ...BEGIN, ...records(value), ...more }));
@@ -77,9 +77,9 @@ test('transactions of one partition that follow each other write nothing but the
     const partitions = [{ topic: 'orders', partition: 0 }];
     return (await client.describeProducers({ partitions })).partitions[0]?.producers[0];
   };
-  // The first one has a marker; the others share an epoch and go on with its sequences.
+  // The first transaction has a marker. The others share an epoch and continue its sequence numbers.
   expect(await ends()).toMatchObject({ lastSequence: 2, transactionStartOffset: -1 });
-  // Another producer begins elsewhere: the next call does so too, and writes once.
+  // Another producer takes the transactional id, so the next call re-initializes and writes once.
   await client.initTransactions(v1.InitTransactionsRequest.create({ transactionalId: 'thin' }));
   await send('e');
   await send('f', offsets(5));
@@ -87,7 +87,7 @@ test('transactions of one partition that follow each other write nothing but the
   expect(await committed()).toEqual([['a', 'b', 'c', 'd', 'e', 'f', 'g'], 5]);
 });
 
-describe('a repeated call', () => {
+describe('a retried Transact call', () => {
   const send = (request: Request) =>
     broker.connector
       .channel(BROKER_ADDRESS)
@@ -123,25 +123,25 @@ describe('a repeated call', () => {
     expect((await committed())[0]).toEqual(['a', 'b']);
   });
 
-  test('is executed if the first attempt was aborted', async () => {
+  test('executes a retry if the first attempt was aborted', async () => {
     expect(await transact({ ...BEGIN, ...call('a') })).toBe('INVALID_TXN_STATE');
     expect((await send(call('a'))).duplicate).toBeUndefined();
     expect((await committed())[0]).toEqual(['a']);
   });
 
-  test('is recognized for 64 commits', async () => {
+  test('recognizes a duplicate among the last 64 commits', async () => {
     for (let n = 0; n <= 64; n++) await send(call(`${n}`));
     await transact(BEGIN, COMMIT);
     expect((await send(call('1'))).duplicate).toBe(true);
     expect((await send(call('0'))).duplicate).toBeUndefined();
   });
 
-  test('without a request id or a member writes again', async () => {
+  test('writes again without a request id or a group member', async () => {
     for (const _ of [1, 2]) await send({ ...records('a'), ...offsets(1) });
     expect((await committed())[0]).toEqual(['a', 'a']);
   });
 
-  test('needs a valid request id', async () => {
+  test('rejects an invalid request id', async () => {
     for (const request of [{ requestId: '' }, { requestId: 'x'.repeat(256) }, { requestId: 'a', prepare: true }]) {
       await expect(send(request)).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
     }
@@ -149,7 +149,7 @@ describe('a repeated call', () => {
   });
 });
 
-test('a prepared transaction waits for the call that completes it', async () => {
+test('a prepared transaction stays open until CompleteTransaction', async () => {
   const client = broker.connector.channel(BROKER_ADDRESS).client(v1.TransactionServiceDefinition);
   const prepare = async (value: string) => {
     const request = v1.TransactRequest.create({ ...BEGIN, ...records(value), ...offsets(3), prepare: true });
@@ -162,13 +162,13 @@ test('a prepared transaction waits for the call that completes it', async () => 
   expect(await committed()).toEqual([['a'], 3]);
   await prepare('b');
   expect(await transact(BEGIN, records('c'), COMMIT)).toBe('INVALID_TXN_STATE');
-  // The database has kept the first alone.
+  // The external database has stored only the first state token.
   expect(await complete(state)).toEqual({ committed: false, error: undefined });
   expect(await transact(BEGIN, records('d'), COMMIT)).toBe(true);
   expect((await committed())[0]).toEqual(['a', 'd']);
 });
 
-test('a condition that does not hold aborts everything', async () => {
+test('aborts the whole transaction if an expected end offset does not match', async () => {
   const onlyAt = (expectedEndOffset: number, value: string): Request => ({
     records: [...(records(value).records ?? [])].map((one) => ({ ...one, expectedEndOffset })),
   });
@@ -177,13 +177,13 @@ test('a condition that does not hold aborts everything', async () => {
   expect((await committed())[0]).toEqual(['a', 'b']);
 });
 
-test('a stream that ends without a commit has written nothing', async () => {
+test('aborts the transaction if the stream ends without a commit', async () => {
   expect(await transact(BEGIN, records('a'), offsets(7))).toBe('INVALID_TXN_STATE');
   expect(await transact({ ...BEGIN, ...records('b'), ...COMMIT })).toBe(true);
   expect(await committed()).toEqual([['b'], -1]);
 });
 
-test('a stream that makes no sense is refused', async () => {
+test('rejects a stream that begins no transaction, or begins two', async () => {
   expect(await transact(records('a'), COMMIT)).toBe('INVALID_REQUEST');
   expect(await transact(BEGIN, BEGIN)).toBe('INVALID_REQUEST');
 });

@@ -1,4 +1,4 @@
-/** Transactions over the wire of one broker: what readers see, and what is refused to whom. */
+/** Transactions through the RPCs of one broker: isolation, fencing and timeouts. */
 import { TRANSACTION_VERSION } from '@barnabas/metadata';
 import { BatchBuilder, internal, markerRecord, v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
@@ -20,7 +20,7 @@ beforeEach(async () => {
 });
 afterEach(() => broker.stop());
 
-/** A producer that does what the protocol asks, and nothing more. */
+/** A minimal transactional producer that uses the RPCs directly. */
 class WireProducer {
   producerId = -1;
   producerEpoch = -1;
@@ -60,7 +60,7 @@ class WireProducer {
     return errorCodeOf(results[0]?.error);
   }
 
-  /** In a transaction that its leader may commit. */
+  /** Sends a record in a transaction that the partition leader may commit. */
   sendTo(partition: number, value: string): Promise<string | undefined> {
     return this.send(value, partition, {}, true);
   }
@@ -84,7 +84,7 @@ class WireProducer {
   }
 }
 
-/** The coordinator may be loading still. */
+/** Retries a call while the coordinator is loading. */
 async function retried<T extends { error: v1.Error | undefined }>(ask: () => Promise<T>): Promise<T> {
   for (;;) {
     const answer = await ask();
@@ -103,7 +103,7 @@ async function read(isolationLevel: v1.IsolationLevel, partition = 0): Promise<s
   return consumed.messages.flatMap(({ records }) => records.map(({ value }) => String(value)));
 }
 
-test('readers of committed records see a transaction once it is committed, and in order', async () => {
+test('read_committed consumers see a transaction only after its commit, in log order', async () => {
   const producer = await new WireProducer('p').init();
   expect([await producer.send('a'), await producer.send('b', 1), await producer.send('c')]).toEqual([
     undefined,
@@ -117,7 +117,7 @@ test('readers of committed records see a transaction once it is committed, and i
   expect([await read(READ_COMMITTED), await read(READ_COMMITTED, 1)]).toEqual([['a', 'c', 'behind'], ['b']]);
 });
 
-test('what was aborted is never seen by them, also after the log is opened again', async () => {
+test('read_committed consumers never see aborted records', async () => {
   const producer = await new WireProducer('p').init();
   await producer.send('no');
   expect(await producer.end(false)).toBeUndefined();
@@ -127,7 +127,7 @@ test('what was aborted is never seen by them, also after the log is opened again
   expect(await read(READ_COMMITTED)).toEqual(['yes']);
 });
 
-test('a record that is late of a transaction is refused, and joins no later one', async () => {
+test('rejects a late record from an ended transaction, so that it cannot join the next one', async () => {
   const producer = await new WireProducer('p').init();
   await producer.send('in time');
   const { producerEpoch } = producer;
@@ -140,7 +140,7 @@ test('a record that is late of a transaction is refused, and joins no later one'
   expect(await read(READ_UNCOMMITTED)).toEqual(['in time', 'next']);
 });
 
-test('a new producer fences the one before it and aborts what that left open', async () => {
+test('a new producer fences the previous one and aborts its open transaction', async () => {
   const first = await new WireProducer('p').init();
   await first.send('left open');
   const second = await new WireProducer('p').init();
@@ -152,7 +152,7 @@ test('a new producer fences the one before it and aborts what that left open', a
   expect(await read(READ_COMMITTED)).toEqual(['of the second']);
 });
 
-test('an end that is asked for again is answered as before, and never the other way', async () => {
+test('a retried commit returns the same response, and a later abort is rejected', async () => {
   const producer = await new WireProducer('p').init();
   await producer.send('a');
   const { transactionalId, producerId, producerEpoch } = producer;
@@ -163,7 +163,7 @@ test('an end that is asked for again is answered as before, and never the other 
   expect(await read(READ_COMMITTED)).toEqual(['a']);
 });
 
-test('a transaction that stays open for too long is aborted', async () => {
+test('aborts a transaction that exceeds its timeout', async () => {
   const producer = await new WireProducer('p').init(50);
   await producer.send('slow');
   let state: v1.TransactionState | undefined;
@@ -195,7 +195,7 @@ async function committedOffset(): Promise<number | undefined> {
   return (await broker.groups.fetchOffsets(request)).offsets[0]?.offset;
 }
 
-test('offsets are committed with the transaction, and members wait for it', async () => {
+test('offsets become visible when their transaction commits, and are discarded when it aborts', async () => {
   const producer = await new WireProducer('p').init();
   await commitOffset(producer, 5);
   expect(await committedOffset()).toBe(-1);
@@ -206,7 +206,7 @@ test('offsets are committed with the transaction, and members wait for it', asyn
   expect(await committedOffset()).toBe(5);
 });
 
-test('an operator sees what hangs, and ends it', async () => {
+test('an operator can list, describe and abort a hanging transaction', async () => {
   const producer = await new WireProducer('p').init();
   await producer.send('hangs');
   const { transactions: listed } = await transactions.listTransactions(
@@ -223,7 +223,7 @@ test('an operator sees what hangs, and ends it', async () => {
   expect(await read(READ_COMMITTED)).toEqual([]);
 });
 
-test('a batch without the flag is a whole transaction, of the present producer alone', async () => {
+test('a batch without the transactional flag commits by itself, unless its producer is fenced', async () => {
   const whole = { isTransactional: false };
   const early = await new WireProducer('p').init();
   expect(await early.send('too early', 0, whole)).toBe('UNSUPPORTED_VERSION');
@@ -232,7 +232,7 @@ test('a batch without the flag is a whole transaction, of the present producer a
   const first = await new WireProducer('p').init();
   expect([await first.send('a', 0, whole), await first.send('b', 0, whole)]).toEqual([undefined, undefined]);
   expect(await read(READ_COMMITTED)).toEqual(['a', 'b']);
-  // Its sequences go on in a transaction of the same epoch.
+  // The sequence numbers continue in a regular transaction with the same epoch.
   await first.send('no');
   expect(await first.end(false)).toBeUndefined();
   expect(await first.send('c', 0, whole)).toBeUndefined();
@@ -242,7 +242,7 @@ test('a batch without the flag is a whole transaction, of the present producer a
   expect(await read(READ_COMMITTED)).toEqual(['a', 'b', 'c', 'd']);
 });
 
-describe('transactions that leaders may commit', () => {
+describe('transactions that a partition leader may commit', () => {
   const FENCED = /PRODUCER_FENCED|INVALID_PRODUCER_EPOCH/;
   const state = async (): Promise<v1.TransactionState | undefined> =>
     (await transactions.describeTransactions({ transactionalIds: ['p'] })).transactions[0]?.state;
@@ -251,13 +251,13 @@ describe('transactions that leaders may commit', () => {
     await broker.caughtUp();
   };
 
-  test('need their level', async () => {
+  test('leader commits require transaction.version 5', async () => {
     await level(4);
     const producer = await new WireProducer('p').init();
     expect(await producer.sendTo(0, 'too early')).toBe('UNSUPPORTED_VERSION');
   });
 
-  test('in one partition end there, and the epoch stays', async () => {
+  test('the leader commits a single-partition transaction without the coordinator or an epoch bump', async () => {
     await level(5);
     const producer = await new WireProducer('p').init();
     expect([await producer.sendTo(0, 'a'), await producer.sendTo(0, 'b')]).toEqual([undefined, undefined]);
@@ -271,7 +271,7 @@ describe('transactions that leaders may commit', () => {
     expect(await state()).toBe(v1.TransactionState.EMPTY);
   });
 
-  test('end everywhere at the coordinator, one way or the other', async () => {
+  test('the coordinator commits or aborts a multi-partition transaction', async () => {
     await level(5);
     const producer = await new WireProducer('p').init();
     expect([await producer.sendTo(0, 'a'), await producer.sendTo(1, 'b')]).toEqual([undefined, undefined]);
@@ -281,7 +281,7 @@ describe('transactions that leaders may commit', () => {
     expect([await read(READ_COMMITTED), await read(READ_COMMITTED, 1)]).toEqual([['a'], ['b']]);
   });
 
-  test('go on in partitions that were kept, where the next producer fences them', async () => {
+  test('reuses retained partitions in the next transaction, where a new producer fences the old one', async () => {
     await level(5);
     const first = await new WireProducer('p').init();
     expect([await first.sendTo(0, 'a'), await first.end(true, true)]).toEqual([undefined, undefined]);
@@ -306,7 +306,7 @@ describe('transactions that leaders may commit', () => {
     ]);
   });
 
-  test('are noted where they are open, when the end of the one before is told again', async () => {
+  test('a repeated end notification retains a partition with an open transaction, without ending it', async () => {
     await level(5);
     const producer = await new WireProducer('p').init();
     expect([await producer.send('a'), await producer.end(true)]).toEqual([undefined, undefined]);
@@ -325,13 +325,13 @@ describe('transactions that leaders may commit', () => {
     expect(await read(READ_COMMITTED)).toEqual(['a']);
   });
 
-  test('commit offsets in a group that was kept, and are aborted there after their time-out', async () => {
+  test('commits offsets in a retained group, and aborts them at the transaction timeout', async () => {
     await level(5);
     const producer = await new WireProducer('p').init(2_000);
     await commitOffset(producer, 5);
     expect(await producer.end(true, true)).toBeUndefined();
     await commitOffset(producer, 7);
-    // The coordinator was not asked.
+    // The transaction coordinator was not involved.
     expect(await state()).toBe(v1.TransactionState.COMPLETE_COMMIT);
     expect(await committedOffset()).toBe(5);
     expect(await producer.end(true, true)).toBeUndefined();
@@ -342,7 +342,7 @@ describe('transactions that leaders may commit', () => {
     expect(await committedOffset()).toBe(7);
   });
 
-  test('are aborted by the next producer, and a late marker commits nothing', async () => {
+  test('a new producer aborts the open transaction, and a late commit marker is rejected', async () => {
     await level(5);
     const first = await new WireProducer('p').init();
     await first.sendTo(0, 'left open');
@@ -352,7 +352,7 @@ describe('transactions that leaders may commit', () => {
     expect(await read(READ_COMMITTED)).toEqual(['b']);
   });
 
-  test('are aborted when they are open for too long', async () => {
+  test('aborts a leader-managed transaction that exceeds its timeout', async () => {
     await level(5);
     const producer = await new WireProducer('p').init(50);
     await producer.sendTo(0, 'slow');
@@ -362,7 +362,7 @@ describe('transactions that leaders may commit', () => {
   });
 });
 
-test('there are none before the cluster has switched them on', async () => {
+test('rejects transactions with UNSUPPORTED_VERSION while transaction.version is 0', async () => {
   broker.controller.append({ $case: 'featureLevel', featureLevel: { name: TRANSACTION_VERSION, level: 0 } });
   await broker.caughtUp();
   const { error } = await transactions.initTransactions(v1.InitTransactionsRequest.create({ transactionalId: 'p' }));

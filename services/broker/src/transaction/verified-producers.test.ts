@@ -11,7 +11,7 @@ beforeEach(() => {
   verified.add(place, producer);
 });
 
-test('a producer is known in its epoch, in its partition, and to the leader that asked', () => {
+test('a verification applies only to the same producer id, producer epoch, partition and leader epoch', () => {
   expect(verified.has(place, producer)).toBe(true);
   expect(verified.has(place, { ...producer, producerEpoch: 2 })).toBe(false);
   expect(verified.has(place, { ...producer, producerId: 8 })).toBe(false);
@@ -19,7 +19,7 @@ test('a producer is known in its epoch, in its partition, and to the leader that
   expect(verified.has({ ...place, leaderEpoch: 4 }, producer)).toBe(false);
 });
 
-test('it is asked for again after a while, and its epochs take no more than one entry', () => {
+test('verifications expire, and a producer’s epochs share one entry per partition', () => {
   nowMs = 60;
   verified.add(place, { ...producer, producerEpoch: 2 });
   verified.add({ ...place, partition: 1 }, producer);

@@ -10,7 +10,7 @@ beforeEach(() => {
 
 const refusedWith = (errorName: string) => expect.objectContaining({ errorName });
 
-test('the life of a broker, from registration to controlled shutdown', () => {
+test('a broker registers, is unfenced once caught up, shuts down and rejoins', () => {
   const first = core.registration(1);
   const { brokerEpoch, clusterId } = core.register(first);
   expect(clusterId).toBe('cluster');
@@ -20,7 +20,7 @@ test('the life of a broker, from registration to controlled shutdown', () => {
     incarnationId: first.incarnationId,
   });
 
-  // It has not applied its own registration yet, then does not want to, then serves.
+  // The broker first lags behind its own registration, then asks to stay fenced, and finally serves.
   const waiting = { caughtUp: false, fenced: true, shouldShutDown: false };
   expect(core.heartbeat(1, { metadataOffset: brokerEpoch })).toEqual(waiting);
   expect(core.heartbeat(1, { wantFence: true })).toEqual({ ...waiting, caughtUp: true });
@@ -29,19 +29,19 @@ test('the life of a broker, from registration to controlled shutdown', () => {
   expect(core.image.brokers.get(1)?.fenced).toBe(false);
   expect(core.heartbeat(1)).toEqual(serving);
 
-  // No other broker could take over, so this one may go at once.
+  // No other broker can take over, so this one may shut down at once.
   core.createTopic('clicks');
   expect(core.heartbeat(1, { wantShutDown: true })).toEqual({ caughtUp: true, fenced: true, shouldShutDown: true });
   expect(core.image.brokers.get(1)).toMatchObject({ fenced: true, inControlledShutdown: true });
   expect(core.show('clicks')).toBe('leader -1 at 1, isr 1');
 
-  // It starts again.
+  // The broker restarts.
   core.join(1);
   expect(core.image.brokers.get(1)).toMatchObject({ fenced: false, inControlledShutdown: false });
   expect(core.show('clicks')).toBe('leader 1 at 2, isr 1');
 });
 
-test('a heartbeat that changes nothing writes nothing', () => {
+test('a heartbeat that changes nothing writes no records', () => {
   core.join(1);
   const { offset } = core.image;
   core.heartbeat(1);
@@ -49,13 +49,13 @@ test('a heartbeat that changes nothing writes nothing', () => {
   expect(core.image.offset).toBe(offset);
 });
 
-test('in controlled shutdown leaderships move first, and the broker goes when the others lead', () => {
+test('controlled shutdown moves leaderships first, and completes once the other brokers have seen that', () => {
   for (const id of [1, 2, 3]) core.join(id);
   core.writeTopic('a', [1, 2, 3], [2, 1, 3], [1]);
   expect(core.heartbeat(1, { wantShutDown: true })).toEqual({ caughtUp: true, fenced: false, shouldShutDown: false });
   expect(core.show('a', 0)).toBe('leader 2 at 1, isr 2,3');
   expect(core.show('a', 1)).toBe('leader 2 at 0, isr 2,3');
-  // No other broker has a replica of the third partition: broker 1 leads it until it goes.
+  // No other broker has a replica of the third partition, so broker 1 leads it until it shuts down.
   expect(core.show('a', 2)).toBe('leader 1 at 0, isr 1');
 
   const moved = core.image.offset;
@@ -65,12 +65,12 @@ test('in controlled shutdown leaderships move first, and the broker goes when th
   expect(core.heartbeat(1, { wantShutDown: true }).shouldShutDown).toBe(false);
   core.heartbeat(3, { metadataOffset: moved });
   expect(core.heartbeat(1, { wantShutDown: true })).toEqual({ caughtUp: true, fenced: true, shouldShutDown: true });
-  // Its ISR still says who holds it.
+  // The ISR still records which broker has the data.
   expect(core.show('a', 2)).toBe('leader -1 at 1, isr 1');
 });
 
 describe('a broker whose disk is full', () => {
-  /** Its heartbeat, with the partitions of topic "a" that take no records. */
+  /** Sends a heartbeat that reports these partitions of topic "a" as full. */
   const beat = (id: number, ...partitions: number[]) =>
     core.heartbeat(id, { fullReplicas: { topics: [{ topicId: 'id of a', partitions }] } });
   const leaders = () => core.image.topics.named('a')?.partitions.map(({ leader }) => leader);
@@ -85,7 +85,7 @@ describe('a broker whose disk is full', () => {
     for (const id of [1, 2, 3]) core.join(id);
   });
 
-  test('gives its leaderships to replicas in sync that have room, and gets them back once it has', () => {
+  test('moves leaderships to in-sync replicas with free space, and back once space is freed', () => {
     core.writeTopic('a', [1, 2, 3], [1, 2], [1], [1, 2]);
     beat(2, 0);
     expect(beat(1, 0, 1, 2)).toEqual({ caughtUp: true, fenced: false, shouldShutDown: false });
@@ -102,7 +102,7 @@ describe('a broker whose disk is full', () => {
     expect(leaders()).toEqual([1, 1, 1, 1]);
   });
 
-  test('leads on while no other has room, or too few for min.insync.replicas', () => {
+  test('keeps its leadership while fewer than min.insync.replicas other replicas have free space', () => {
     core.writeTopic('a', [1, 2, 3]);
     const resource = { type: v1.ConfigResourceType.TOPIC, name: 'a' };
     const ops = [{ key: 'min.insync.replicas', type: v1.AlterConfigOpType.SET, value: '2' }];
@@ -119,7 +119,7 @@ describe('a broker whose disk is full', () => {
     expect(leaders()).toEqual([2]);
   });
 
-  test('does not take over from a broker that goes, if another can', () => {
+  test('is elected leader only if no other replica is available', () => {
     core.writeTopic('a', [1, 2, 3]);
     beat(2, 0);
     core.heartbeat(1, { wantFence: true });
@@ -129,7 +129,7 @@ describe('a broker whose disk is full', () => {
   });
 });
 
-test('a silent broker is fenced after exactly its session, with all its partitions in one decision', () => {
+test('fences a broker exactly when its session expires, and updates all its partitions in one decision', () => {
   for (const id of [1, 2]) core.join(id);
   core.writeTopic('a', [1, 2], [1], [2, 1]);
   core.now += SESSION_TIMEOUT_MS / 2;
@@ -148,7 +148,7 @@ test('a silent broker is fenced after exactly its session, with all its partitio
   expect(core.expire()).toEqual([]);
 });
 
-test('brokers that are silent together are fenced together: none of them is elected in between', () => {
+test('fences brokers whose sessions expire together in one step, so that none of them is elected', () => {
   for (const id of [1, 2, 3]) core.join(id);
   core.writeTopic('a', [1, 2]);
   const config = { resourceType: 1, resourceName: 'a', key: 'unclean.leader.election.enable', value: 'true' };
@@ -158,11 +158,11 @@ test('brokers that are silent together are fenced together: none of them is elec
   core.heartbeat(3);
   core.now += 1;
   expect([...core.expire()].sort()).toEqual([1, 2]);
-  // Broker 2 never led: what only broker 1 has is still there when it is back.
+  // Broker 2 never led, so records that only broker 1 has survive until it returns.
   expect(core.show('a')).toBe('leader -1 at 1, isr 1');
 });
 
-test('a broker that is back leads only partitions that have no other leader', () => {
+test('a broker that is unfenced again leads only partitions that have no leader', () => {
   for (const id of [1, 2]) core.join(id);
   core.writeTopic('a', [1, 2], [1]);
   core.now += SESSION_TIMEOUT_MS;
@@ -173,14 +173,14 @@ test('a broker that is back leads only partitions that have no other leader', ()
   expect(core.show('a', 1)).toBe('leader 1 at 2, isr 1');
 });
 
-test('a broker that does not want to serve is fenced', () => {
+test('fences a broker that asks to be fenced', () => {
   core.join(1);
   core.createTopic('clicks');
   expect(core.heartbeat(1, { wantFence: true }).fenced).toBe(true);
   expect(core.show('clicks')).toBe('leader -1 at 1, isr 1');
 });
 
-test('a lost answer to a registration can be asked for again', () => {
+test('a retried registration returns the same broker epoch', () => {
   const request = core.registration(1);
   const { brokerEpoch } = core.register(request);
   const { offset } = core.image;
@@ -188,7 +188,7 @@ test('a lost answer to a registration can be asked for again', () => {
   expect(core.image.offset).toBe(offset);
 });
 
-test('a new incarnation ends the leaderships of the one before it', () => {
+test('registering a new incarnation revokes the leaderships of the previous one', () => {
   core.join(1);
   core.createTopic('clicks');
   const { brokerEpoch } = core.register(core.registration(1));
@@ -196,10 +196,10 @@ test('a new incarnation ends the leaderships of the one before it', () => {
   expect(core.image.brokers.get(1)).toMatchObject({ epoch: brokerEpoch, fenced: true });
 });
 
-describe('another broker with the same id', () => {
+describe('a second broker with the same id', () => {
   const elsewhere = { endpoints: [{ name: 'CLIENT', host: 'elsewhere', port: 7700 }] };
 
-  test('is refused while the first is heard from', () => {
+  test('rejects a duplicate broker id while the first broker’s session is active', () => {
     core.join(1);
     core.now += SESSION_TIMEOUT_MS - 1;
     expect(() => core.register(core.registration(1, elsewhere))).toThrow(refusedWith('DUPLICATE_BROKER_REGISTRATION'));
@@ -207,25 +207,25 @@ describe('another broker with the same id', () => {
     expect(core.register(core.registration(1, elsewhere)).brokerEpoch).toBeGreaterThan(0);
   });
 
-  test('is let in at once from the same endpoints: both cannot be bound to them', () => {
+  test('accepts a duplicate broker id at once if the endpoints are the same', () => {
     core.join(1);
     expect(core.register(core.registration(1)).brokerEpoch).toBeGreaterThan(0);
   });
 
-  test('is let in when a new controller has not heard from the first', () => {
+  test('accepts a duplicate broker id if a new controller has had no heartbeat from the first broker', () => {
     core.join(1);
     core.sessions.activate(core.image, core.now);
     expect(core.register(core.registration(1, elsewhere)).brokerEpoch).toBeGreaterThan(0);
   });
 
-  test('is let in when the first is on its way out', () => {
+  test('accepts a duplicate broker id if the first broker is shutting down', () => {
     for (const id of [1, 2]) core.join(id);
     core.heartbeat(1, { wantShutDown: true });
     expect(core.register(core.registration(1, elsewhere)).brokerEpoch).toBeGreaterThan(0);
   });
 });
 
-test('a new controller gives every broker a whole session, also one that stood still', () => {
+test('a new controller grants every broker a full session, and a stalled one half a session', () => {
   core.join(1);
   core.now += SESSION_TIMEOUT_MS * 5;
   core.sessions.activate(core.image, core.now);
@@ -239,7 +239,7 @@ test('a new controller gives every broker a whole session, also one that stood s
   expect(core.sessions.nextDeadline(core.image, core.now)).toBeUndefined();
 });
 
-test('a new controller finishes what its predecessor began', () => {
+test('a new controller completes the elections that its predecessor left unfinished', () => {
   for (const id of [1, 2]) core.join(id);
   core.writeTopic('a', [1, 2], [2, 1]);
   const { epoch } = core.image.brokers.get(1) ?? { epoch: -1 };
@@ -251,7 +251,7 @@ test('a new controller finishes what its predecessor began', () => {
   expect(core.cluster.repair(core.image).units).toEqual([]);
 });
 
-test('an unclean election happens only where it is allowed', () => {
+test('holds an unclean election only for topics that enable it', () => {
   for (const id of [1, 2]) core.join(id);
   core.writeTopic('safe', [1, 2]);
   core.writeTopic('unsafe', [1, 2]);
@@ -269,27 +269,31 @@ test('an unclean election happens only where it is allowed', () => {
 });
 
 test.each([
-  ['another cluster', { clusterId: 'other' }, 'INCONSISTENT_CLUSTER_ID'],
+  ['another cluster id', { clusterId: 'other' }, 'INCONSISTENT_CLUSTER_ID'],
   ['a negative id', { brokerId: -1 }, 'INVALID_REGISTRATION'],
   ['an id beyond 32 bits', { brokerId: 2 ** 31 }, 'INVALID_REGISTRATION'],
-  ['no incarnation', { incarnationId: '' }, 'INVALID_REGISTRATION'],
+  ['no incarnation id', { incarnationId: '' }, 'INVALID_REGISTRATION'],
   ['no endpoint', { endpoints: [] }, 'INVALID_REGISTRATION'],
   ['port 0', { endpoints: [{ name: 'CLIENT', host: 'h', port: 0 }] }, 'INVALID_REGISTRATION'],
   ['port 65536', { endpoints: [{ name: 'CLIENT', host: 'h', port: 65_536 }] }, 'INVALID_REGISTRATION'],
   ['no host', { endpoints: [{ name: 'CLIENT', host: '', port: 1 }] }, 'INVALID_REGISTRATION'],
-  ['a name twice', { endpoints: [1, 2].map((port) => ({ name: 'CLIENT', host: 'h', port })) }, 'INVALID_REGISTRATION'],
+  [
+    'a duplicate listener name',
+    { endpoints: [1, 2].map((port) => ({ name: 'CLIENT', host: 'h', port })) },
+    'INVALID_REGISTRATION',
+  ],
   [
     '17 endpoints',
     { endpoints: Array.from({ length: 17 }, (_, i) => ({ name: `L${i}`, host: 'h', port: 1 })) },
     'INVALID_REGISTRATION',
   ],
-  ['a long rack', { rack: 'r'.repeat(256) }, 'INVALID_REGISTRATION'],
-])('a registration with %s is refused', (_name, change, errorName) => {
+  ['a rack name that is too long', { rack: 'r'.repeat(256) }, 'INVALID_REGISTRATION'],
+])('rejects a registration with %s', (_name, change, errorName) => {
   expect(() => core.register(core.registration(1, change))).toThrow(refusedWith(errorName));
   expect(core.image.brokers.size).toBe(0);
 });
 
-test('heartbeats of an unknown broker and of an earlier registration are refused', () => {
+test('rejects a heartbeat from an unregistered broker or with a stale broker epoch', () => {
   expect(() => core.heartbeat(1)).toThrow(refusedWith('BROKER_ID_NOT_REGISTERED'));
   core.join(1);
   expect(() => core.heartbeat(1, { brokerEpoch: 0 })).toThrow(refusedWith('STALE_BROKER_EPOCH'));

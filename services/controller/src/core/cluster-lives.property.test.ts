@@ -10,7 +10,7 @@ function live(seed: number, options: LifeOptions = {}): ClusterLife {
   return life;
 }
 
-test('whatever happens to brokers and replicas, the invariants hold and nothing committed is lost', () => {
+test('invariants hold and no committed record is lost under random broker and replica failures', () => {
   const seen = { isr: 0, elr: 0, unclean: 0, reassignments: 0 };
   for (let seed = 1; seed <= runs(SEEDS); seed++) {
     const { elections, endedReassignments } = live(seed);
@@ -19,11 +19,11 @@ test('whatever happens to brokers and replicas, the invariants hold and nothing 
     seen.unclean += elections.unclean;
     seen.reassignments += endedReassignments;
   }
-  // The lives are worth looking at: all of it happens.
+  // Check that the runs covered every kind of event.
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(runs(20, 0));
 });
 
-test.each(['watermark-below-min-isr', 'early-admission'] as const)('%s would be noticed', (plant) => {
+test.each(['watermark-below-min-isr', 'early-admission'] as const)('detects the injected bug %s', (plant) => {
   const find = () => {
     for (let seed = 1; seed <= SEEDS; seed++) live(seed, { plant });
   };

@@ -28,21 +28,21 @@ function alter(...resources: v1.AlterConfigsResource[]): (v1.Error | undefined)[
 
 const configs = (type: 'topic' | 'broker', name: string) => Object.fromEntries(core.image.configs.of({ type, name }));
 
-test('keys are set, changed and taken back to their defaults', () => {
+test('sets, changes and deletes configuration keys', () => {
   expect(alter(change(topic, ['retention.ms', SET, '1'], ['flush.messages', SET, '5']))).toEqual([undefined]);
   expect(configs('topic', 'clicks')).toEqual({ 'retention.ms': '1', 'flush.messages': '5' });
   alter(change(topic, ['retention.ms', AlterConfigOpType.UNSPECIFIED, '2'], ['flush.messages', DELETE]));
   expect(configs('topic', 'clicks')).toEqual({ 'retention.ms': '2' });
 });
 
-test('what changes nothing writes nothing', () => {
+test('a configuration change that has no effect writes no records', () => {
   alter(change(topic, ['retention.ms', SET, '1']));
   const { image } = core;
   alter(change(topic, ['retention.ms', SET, '01'], ['segment.ms', DELETE]));
   expect(core.image).toBe(image);
 });
 
-test('lists take elements and give them up, starting from their default', () => {
+test('APPEND and SUBTRACT modify a list, starting from its default', () => {
   expect(alter(change(topic, ['cleanup.policy', APPEND, 'delete']))).toEqual([undefined]);
   expect(configs('topic', 'clicks')).toEqual({ 'cleanup.policy': 'delete' });
   expect(alter(change(topic, ['cleanup.policy', APPEND, 'shred']))[0]?.code).toBe(ErrorCode.INVALID_CONFIG);
@@ -55,7 +55,7 @@ test('lists take elements and give them up, starting from their default', () => 
   });
 });
 
-test('a subscription to metrics of clients is there while it has a key', () => {
+test('a client metrics subscription exists as long as it has a key', () => {
   const all = { type: ConfigResourceType.CLIENT_METRICS, name: 'all' };
   expect(alter(change(all, ['metrics', SET, 'producer., *'], ['match', SET, 'client_id=shop.*']))).toEqual([undefined]);
   expect([...core.image.configs.clientMetrics.keys()]).toEqual(['all']);
@@ -69,7 +69,7 @@ test('a subscription to metrics of clients is there while it has a key', () => {
   expect(core.image.configs.clientMetrics.size).toBe(0);
 });
 
-test('what is set for a group is within the limits for groups', () => {
+test('rejects a group configuration outside the group limits', () => {
   const groupLimits = { ...core.settings.groupLimits, 'group.consumer.min.session.timeout.ms': 45_000 };
   const set = (value: string) => {
     const resources = [
@@ -84,7 +84,7 @@ test('what is set for a group is within the limits for groups', () => {
   expect(set('45000')?.error).toBeUndefined();
 });
 
-test('a group has time for two heartbeats in a session', () => {
+test('a group’s session timeout must be at least twice its heartbeat interval', () => {
   const group = { type: ConfigResourceType.GROUP, name: 'slow readers' };
   const [session, interval] = ['consumer.session.timeout.ms', 'consumer.heartbeat.interval.ms'];
   expect(alter(change(group, [session, SET, '60000'], [interval, SET, '30000']))).toEqual([undefined]);
@@ -93,7 +93,7 @@ test('a group has time for two heartbeats in a session', () => {
   expect(core.image.configs.groups.get('slow readers')?.get(session)).toBe('60000');
 });
 
-test('a user, a client or an address has the quotas that concern it', () => {
+test('accepts only the quota keys that apply to the entity type', () => {
   const quota = (name: string) => ({ type: ConfigResourceType.CLIENT_QUOTA, name });
   const path = 'users/olga/clients/<default>';
   expect(alter(change(quota(path), ['producer_byte_rate', SET, '1024'], ['request_percentage', SET, '12.5']))).toEqual([
@@ -114,7 +114,7 @@ test('a user, a client or an address has the quotas that concern it', () => {
   expect(alter(change(quota('olga')))[0]?.code).toBe(ErrorCode.INVALID_REQUEST);
 });
 
-test('users have credentials, and nothing else that a person made up', () => {
+test('accepts only valid SCRAM credentials and user names', () => {
   const user = { type: ConfigResourceType.USER, name: 'olga' };
   const credential = 'salt=AAAA,stored_key=AAAA,server_key=AAAA,iterations=4096';
   expect(alter(change(user, ['SCRAM-SHA-256', SET, credential]))).toEqual([undefined]);
@@ -128,7 +128,7 @@ test('users have credentials, and nothing else that a person made up', () => {
   expect(core.image.configs.users.size).toBe(0);
 });
 
-test('brokers have their own keys, one broker or all of them', () => {
+test('sets broker keys for one broker or as the cluster default', () => {
   const one = { type: ConfigResourceType.BROKER, name: '1' };
   expect(
     alter(change(one, ['log.retention.ms', SET, '7']), change(everyBroker, ['log.retention.ms', SET, '8'])),
@@ -139,7 +139,7 @@ test('brokers have their own keys, one broker or all of them', () => {
   ]);
 });
 
-test('changes to one resource stand or fall together, resources alone', () => {
+test('changes are atomic per resource, and independent across resources', () => {
   const errors = alter(
     change(topic, ['retention.ms', SET, '1'], ['segment.bytes', SET, '1']),
     change(everyBroker, ['log.retention.ms', SET, '8']),
@@ -164,13 +164,13 @@ test.each([
     /nearest known key is retention.ms/,
   ],
   [
-    'a key that only a restart changes',
+    'a static broker key',
     change(everyBroker, ['log.dir', SET, '/x']),
     ErrorCode.INVALID_CONFIG,
     /Unknown configuration key/,
   ],
   [
-    'a wrong value',
+    'an invalid value',
     change(topic, ['retention.ms', SET, 'x']),
     ErrorCode.INVALID_CONFIG,
     /must be a whole number, at least -1, not "x"/,
@@ -182,7 +182,7 @@ test.each([
     /at most 32767/,
   ],
   [
-    'a key twice',
+    'a duplicate key',
     change(topic, ['retention.ms', SET, '1'], ['retention.ms', DELETE]),
     ErrorCode.INVALID_REQUEST,
     /more than once/,
@@ -195,7 +195,7 @@ test.each([
     /Broker "9" is not registered/,
   ],
   [
-    'a broker by another spelling',
+    'a non-canonical broker id',
     change({ ...everyBroker, name: '01' }),
     ErrorCode.BROKER_ID_NOT_REGISTERED,
     /Broker "01" is not registered/,
@@ -207,24 +207,24 @@ test.each([
     /must be TOPIC, BROKER, USER, ACL, MIRROR, CLIENT_QUOTA, CLIENT_METRICS, GROUP or TENANT/,
   ],
   [
-    'an unknown kind of resource',
+    'an unknown resource type',
     change({ type: 99 as v1.ConfigResourceType, name: 'x' }),
     ErrorCode.INVALID_REQUEST,
     /must be TOPIC, BROKER, USER, ACL, MIRROR, CLIENT_QUOTA, CLIENT_METRICS, GROUP or TENANT/,
   ],
   [
-    'an unknown kind of change',
+    'an unknown operation type',
     change(topic, ['retention.ms', 9 as v1.AlterConfigOpType, '1']),
     ErrorCode.INVALID_REQUEST,
     /Unknown operation type/,
   ],
-])('%s is refused', (_name, resource, code, message) => {
+])('rejects a configuration change with %s', (_name, resource, code, message) => {
   const { image } = core;
   expect(alter(resource)[0]).toMatchObject({ code, message: expect.stringMatching(message) });
   expect(core.image).toBe(image);
 });
 
-test('a resource is named once, and validation alone changes nothing', () => {
+test('rejects duplicate or too many resources, and writes nothing with validate_only', () => {
   const twice = alter(change(topic, ['retention.ms', SET, '1']), change(topic, ['segment.ms', SET, '1']));
   expect(twice.map((error) => error?.code)).toEqual([ErrorCode.INVALID_REQUEST, ErrorCode.INVALID_REQUEST]);
   const resources = [change(topic, ['retention.ms', SET, '1'])];

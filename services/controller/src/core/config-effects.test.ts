@@ -19,36 +19,36 @@ function decide(type: v1.ConfigResourceType, name: string, key: string, value?: 
 
 const set = (...change: Parameters<typeof decide>) => core.run(decide(...change));
 
-describe('a lower min.insync.replicas first empties the eligible replicas, then holds', () => {
+describe('lowering min.insync.replicas', () => {
   beforeEach(() => {
     set(BROKER, '', 'min.insync.replicas', '3');
     for (const name of ['a', 'b']) core.alterPartition(name, 0, [1, 2]);
     expect(core.show('a')).toBe('leader 1 at 0, isr 1,2, elr 3');
   });
 
-  test('for one topic', () => {
+  test('clears a topic’s eligible leader replicas before the lower value takes effect', () => {
     const { units } = decide(TOPIC, 'a', 'min.insync.replicas', '2');
     expect(units.map((unit) => unit.map(({ record }) => record?.$case))).toEqual([['partitionChange'], ['config']]);
     set(TOPIC, 'a', 'min.insync.replicas', '2');
     expect([core.show('a'), core.show('b')]).toEqual(['leader 1 at 0, isr 1,2', 'leader 1 at 0, isr 1,2, elr 3']);
-    // Back to the cluster's 3: who is out stays out.
+    // Restoring the cluster default of 3 does not make the replica eligible again.
     set(TOPIC, 'a', 'min.insync.replicas');
     expect(core.show('a')).toBe('leader 1 at 0, isr 1,2');
   });
 
-  test('for all topics that have no value of their own', () => {
+  test('a lower cluster default clears the eligible leader replicas of topics without an override', () => {
     set(TOPIC, 'b', 'min.insync.replicas', '3');
     set(BROKER, '', 'min.insync.replicas');
     expect([core.show('a'), core.show('b')]).toEqual(['leader 1 at 0, isr 1,2', 'leader 1 at 0, isr 1,2, elr 3']);
   });
 
-  test('not for one broker: elections do not go by its own values', () => {
+  test('a per-broker value does not affect eligible leader replicas', () => {
     set(BROKER, '1', 'min.insync.replicas', '1');
     expect(core.show('a')).toBe('leader 1 at 0, isr 1,2, elr 3');
   });
 });
 
-test('partitions without a leader get one when unclean elections are switched on', () => {
+test('enabling unclean elections elects a leader for leaderless partitions', () => {
   for (const name of ['a', 'b']) core.alterPartition(name, 0, [1]);
   core.heartbeat(1, { wantFence: true });
   set(TOPIC, 'a', 'unclean.leader.election.enable', 'true');

@@ -14,7 +14,7 @@ const decommission = (id: number) => core.run(decommissionBroker(core.image, id,
 const takeBack = (id: number) => core.run(cancelDecommission(core.image, id, options()));
 const unregister = (id: number) => core.run(unregisterBroker(core.image, id, core.sessions, core.now));
 
-/** Followers that are added catch up. */
+/** Brings all added replicas into the ISR. */
 function finishReassignments(): void {
   for (const { name, partitions } of core.image.topics.values()) {
     for (const [number, partition] of partitions.entries()) {
@@ -31,14 +31,14 @@ function lose(id: number): void {
   core.expire();
 }
 
-test('every replica moves to another broker, and then the broker can be forgotten', () => {
+test('decommissioning moves every replica to other brokers, after which the broker can be unregistered', () => {
   for (const id of [4, 5]) core.join(id, { rack: 'rack-1' });
   core.createTopic('a', { partitions: 12, replicationFactor: 3 });
   const onIt = core.image.topics.named('a')?.partitions.filter(({ replicas }) => replicas.includes(1)).length ?? 0;
   expect(onIt).toBeGreaterThan(0);
   expect(decommission(1)).toEqual({ remainingPartitions: onIt, stuck: [] });
   expect(core.broker(1).decommissioning).toBe(true);
-  // Asking again changes nothing.
+  // Repeating the request changes nothing.
   const { image } = core;
   expect(decommission(1)).toEqual({ remainingPartitions: onIt, stuck: [] });
   expect(core.image).toBe(image);
@@ -59,7 +59,7 @@ test('every replica moves to another broker, and then the broker can be forgotte
   expect(() => unregister(1)).toThrow(expect.objectContaining({ errorName: 'BROKER_ID_NOT_REGISTERED' }));
 });
 
-test('a replica that no other broker may take is stuck, with the reason, and moves once a broker may take it', () => {
+test('reports a replica without a target broker as stuck, and moves it once a broker is available', () => {
   core.createTopic('a', { partitions: 2, replicationFactor: 3 });
   const { remainingPartitions, stuck } = decommission(1);
   expect(remainingPartitions).toBe(2);
@@ -73,7 +73,7 @@ test('a replica that no other broker may take is stuck, with the reason, and mov
   expect(decommission(1)).toEqual({ remainingPartitions: 0, stuck: [] });
 });
 
-test('a broker that was to take replicas and dies is replaced when it is asked again', () => {
+test('repeating the request replaces a target broker that has died', () => {
   core.createTopic('a', { partitions: 1, replicationFactor: 1 });
   const [holder = -1] = core.partition('a', 0).replicas;
   decommission(holder);
@@ -85,7 +85,7 @@ test('a broker that was to take replicas and dies is replaced when it is asked a
   expect(addingReplicas).toEqual([[1, 2, 3].find((id) => id !== holder && id !== chosen)]);
 });
 
-test('taken back, it keeps what it has and gets new replicas again', () => {
+test('cancelling a decommission keeps the replicas that have not moved yet', () => {
   core.join(4);
   core.createTopic('a', {
     partitions: 3,
@@ -107,19 +107,19 @@ test('taken back, it keeps what it has and gets new replicas again', () => {
   expect(core.image).toBe(image);
 });
 
-test('it outlives a restart of the broker', () => {
+test('the decommissioning flag survives a broker restart', () => {
   decommission(1);
   core.join(1);
   expect(core.broker(1).decommissioning).toBe(true);
 });
 
-test('a broker that holds replicas, runs or is unknown is not forgotten', () => {
+test('does not unregister a broker that has replicas or is still running', () => {
   core.writeTopic('a', [1]);
   expect(() => decommission(9)).toThrow(expect.objectContaining({ errorName: 'BROKER_ID_NOT_REGISTERED' }));
   expect(() => takeBack(9)).toThrow(expect.objectContaining({ errorName: 'BROKER_ID_NOT_REGISTERED' }));
   lose(1);
   expect(() => unregister(1)).toThrow(/holds 1 replica\. Decommission it first/);
-  // Fenced by its own wish, it is still there.
+  // A broker that asked to be fenced is still running.
   core.heartbeat(2, { wantFence: true });
   expect(() => unregister(2)).toThrow(/still running/);
   core.now += SESSION_TIMEOUT_MS;

@@ -10,7 +10,7 @@ beforeEach(() => {
   for (const id of [1, 2, 3]) core.join(id);
 });
 
-/** Partition, leader after it and error of each result. */
+/** Runs an election, and formats each result as its partition, new leader and error. */
 function elect(type: v1.ElectionType, ...topics: v1.TopicPartitions[]): string[] {
   const results = core.run(electLeaders(core.image, { type, topics }, core.settings.defaults));
   return results.map(
@@ -24,7 +24,7 @@ function setPartition(topic: string, partition: number, leader: number, isr: rea
   core.write({ record: { $case: 'partitionChange', partitionChange } });
 }
 
-test('preferred leaders lead again where they are in sync', () => {
+test('a preferred election succeeds only if the preferred replica is in sync', () => {
   core.writeTopic('a', [1, 2], [1, 2], [1, 2]);
   core.writeTopic('b', [3, 1]);
   setPartition('a', 0, 2, [1, 2]);
@@ -44,7 +44,7 @@ test('preferred leaders lead again where they are in sync', () => {
     'b-0 1 PREFERRED_LEADER_NOT_AVAILABLE',
     'a-9 -1 UNKNOWN_TOPIC_OR_PARTITION',
   ]);
-  // Of all partitions, those that changed or failed.
+  // Without a partition list, the results include only partitions that changed or failed.
   expect(elect(UNSPECIFIED)).toEqual([
     'a-0 1',
     'a-1 2 PREFERRED_LEADER_NOT_AVAILABLE',
@@ -53,7 +53,7 @@ test('preferred leaders lead again where they are in sync', () => {
   expect(core.show('a', 0)).toBe('leader 1 at 2, isr 1,2');
 });
 
-test('an unclean election only where there is no leader', () => {
+test('an unclean election affects only partitions without a leader', () => {
   core.writeTopic('a', [1, 2], [1, 2], [4]);
   setPartition('a', 1, -1, [4]);
   setPartition('a', 2, -1, [4]);
@@ -65,15 +65,15 @@ test('an unclean election only where there is no leader', () => {
   expect(core.show('a', 1)).toBe('leader 1 at 2, isr 1');
 });
 
-test('an unknown kind of election is refused', () => {
+test('rejects an unknown election type', () => {
   expect(() => elect(9 as v1.ElectionType)).toThrow(expect.objectContaining({ errorName: 'INVALID_REQUEST' }));
 });
 
-describe('leaderships go back by themselves', () => {
+describe('automatic leader rebalancing', () => {
   const rebalance = () => core.run(rebalanceLeaders(core.image, core.settings));
   const leaders = () => core.image.topics.named('a')?.partitions.map(({ leader }) => leader);
 
-  test('when a broker lacks more than its share', () => {
+  test('restores preferred leaders when a broker’s imbalance exceeds the threshold', () => {
     core.writeTopic('a', ...Array.from({ length: 20 }, () => [1, 2]));
     for (const partition of [0, 1]) setPartition('a', partition, 2, [1, 2]);
     expect(rebalance()).toEqual({ moved: 0, hasMore: false });
@@ -83,7 +83,7 @@ describe('leaderships go back by themselves', () => {
     expect(rebalance()).toEqual({ moved: 0, hasMore: false });
   });
 
-  test('not to brokers that cannot take them, nor in a reassignment', () => {
+  test('skips replicas that are out of sync or shutting down, and partitions being reassigned', () => {
     core.writeTopic('a', [1, 2], [3, 2], [1, 2]);
     setPartition('a', 0, 2, [2]);
     setPartition('a', 1, 2, [2, 3]);
@@ -98,7 +98,7 @@ describe('leaderships go back by themselves', () => {
     expect(core.image).toBe(image);
   });
 
-  test('not to a broker that still catches up in another partition', () => {
+  test('skips a broker that is still catching up on another partition', () => {
     core.writeTopic('a', [1, 2], [1, 2]);
     setPartition('a', 0, 2, [1, 2]);
     setPartition('a', 1, 2, [2]);
@@ -107,11 +107,11 @@ describe('leaderships go back by themselves', () => {
     expect(rebalance()).toEqual({ moved: 2, hasMore: false });
   });
 
-  test('so many in one decision, the rest in the next', () => {
+  test('moves at most MAX_REBALANCED_LEADERS leaders in one decision', () => {
     core.writeTopic('a', ...Array.from({ length: MAX_REBALANCED_LEADERS + 5 }, () => [1, 2]));
     for (const partition of leaders()?.keys() ?? []) setPartition('a', partition, 2, [1, 2]);
     expect(rebalance()).toEqual({ moved: MAX_REBALANCED_LEADERS, hasMore: true });
-    // 5 of 1,005 are less than a tenth: they wait for the next time that the broker lacks its share.
+    // 5 of 1,005 is below the 10% threshold, so these stay until the imbalance grows.
     expect(rebalance()).toEqual({ moved: 0, hasMore: false });
   });
 });

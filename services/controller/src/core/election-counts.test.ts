@@ -8,7 +8,7 @@ beforeEach(() => {
   for (const id of [1, 2, 3]) core.join(id);
 });
 
-/** Commits a decision as one batch, and counts. */
+/** Commits a decision as one batch, and counts its elections. */
 function countsOf({ units }: Decision<unknown>) {
   core.timeline.stage(units.flat(), 1);
   return electionsIn(core.timeline.commitStaged());
@@ -19,7 +19,7 @@ function allowUnclean(): void {
   core.write({ record: { $case: 'config', config } });
 }
 
-test('a lost broker: clean where a replica in sync takes over, unclean where another does, none where none does', () => {
+test('counts clean and unclean elections after a broker failure, but not leaderless partitions', () => {
   core.writeTopic('a', [1, 2], [1, 2], [2, 1]);
   core.writeTopic('b', [1]);
   allowUnclean();
@@ -28,14 +28,14 @@ test('a lost broker: clean where a replica in sync takes over, unclean where ano
   for (const id of [2, 3]) core.heartbeat(id);
   core.now += 1;
   expect(countsOf(core.cluster.expireSessions(core.image, core.now))).toEqual({ elections: 2, unclean: 1 });
-  // Back, the broker leads only the partition that has no other leader.
+  // After it returns, the broker leads only the partition that has no other leader.
   core.register(core.registration(1));
   const { epoch: brokerEpoch } = core.broker(1);
   const alive = { brokerId: 1, brokerEpoch, metadataOffset: core.image.offset, wantFence: false, wantShutDown: false };
   expect(countsOf(core.cluster.heartbeat(core.image, alive, core.now))).toEqual({ elections: 1, unclean: 0 });
 });
 
-test('partitions that a lost broker leaves without a leader are named', () => {
+test('lists the partitions that a failed broker leaves without a leader', () => {
   core.writeTopic('a', [1, 2], [2, 1]);
   core.writeTopic('b', [1]);
   core.now += SESSION_TIMEOUT_MS - 1;
@@ -45,7 +45,7 @@ test('partitions that a lost broker leaves without a leader are named', () => {
   expect(leaderlessIn(core.timeline.commitStaged())).toEqual(['b-0']);
 });
 
-test('the last broker that shuts down in good order leaves nothing to warn of', () => {
+test('does not report leaderless partitions when the last broker shuts down cleanly', () => {
   core.writeTopic('b', [1], [2]);
   core.now += SESSION_TIMEOUT_MS - 1;
   core.heartbeat(1);
@@ -60,7 +60,7 @@ test('the last broker that shuts down in good order leaves nothing to warn of', 
   expect(leaderlessIn(committed)).toEqual([]);
 });
 
-test('who is taken into the ISR and leads in one change was known to be in sync', () => {
+test('counts an election as clean if the new leader joins the ISR in the same change', () => {
   core.writeTopic('a', [1, 2]);
   core.alterPartition('a', 0, [1]);
   core.heartbeat(1, { wantShutDown: true });
@@ -76,7 +76,7 @@ test('who is taken into the ISR and leads in one change was known to be in sync'
   expect(electionsIn(committed)).toEqual({ elections: 1, unclean: 0 });
 });
 
-test('topics that are created hold no elections', () => {
+test('creating a topic does not count as an election', () => {
   const decision = core.topics.createTopics(core.image, {
     topics: [{ name: 'a', partitions: 3, assignments: [], configs: {} }],
     validateOnly: false,

@@ -13,7 +13,7 @@ let core: CoreCluster;
 beforeEach(() => {
   core = new CoreCluster();
   setLevel(1);
-  // As in a cluster of an earlier release.
+  // Start with the levels of a cluster from an earlier release.
   setLevel(0, 'transaction.version');
   setLevel(0, 'storage.version');
   setLevel(0, 'streams.version');
@@ -40,7 +40,7 @@ function update(level: number, options: Options = {}): number {
 const refused = (message: RegExp) =>
   expect.objectContaining({ errorName: 'FEATURE_UPDATE_FAILED', message: expect.stringMatching(message) });
 
-test('a level is raised when every node supports it', () => {
+test('upgrades a feature level when every node supports it', () => {
   core.join(1);
   expect(describeFeatures(core.image)).toEqual([
     { name: NAME, level: 1, minSupported: 1, maxSupported: SUPPORTED_METADATA_VERSION },
@@ -55,7 +55,7 @@ test('a level is raised when every node supports it', () => {
   expect(core.image).toBe(image);
 });
 
-test('not while a broker does not, even one that is fenced', () => {
+test('rejects an upgrade that a broker does not support, even a fenced one', () => {
   core.register(core.registration(7, { features: ONLY_FIRST }));
   expect(() => update(2)).toThrow(refused(/broker 7 supports levels 1 to 1\. Upgrade the node, or unregister it/));
   core.register(core.registration(7, { features: [] }));
@@ -64,7 +64,7 @@ test('not while a broker does not, even one that is fenced', () => {
   expect(update(2)).toBe(2);
 });
 
-test('not while a controller does not, or does not answer', () => {
+test('rejects an upgrade if a controller does not support it or does not respond', () => {
   const with2 = (supported: ReadonlyMap<string, FeatureRangeImage> | undefined) => [
     ...all.slice(0, 2),
     { id: 3, supported },
@@ -74,27 +74,27 @@ test('not while a controller does not, or does not answer', () => {
   expect(() => update(2, { controllers: with2(first) })).toThrow(refused(/controller 3 supports levels 1 to 1/));
 });
 
-test('not to an unknown level, nor of an unknown feature', () => {
+test('rejects an unknown feature or an unsupported level', () => {
   expect(() => update(99)).toThrow(refused(/controller 1 supports levels 1 to 8/));
   expect(() => update(1, { name: 'warp' })).toThrow(refused(/controller 1 does not support this feature/));
   expect(update(0, { name: 'warp' })).toBe(0);
   expect(() => update(0, { allowDowngrade: true })).toThrow(refused(/Cannot set metadata.version to 0/));
 });
 
-test('how records are stored never goes back to what earlier releases know', () => {
+test('storage.version cannot be downgraded', () => {
   const name = 'storage.version';
   expect(update(1, { name })).toBe(1);
   expect(() => update(0, { name, allowDowngrade: true })).toThrow(refused(/Cannot downgrade storage.version/));
 });
 
-test('a broker that does not support the level is not let in any more', () => {
+test('rejects the registration of a broker that does not support the current level', () => {
   setLevel(2);
   expect(() => core.register(core.registration(1, { features: ONLY_FIRST }))).toThrow(
     expect.objectContaining({ errorName: 'UNSUPPORTED_VERSION' }),
   );
 });
 
-test('a lower level must be allowed, and the log must have nothing that it lacks', () => {
+test('a downgrade requires allow_downgrade, and metadata that the lower level can represent', () => {
   setLevel(2);
   for (const id of [1, 2]) core.join(id);
   expect(() => update(1)).toThrow(refused(/allow_downgrade/));
@@ -110,7 +110,7 @@ test('a lower level must be allowed, and the log must have nothing that it lacks
   core.write(record(false));
   core.createTopic('b');
   expect(update(1, { allowDowngrade: true })).toBe(1);
-  // From here on the log gets nothing that a node of the first release does not know.
+  // From here on, the log gets no field that the first release does not know.
   core.heartbeat(core.partition('b', 0).leader, { wantFence: true });
   expect(core.partition('b', 0)).toMatchObject({ leader: -1, lastKnownElr: [] });
 });
@@ -120,22 +120,31 @@ test.each([
   ['CLIENT_METRICS', 'all', 'metrics', 4, /client metrics subscriptions/],
   ['GROUP', 'readers', 'consumer.session.timeout.ms', 4, /consumer group configurations/i],
   ['CLIENT_QUOTA', 'users/olga', 'producer_byte_rate', 3, /quotas exist/],
-] as const)('not below what %s needs', (kind, resourceName, key, level, message) => {
-  setLevel(6);
-  const resourceType = internal.ConfigRecordResourceType[kind];
-  const config = (value?: string) => ({ $case: 'config' as const, config: { resourceType, resourceName, key, value } });
-  core.write({ record: config('1') });
-  expect(() => update(level, { allowDowngrade: true })).toThrow(refused(message));
-  core.write({ record: config() });
-  expect(update(level, { allowDowngrade: true })).toBe(level);
-});
+] as const)(
+  'rejects a downgrade below the level that existing %s configurations need',
+  (kind, resourceName, key, level, message) => {
+    setLevel(6);
+    const resourceType = internal.ConfigRecordResourceType[kind];
+    const config = (value?: string) => ({
+      $case: 'config' as const,
+      config: { resourceType, resourceName, key, value },
+    });
+    core.write({ record: config('1') });
+    expect(() => update(level, { allowDowngrade: true })).toThrow(refused(message));
+    core.write({ record: config() });
+    expect(update(level, { allowDowngrade: true })).toBe(level);
+  },
+);
 
 test.each([
-  ['nothing', []],
-  ['a feature twice', [1, 2].map((level) => ({ name: NAME, level, allowDowngrade: false }))],
+  ['no features', []],
+  ['a duplicate feature', [1, 2].map((level) => ({ name: NAME, level, allowDowngrade: false }))],
   ['a negative level', [{ name: NAME, level: -1, allowDowngrade: true }]],
-  ['too many', Array.from({ length: 101 }, (_, index) => ({ name: `f${index}`, level: 0, allowDowngrade: false }))],
-])('%s is refused', (_name, updates) => {
+  [
+    'too many features',
+    Array.from({ length: 101 }, (_, index) => ({ name: `f${index}`, level: 0, allowDowngrade: false })),
+  ],
+])('rejects a feature update with %s', (_name, updates) => {
   expect(() => updateFeatures(core.image, { updates, validateOnly: false }, all)).toThrow(
     expect.objectContaining({ errorName: 'INVALID_REQUEST' }),
   );

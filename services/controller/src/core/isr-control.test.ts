@@ -15,7 +15,7 @@ beforeEach(() => {
 const { defaults } = new CoreCluster().settings;
 const codeOf = (result: { readonly error?: { readonly code: number } | undefined }) => result.error?.code ?? 0;
 
-/** A broker is silent for a whole session; the others are heard from. */
+/** Expires one broker's session, while the others keep sending heartbeats. */
 function lose(id: number): void {
   core.now += SESSION_TIMEOUT_MS - 1;
   for (const broker of core.image.brokers.values()) {
@@ -30,7 +30,7 @@ function setConfig(key: string, value: string): void {
 }
 
 describe('AlterPartition', () => {
-  test('shrinks and expands the ISR, and answers how the partition stands', () => {
+  test('shrinks and expands the ISR, and returns the new partition state', () => {
     expect(core.alterPartition('a', 0, [1, 3])).toMatchObject({
       error: undefined,
       leader: 1,
@@ -47,7 +47,7 @@ describe('AlterPartition', () => {
     expect(core.show('a')).toBe('leader 1 at 0, isr 1,3,2');
   });
 
-  test('ends whatever else is on its way, also by asking for what is', () => {
+  test('bumps the partition epoch even for an unchanged ISR, which invalidates in-flight proposals', () => {
     expect(core.alterPartition('a', 0, [3, 2, 1])).toMatchObject({
       error: undefined,
       isr: [1, 2, 3],
@@ -56,7 +56,7 @@ describe('AlterPartition', () => {
     expect(codeOf(core.alterPartition('a', 0, [1], { partitionEpoch: 0 }))).toBe(ErrorCode.INVALID_UPDATE_VERSION);
   });
 
-  test('names the eligible replicas: the leader must not move the watermark while there are any', () => {
+  test('returns the eligible leader replicas while the ISR is below min.insync.replicas', () => {
     setConfig('min.insync.replicas', '2');
     expect(core.alterPartition('a', 0, [1])).toMatchObject({ isr: [1], eligibleLeaderReplicas: [2, 3] });
     expect(core.alterPartition('a', 0, [1, 3])).toMatchObject({ isr: [1, 3], eligibleLeaderReplicas: [] });
@@ -65,11 +65,11 @@ describe('AlterPartition', () => {
   test.each([
     ['an unknown topic', { topicId: 'x' }, ErrorCode.UNKNOWN_TOPIC_ID],
     ['an unknown partition', { partition: 9, leaderEpoch: 0, partitionEpoch: 0 }, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
-    ['a leader epoch to come', { leaderEpoch: 3 }, ErrorCode.NOT_CONTROLLER],
-    ['a partition epoch to come', { partitionEpoch: 4 }, ErrorCode.NOT_CONTROLLER],
+    ['a future leader epoch', { leaderEpoch: 3 }, ErrorCode.NOT_CONTROLLER],
+    ['a future partition epoch', { partitionEpoch: 4 }, ErrorCode.NOT_CONTROLLER],
     ['an old leader epoch', { leaderEpoch: 1 }, ErrorCode.FENCED_LEADER_EPOCH],
     ['an old partition epoch', { partitionEpoch: 1 }, ErrorCode.INVALID_UPDATE_VERSION],
-    ['a broker twice', { isr: [1, 2, 2].map(member) }, ErrorCode.INVALID_REQUEST],
+    ['a duplicate broker', { isr: [1, 2, 2].map(member) }, ErrorCode.INVALID_REQUEST],
     ['an ISR without the leader', { isr: [1].map(member) }, ErrorCode.INVALID_REQUEST],
     ['an empty ISR', { isr: [] }, ErrorCode.INVALID_REQUEST],
     ['a broker without a replica', { isr: [2, 4].map(member) }, ErrorCode.INVALID_REQUEST],
@@ -79,7 +79,7 @@ describe('AlterPartition', () => {
       { isr: [member(2), { brokerId: 3, brokerEpoch: 1 }] },
       ErrorCode.INELIGIBLE_REPLICA,
     ],
-  ])('refuses %s', (_name, change, code) => {
+  ])('rejects an ISR change with %s', (_name, change, code) => {
     core.join(4);
     const partitionChange = { topicId: 'id of a', partition: 0, leader: 2 };
     core.write({ record: { $case: 'partitionChange', partitionChange } });
@@ -101,11 +101,11 @@ describe('AlterPartition', () => {
     return { brokerId, brokerEpoch: -1 };
   }
 
-  test('refuses a broker that does not lead', () => {
+  test('rejects an ISR change from a broker that is not the leader', () => {
     expect(codeOf(core.alterPartition('a', 0, [2, 1], {}, 2))).toBe(ErrorCode.INVALID_REQUEST);
   });
 
-  test('refuses members that are fenced, have restarted since, or are new and shut down', () => {
+  test('rejects ISR members that are fenced, have a stale broker epoch, or are new and shutting down', () => {
     core.alterPartition('a', 0, [1]);
     const stale = [1, 2].map((id) => ({ brokerId: id, brokerEpoch: core.broker(id).epoch }));
     lose(2);
@@ -118,7 +118,7 @@ describe('AlterPartition', () => {
     expect(codeOf(core.alterPartition('a', 0, [1, 2]))).toBe(0);
   });
 
-  test('each partition stands or falls alone, and none is named twice', () => {
+  test('handles each partition independently, and rejects duplicates', () => {
     const entry = (partition: number, isr: readonly number[]) => {
       const members = isr.map((brokerId) => ({ brokerId, brokerEpoch: -1 }));
       return { topicId: 'id of a', partition, leaderEpoch: 0, partitionEpoch: 0, isr: members };
@@ -137,7 +137,7 @@ describe('AlterPartition', () => {
     expect([core.show('a', 0), core.show('a', 1)]).toEqual(['leader 1 at 0, isr 1', 'leader 2 at 0, isr 2,3']);
   });
 
-  test('a leader that shuts down hands over to whom it takes into the ISR', () => {
+  test('a leader in controlled shutdown hands over to the replica that it adds to the ISR', () => {
     core.alterPartition('a', 0, [1]);
     expect(core.heartbeat(1, { wantShutDown: true }).shouldShutDown).toBe(false);
     expect(core.show('a')).toBe('leader 1 at 0, isr 1');
@@ -149,7 +149,7 @@ describe('AlterPartition', () => {
     });
   });
 
-  test('the end of a reassignment moves the leader and says so', () => {
+  test('returns NEW_LEADER_ELECTED when an ISR change completes a reassignment', () => {
     const replicas = { ids: [2, 3, 1] };
     const lists = { replicas, addingReplicas: { ids: [2] }, removingReplicas: { ids: [1] } };
     core.write({
@@ -164,7 +164,7 @@ describe('AlterPartition', () => {
     expect(core.partition('a', 2)).toMatchObject({ replicas: [2, 3], addingReplicas: [], removingReplicas: [] });
   });
 
-  test('is for clusters at metadata.version 2, with at most 100,000 partitions', () => {
+  test('requires metadata.version 2, and accepts at most 100,000 partitions', () => {
     const many = Array.from({ length: 100_001 }, () => ({
       topicId: 'x',
       partition: 0,
@@ -181,13 +181,13 @@ describe('AlterPartition', () => {
 });
 
 describe('ReportOfflineReplicas', () => {
-  test('takes replicas out of ISR and leadership', () => {
+  test('removes an offline replica from the ISR and from leadership', () => {
     core.reportOffline(1, 'a');
     expect(core.show('a')).toBe('leader 2 at 1, isr 2,3, offline 1');
-    // Also a follower: what its leader knows of it must not outlive its log.
+    // The leader epoch changes for a follower too, so that the leader discards its state for that log.
     core.reportOffline(3, 'a', 1);
     expect(core.show('a', 1)).toBe('leader 2 at 1, isr 2, offline 3');
-    // The same report once more, and one of the time since.
+    // Repeat the same report, then send one in the new leader epoch.
     const { image } = core;
     core.reportOffline(3, 'a', 1, 0);
     expect(core.image).toBe(image);
@@ -198,14 +198,14 @@ describe('ReportOfflineReplicas', () => {
     expect(core.show('a', 1)).toBe('leader 2 at 2, isr 2,3');
   });
 
-  test('leaves the last one in the ISR without a leader, until its broker restarts', () => {
+  test('keeps the last replica in the ISR without a leader, until its broker restarts', () => {
     core.alterPartition('a', 0, [1]);
     core.reportOffline(1, 'a');
     expect(core.show('a')).toBe('leader -1 at 1, isr 1, offline 1');
     const { image } = core;
     core.reportOffline(1, 'a');
     expect(core.image).toBe(image);
-    // Other brokers come and go: the replica is not elected, since it would only be reported again.
+    // Changes to other brokers do not elect the replica, because it would only be reported again.
     core.join(2);
     core.run(core.cluster.repair(core.image));
     expect(core.show('a')).toBe('leader -1 at 1, isr 1, offline 1');
@@ -213,7 +213,7 @@ describe('ReportOfflineReplicas', () => {
     expect(core.show('a')).toBe('leader 1 at 2, isr 1');
   });
 
-  test('passes over what is gone', () => {
+  test('ignores unknown topics, partitions and replicas', () => {
     const { image } = core;
     const replicas = [
       { topicId: 'x', partition: 0, leaderEpoch: 0 },
@@ -237,7 +237,7 @@ describe('a replica that has lost records', () => {
   };
   const lostOnes = () => core.partition('a', 0).lostReplicas?.map(({ brokerId }) => brokerId) ?? [];
 
-  test('is an ordinary follower where others have them', () => {
+  test('becomes an ordinary follower if other replicas have the records', () => {
     report();
     expect(core.show('a')).toBe('leader 2 at 1, isr 2,3, offline 1');
     core.join(1);
@@ -245,7 +245,7 @@ describe('a replica that has lost records', () => {
     expect(lostOnes()).toEqual([]);
   });
 
-  test('does not lead if it is the last one, restarts or not, until the loss is accepted', () => {
+  test('stays offline as the last replica, even after a restart, until the loss is accepted', () => {
     setConfig('unclean.leader.election.enable', 'true');
     core.alterPartition('a', 0, [1]);
     lose(2);
@@ -253,7 +253,7 @@ describe('a replica that has lost records', () => {
     report();
     core.join(1);
     core.run(core.cluster.repair(core.image));
-    // It leads by name: clients are to hear what is lost.
+    // It stays the nominal leader, so that it can tell clients which records are lost.
     const { leaderEpoch } = core.partition('a', 0);
     const offlineReplicas = [1];
     expect(core.partition('a', 0)).toMatchObject({
@@ -269,16 +269,16 @@ describe('a replica that has lost records', () => {
       offlineReplicas: [],
     });
     expect(lostOnes()).toEqual([1]);
-    // Others come, and it leads on; then it says that it is in order.
+    // It stays the leader when other brokers return, and then reports that it has recovered.
     core.join(2);
     core.run(core.cluster.repair(core.image));
     expect(core.alterPartition('a', 0, [1])).toMatchObject({ error: undefined, leader: 1 });
     expect(lostOnes()).toEqual([]);
   });
 
-  test('is each that a broker alone held which comes back with another log directory', () => {
+  test('marks unreplicated partitions as lost when their broker returns with another log directory', () => {
     core.writeTopic('b', [1]);
-    // An earlier version has not said which one it had.
+    // The first registration had no directory id, as with an earlier release.
     for (const logDirectoryId of ['one', 'one']) {
       core.join(1, { logDirectoryId });
       expect(core.partition('b', 0)).toMatchObject({ leader: 1 });
@@ -302,12 +302,12 @@ describe('a broker that restarts', () => {
     expect(core.show('a')).toBe('leader 1 at 0, isr 1, elr 2,3');
   });
 
-  test('stays eligible where every write is synced, however it stopped', () => {
+  test('stays an eligible leader after any restart if every write is flushed', () => {
     core.join(2);
     expect(core.show('a')).toBe('leader 1 at 0, isr 1, elr 2,3');
   });
 
-  test('is eligible no more where writes are synced later, unless it stopped in good order', () => {
+  test('loses leader eligibility after an unclean shutdown if flushes are deferred', () => {
     setConfig('flush.messages', '1000');
     core.join(2, { previousBrokerEpoch: core.broker(2).epoch });
     expect(core.show('a')).toBe('leader 1 at 0, isr 1, elr 2,3');
@@ -315,19 +315,19 @@ describe('a broker that restarts', () => {
     expect(core.show('a')).toBe('leader 1 at 0, isr 1, elr 2');
     core.join(2);
     expect(core.show('a')).toBe('leader 1 at 0, isr 1');
-    // The last one stays: no other replica is known to have more.
+    // The last replica stays, because no other is known to have more records.
     core.join(1);
     expect(core.show('a')).toBe('leader 1 at 2, isr 1');
   });
 
-  test('which syncs later by its own configuration: that of the incarnation that crashed counts', () => {
+  test('uses the flush configuration of the incarnation that crashed', () => {
     core.join(2, { flushIntervalMessages: 1000 });
     expect(core.show('a')).toBe('leader 1 at 0, isr 1, elr 2,3');
     core.join(2, { flushIntervalMessages: 1 });
     expect(core.show('a')).toBe('leader 1 at 0, isr 1, elr 3');
   });
 
-  test('leaves the ISR to the eligible replicas', () => {
+  test('an eligible replica takes over from the last ISR member after its unclean restart', () => {
     setConfig('flush.messages', '1000');
     lose(2);
     core.join(1);

@@ -38,7 +38,7 @@ function alter(action: v1.MirrorAction, ...topics: string[]): readonly (string |
 
 const topic = (name: string) => core.image.topics.named(name);
 
-test('a link needs an address, and stays while it has mirrors', () => {
+test('a cluster link requires valid bootstrap servers, and cannot be deleted while it has mirrors', () => {
   expect(configure('east', { topics: 'a.*' })?.message).toMatch('requires bootstrap.servers');
   expect(configure('east', { 'bootstrap.servers': 'east:1', topics: 'a(' })?.code).toBe(ErrorCode.INVALID_CONFIG);
   expect(configure('east', { 'bootstrap.servers': 'east' })?.code).toBe(ErrorCode.INVALID_CONFIG);
@@ -50,7 +50,7 @@ test('a link needs an address, and stays while it has mirrors', () => {
   expect(() => alter(MirrorAction.PROMOTE)).toThrow('Link "west" does not exist');
 });
 
-test('who may write changes with the leader epoch of every partition', () => {
+test('promoting a mirror or following again bumps the leader epoch of every partition', () => {
   createMirror('orders');
   expect(alter(MirrorAction.PAUSE)).toEqual([undefined]);
   expect(topic('orders')).toMatchObject({ mirror: { state: 'paused' }, partitions: [{ leaderEpoch: 0 }, {}] });
@@ -67,7 +67,7 @@ test('who may write changes with the leader epoch of every partition', () => {
   expect(topic('orders')).toMatchObject({ mirror: { state: 'mirroring', topicId: '' }, partitions: [following, {}] });
 });
 
-test('what the leader learns is kept for its successors, and a cut begins a leader epoch', () => {
+test('stores the source epochs that a mirror leader reports, and bumps the leader epoch on truncation', () => {
   createMirror('orders');
   const { id: topicId = '' } = topic('orders') ?? {};
   const broker = core.image.brokers.get(1);
@@ -96,7 +96,7 @@ test('what the leader learns is kept for its successors, and a cut begins a lead
   expect(() => tell(2)).toThrow('is not currently a mirror');
 });
 
-test('a lower metadata.version has no words for mirrors', () => {
+test('rejects a metadata.version downgrade while cluster links exist', () => {
   const lower = { updates: [{ name: 'metadata.version', level: 3, allowDowngrade: true }], validateOnly: false };
   expect(() => updateFeatures(core.image, lower, [])).toThrow('cluster links');
 });

@@ -4,7 +4,7 @@ import { changePartition, isReassigning, targetOf } from './partition-change.js'
 import type { PartitionChange, PartitionEvent, PartitionState } from './partition-change.js';
 
 interface World {
-  /** Brokers that run; `leaving` of them shut down. */
+  /** The running brokers. Those in `leaving` are shutting down. */
   readonly up: readonly number[];
   readonly leaving?: readonly number[];
   readonly minIsr?: number;
@@ -26,7 +26,7 @@ function after(partition: PartitionState, event: PartitionEvent, world: World): 
   });
 }
 
-/** In one line: leader, ISR, and what else there is. */
+/** Formats a change on one line: the leader, the ISR, and any other non-empty replica lists. */
 function show({ next, newLeaderEpoch }: PartitionChange): string {
   const parts = [`${next.leader}${newLeaderEpoch ? '*' : ''} isr ${next.isr.join()}`];
   if (next.eligibleLeaderReplicas.length > 0) parts.push(`elr ${next.eligibleLeaderReplicas.join()}`);
@@ -35,13 +35,13 @@ function show({ next, newLeaderEpoch }: PartitionChange): string {
   return parts.join(', ');
 }
 
-describe('brokers go and come', () => {
-  test('the first replica in sync leads when the leader is gone', () => {
+describe('broker failures and restarts', () => {
+  test('elects the first in-sync replica when the leader fails', () => {
     expect(show(after(state({ replicas: [3, 1, 2] }), {}, { up: [1, 2] }))).toBe('1* isr 1,2');
     expect(show(after(state({}), {}, { up: [1, 3] }))).toBe('1 isr 1,3');
   });
 
-  test('a replica that leaves an ISR that is then too small is eligible, and leads if none in sync is left', () => {
+  test('a replica that leaves an undersized ISR stays eligible, and is elected if no ISR member is left', () => {
     const world = { minIsr: 2, up: [1, 2, 3] };
     const first = after(state({}), {}, { ...world, up: [1, 2] });
     expect(show(first)).toBe('1 isr 1,2');
@@ -49,29 +49,29 @@ describe('brokers go and come', () => {
     expect(show(second)).toBe('1 isr 1, elr 2');
     const third = after(second.next, {}, { ...world, up: [] });
     expect(show(third)).toBe('-1* isr 1, elr 2, last 1');
-    // 3 was gone before the ISR became too small: it may miss what was committed since.
+    // Broker 3 left before the ISR became too small, so it may lack committed records.
     expect(show(after(third.next, {}, { ...world, up: [3] }))).toBe('-1 isr 1, elr 2, last 1');
     const fourth = after(third.next, {}, { ...world, up: [2, 3] });
     expect(show(fourth)).toBe('2* isr 2, elr 1');
-    // It was at the end before the watermark stood still: it may lead again too.
+    // Broker 1 had all records when the high watermark stopped advancing, so it may lead again too.
     expect(show(after(fourth.next, {}, { ...world, up: [1, 3] }))).toBe('1* isr 1, elr 2');
     const isr = [2, 1];
     expect(show(after(fourth.next, { isr }, world))).toBe('2 isr 2,1');
   });
 
-  test('all at once: those in sync stay in it by name, and each may lead when it is back', () => {
+  test('if all replicas fail at once, they stay in the ISR and any of them can be elected', () => {
     const gone = after(state({}), {}, { minIsr: 2, up: [] });
     expect(show(gone)).toBe('-1* isr 1,2,3, last 1');
     expect(show(after(gone.next, {}, { minIsr: 2, up: [3] }))).toBe('3* isr 3, elr 1,2');
   });
 
-  test('after min.insync.replicas was lowered no replica is eligible by the earlier value', () => {
+  test('clears the eligible leader replicas after min.insync.replicas is lowered', () => {
     const partition = state({ isr: [1], eligibleLeaderReplicas: [2] });
     expect(show(after(partition, {}, { minIsr: 1, up: [2, 3] }))).toBe('-1* isr 1, last 1');
     expect(show(after(partition, {}, { minIsr: 1, up: [1, 2, 3] }))).toBe('1 isr 1');
   });
 
-  test('an unclean election only where it is allowed, the last leader first', () => {
+  test('holds an unclean election only if allowed, and prefers the last known leader', () => {
     const partition = state({ isr: [3], leader: -1, lastKnownElr: [2] });
     expect(show(after(partition, {}, { up: [1, 2] }))).toBe('-1 isr 3, last 2');
     expect(show(after(partition, {}, { up: [1, 2], unclean: true }))).toBe('2* isr 2');
@@ -83,7 +83,7 @@ describe('brokers go and come', () => {
 describe('controlled shutdown', () => {
   const up = [1, 2, 3];
 
-  test('leaves the ISR where enough others remain, and stays in it where it is needed', () => {
+  test('removes a stopping broker from the ISR only if min.insync.replicas others remain', () => {
     expect(show(after(state({}), {}, { up, leaving: [1], minIsr: 2 }))).toBe('2* isr 2,3');
     const two = state({ isr: [1, 2] });
     expect(show(after(two, {}, { up, leaving: [1], minIsr: 2 }))).toBe('2* isr 1,2');
@@ -91,23 +91,23 @@ describe('controlled shutdown', () => {
     expect(show(after(two, {}, { up: [2, 3], minIsr: 2 }))).toBe('2* isr 2, elr 1');
   });
 
-  test('leads on while no replica in sync can take over, and hands over when one can', () => {
+  test('a stopping broker keeps its leadership until an in-sync replica can take over', () => {
     const alone = state({ isr: [1] });
     expect(show(after(alone, {}, { up, leaving: [1] }))).toBe('1 isr 1');
     expect(show(after(alone, { isr: [1, 2] }, { up, leaving: [1] }))).toBe('2* isr 2');
     expect(show(after(alone, { isr: [1, 2] }, { up, leaving: [1], minIsr: 2 }))).toBe('2* isr 1,2');
   });
 
-  test('a follower that shuts down gets no leadership', () => {
+  test('never elects a follower that is shutting down', () => {
     const partition = state({ isr: [1, 2] });
     expect(show(after(partition, {}, { up: [2], leaving: [2] }))).toBe('-1* isr 2, last 1');
   });
 });
 
-describe('replicas that cannot be used or trusted', () => {
+describe('offline replicas and possible data loss', () => {
   const up = [1, 2, 3];
 
-  test('leave ISR and ELR, and their leader begins a new epoch', () => {
+  test('removes an offline replica from the ISR and ELR, and bumps the leader epoch', () => {
     expect(show(after(state({}), { offline: 2 }, { up, minIsr: 3 }))).toBe('1* isr 1,3, offline 2');
     expect(show(after(state({}), { offline: 1 }, { up }))).toBe('2* isr 2,3, offline 1');
     const shrunk = state({ isr: [1], eligibleLeaderReplicas: [2, 3] });
@@ -116,11 +116,11 @@ describe('replicas that cannot be used or trusted', () => {
     expect(show(after(shrunk, { offline: 1 }, { up: [1], minIsr: 2 }))).toBe('-1* isr 2,3, last 1, offline 1');
   });
 
-  test('the last one in sync stays in the ISR, and leads only once its broker has restarted', () => {
+  test('the last in-sync replica stays in the ISR when offline, and leads only after its broker restarts', () => {
     const reported = after(state({ isr: [1] }), { offline: 1 }, { up });
     expect(show(reported)).toBe('-1* isr 1, last 1, offline 1');
     expect(show(after(reported.next, {}, { up }))).toBe('-1 isr 1, last 1, offline 1');
-    // Not even by an unclean election: it would only report itself again.
+    // Not even an unclean election picks it, because it would only report itself again.
     expect(show(after(reported.next, { election: 'unclean' }, { up: [1] }))).toBe('-1 isr 1, last 1, offline 1');
     expect(show(after(reported.next, { election: 'unclean' }, { up }))).toBe('2* isr 2, offline 1');
     const restarted = after(reported.next, { restarted: 1 }, { up: [2, 3] });
@@ -128,12 +128,12 @@ describe('replicas that cannot be used or trusted', () => {
     expect(show(after(restarted.next, {}, { up }))).toBe('1* isr 1');
   });
 
-  test('a replica that its leader has in sync again can be used', () => {
+  test('an offline replica is online again once its leader adds it to the ISR', () => {
     const partition = state({ isr: [1], offlineReplicas: [2, 3] });
     expect(show(after(partition, { isr: [1, 2] }, { up }))).toBe('1 isr 1,2, offline 3');
   });
 
-  test('a broker that may have lost records is eligible no more, but stays where no other is left', () => {
+  test('a broker that may have lost records loses its eligibility, unless it is the last replica', () => {
     const shrunk = state({ isr: [1], leader: -1, eligibleLeaderReplicas: [2] });
     const world = { up: [3], minIsr: 2 };
     expect(show(after(shrunk, { mayMissRecords: 2 }, world))).toBe('-1 isr 1');
@@ -153,14 +153,14 @@ describe('reassignment', () => {
   });
   const up = [1, 2, 3, 4];
 
-  test('ends when all of its target are in sync', () => {
+  test('completes a reassignment when all target replicas are in sync', () => {
     const half = after(moving, { isr: [1, 2, 3] }, { up });
     expect([half.next.replicas, show(half)]).toEqual([[3, 4, 1, 2], '1 isr 1,2,3']);
     const done = after(half.next, { isr: [1, 2, 3, 4] }, { up });
     expect([done.next.replicas, isReassigning(done.next), show(done)]).toEqual([[3, 4], false, '3* isr 3,4']);
   });
 
-  test('begins a new leader epoch where replicas go, also under the same leader', () => {
+  test('bumps the leader epoch when replicas are removed, even if the leader stays', () => {
     const partition = state({ replicas: [1, 2, 3], removingReplicas: [3], isr: [1, 3] });
     const waiting = after(partition, {}, { up });
     expect(show(waiting)).toBe('1 isr 1,3');
@@ -168,20 +168,20 @@ describe('reassignment', () => {
     expect([done.next.replicas, show(done)]).toEqual([[1, 2], '1* isr 1,2']);
   });
 
-  test('waits for a broker that dies in the middle', () => {
+  test('keeps a reassignment open while a target broker is down', () => {
     const half = after(moving, { isr: [1, 2, 3] }, { up });
     const dead = after(half.next, {}, { up: [1, 2, 4] });
     expect([isReassigning(dead.next), show(dead)]).toEqual([true, '1 isr 1,2']);
   });
 
-  test('is decided at once where nothing has to be copied', () => {
+  test('completes a reassignment at once if no data has to be copied', () => {
     const assignment = { replicas: [1, 2, 3], addingReplicas: [], removingReplicas: [1] };
     const done = after(state({}), { assignment }, { up });
     expect([done.next.replicas, show(done)]).toEqual([[2, 3], '2* isr 2,3']);
   });
 });
 
-test('the preferred leader leads on request, if it is in sync', () => {
+test('a preferred election picks the preferred replica only if it is in sync and not shutting down', () => {
   const partition = state({ leader: 2 });
   const election = 'preferred';
   expect(show(after(partition, { election }, { up: [1, 2, 3] }))).toBe('1* isr 1,2,3');
@@ -191,7 +191,7 @@ test('the preferred leader leads on request, if it is in sync', () => {
 
 const ids = [1, 2, 3, 4, 5];
 
-/** Any state that the invariants allow, with what may happen to it. */
+/** Generates any state that the invariants allow, together with an event. */
 const anything = fc
   .record({
     replicas: fc.shuffledSubarray(ids, { minLength: 1 }),
@@ -226,10 +226,10 @@ const anything = fc
       lastKnownElr: leader === NO_LEADER ? within([raw.lastKnown]) : [],
       offlineReplicas: within(raw.offline).filter((id) => id !== leader && (isr.length === 1 || !isr.includes(id))),
     };
-    // What isr-control.ts lets through: all members run, and new ones do not shut down.
+    // Mirror the checks of isr-control.ts: all members are running, and new ones are not shutting down.
     const mayStay = (id: number) => raw.up.includes(id) && (isr.includes(id) || !raw.leaving.includes(id));
     const asked = raw.up.includes(leader) ? [...new Set([leader, ...within(raw.asked).filter(mayStay)])] : undefined;
-    // A registration begins fenced.
+    // A newly registered broker is fenced.
     const up = raw.kind === 'miss' ? raw.up.filter((id) => id !== raw.who) : raw.up;
     return { partition, event: eventOf(raw.kind, raw.who, asked), world: { ...raw, up } };
   });
@@ -252,7 +252,7 @@ function eventOf(kind: string, who: number, isr: readonly number[] | undefined):
   }
 }
 
-test('for every state, every event and every set of brokers the invariants hold', () => {
+test('the partition invariants hold for every state, event and set of brokers', () => {
   fc.assert(
     fc.property(anything, ({ partition, event, world }) => {
       const change = after(partition, event, world);
@@ -274,7 +274,7 @@ test('for every state, every event and every set of brokers the invariants hold'
       // PC4
       if (isReassigning(next)) expect(next.replicas).toEqual(partition.replicas);
       else expect(next.replicas).toEqual(targetOf(partition));
-      // A leader runs, and its replica can be used.
+      // The leader is running, and its replica is online.
       if (next.leader !== NO_LEADER) {
         expect(world.up).toContain(next.leader);
         expect(next.offlineReplicas).not.toContain(next.leader);
@@ -289,10 +289,10 @@ test('for every state, every event and every set of brokers the invariants hold'
       }
       const known = new Set([...partition.isr, ...partition.eligibleLeaderReplicas]);
       expect(elr.every((id) => known.has(id) && id !== event.mayMissRecords && id !== event.offline)).toBe(true);
-      // What has been decided is stable: the same brokers make no further change of it.
+      // The result is stable: deciding again with the same brokers changes nothing.
       const { offline: _, mayMissRecords: __, restarted: ___, isr: ____, ...rest } = event;
       expect(after(next, rest, world)).toEqual({ next, newLeaderEpoch: false });
-      // The leader epoch grows with each change of leader.
+      // Every leader change bumps the leader epoch.
       if (next.leader !== partition.leader) expect(newLeaderEpoch).toBe(true);
     }),
     { numRuns: 2000 },

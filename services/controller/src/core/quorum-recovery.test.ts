@@ -14,14 +14,14 @@ test.each([
   ['a log that lags', at(3, 80), at(3, 90), 'copy'],
   ['the uncommitted entries of a deposed leader', at(2, 100), at(3, 90), 'copy'],
   ['a controller that started with an empty disk', at(5, 10), at(3, 90), 'copy'],
-])('chooses between a copy and %s', (_, own, copied, expected) => {
+])('picks the newer metadata between a broker’s copy and %s', (_, own, copied, expected) => {
   const { newest, image } = recover([log(own), copy(copied)]);
   expect(newest.name).toBe(expected);
   expect(fateInRecovery(copied, image)).toBe('kept');
   expect(image.offset).toBeGreaterThan(1_000_000);
 });
 
-test('a broker that has seen more objects, until the recovery is repeated with its copy or the loss is accepted', () => {
+test('a broker with newer metadata objects to a recovery until its copy is used or the loss is accepted', () => {
   const ahead = at(3, 90);
   const first = recover([log(at(3, 80))]).image;
   expect(fateInRecovery(ahead, first)).toBe('missing');
@@ -37,6 +37,6 @@ test('a broker that has seen more objects, until the recovery is repeated with i
   expect(fateInRecovery(ahead, recover([log(accepted)]).image)).toBe('discarded');
 });
 
-test('rejects sources of different clusters', () => {
+test('rejects recovery sources from different clusters', () => {
   expect(() => recover([log(at(1, 1)), copy({ ...at(1, 2), clusterId: 'b' })])).toThrow('belongs to cluster b');
 });

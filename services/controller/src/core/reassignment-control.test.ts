@@ -23,7 +23,7 @@ function reassign(moves: readonly Move[], forbidReplicationFactorChange = false,
 const move = (...replicas: number[]) => reassign([[0, replicas]])[0];
 const cancel = () => move();
 
-/** Replicas, and which of them come and go. */
+/** Formats a partition's replicas, followed by those being added and removed. */
 function placement(partition = 0): string {
   const { replicas, addingReplicas, removingReplicas } = core.partition('a', partition);
   return `${replicas.join()} +${addingReplicas.join()} -${removingReplicas.join()}`;
@@ -36,7 +36,7 @@ function lose(id: number): void {
   core.expire();
 }
 
-test('new replicas are added, and when they are in sync the old ones go', () => {
+test('adds the new replicas first, and removes the old ones once the new ones are in sync', () => {
   expect(move(3, 4)).toBe(0);
   expect([placement(), core.show('a')]).toEqual(['3,4,1,2 +3,4 -1,2', 'leader 1 at 0, isr 1,2']);
   core.alterPartition('a', 0, [1, 2, 3]);
@@ -47,39 +47,39 @@ test('new replicas are added, and when they are in sync the old ones go', () => 
   expect(placement()).toBe('3,4 + -');
 });
 
-test('replicas may become more or fewer, unless the request forbids it', () => {
+test('changes the replication factor, unless the request forbids it', () => {
   expect(reassign([[0, [1, 2, 3]]], true)).toEqual(['INVALID_REPLICATION_FACTOR']);
   expect(reassign([[0, [3, 2]]], true)).toEqual([0]);
   expect(placement()).toBe('3,2,1 +3 -1');
-  // The factor is that of before, also in the middle of a reassignment.
+  // During a reassignment, the original replication factor still counts.
   expect(reassign([[0, [3, 4, 5]]], true)).toEqual(['INVALID_REPLICATION_FACTOR']);
   expect(reassign([[0, [4, 5]]], true)).toEqual([0]);
   expect(placement()).toBe('4,5,2,1 +4,5 -2,1');
   expect(move(1, 2, 3)).toBe(0);
   core.alterPartition('a', 0, [1, 2, 3]);
   expect(placement()).toBe('1,2,3 + -');
-  // Nothing has to be copied: done at once.
+  // No data has to be copied, so the reassignment completes at once.
   expect(move(2)).toBe(0);
   expect([placement(), core.show('a')]).toEqual(['2 + -', expect.stringMatching(/^leader 2 at \d, isr 2$/)]);
 });
 
-test('the order may change alone: it says who is preferred', () => {
+test('reordering replicas changes only the preferred leader', () => {
   expect(move(2, 1)).toBe(0);
   expect([placement(), core.show('a')]).toEqual(['2,1 + -', 'leader 1 at 0, isr 1,2']);
 });
 
-test('another target starts from the original again', () => {
+test('a new target replaces a running reassignment, starting from the original replicas', () => {
   move(3, 4);
   core.alterPartition('a', 0, [1, 2, 3]);
   expect(move(4, 5)).toBe(0);
-  // 3 goes at once, in a new leader epoch.
+  // Replica 3 is removed at once, in a new leader epoch.
   expect([placement(), core.show('a')]).toEqual(['4,5,1,2 +4,5 -1,2', 'leader 1 at 1, isr 1,2']);
-  // Its own original ends it.
+  // Targeting the original replicas ends the reassignment.
   expect(move(2, 1)).toBe(0);
   expect([placement(), core.show('a')]).toEqual(['2,1 + -', 'leader 1 at 2, isr 1,2']);
 });
 
-test('a reassignment can be cancelled', () => {
+test('cancelling a reassignment restores the original replicas', () => {
   expect(cancel()).toBe('NO_REASSIGNMENT_IN_PROGRESS');
   move(3, 4);
   core.alterPartition('a', 0, [1, 2, 3]);
@@ -90,7 +90,7 @@ test('a reassignment can be cancelled', () => {
   expect(placement()).toBe('1,2 + -');
 });
 
-test('it cannot be cancelled if no replica with every record would be left, unless that is allowed', () => {
+test('rejects a cancellation that would leave no in-sync replica, unless unclean elections are enabled', () => {
   move(3, 4);
   core.alterPartition('a', 0, [1, 3]);
   lose(1);
@@ -104,13 +104,13 @@ test('it cannot be cancelled if no replica with every record would be left, unle
   expect([placement(), core.show('a')]).toEqual(['1,2 + -', 'leader 2 at 2, isr 2']);
 });
 
-test('a broker that dies in the middle holds it up until it is back or replaced', () => {
+test('a failed target broker blocks a reassignment until it returns or is replaced', () => {
   move(3, 4);
   core.alterPartition('a', 0, [1, 2, 3]);
   lose(4);
   lose(3);
   expect([placement(), core.show('a')]).toEqual(['3,4,1,2 +3,4 -1,2', 'leader 1 at 0, isr 1,2']);
-  // What was chosen before may stay chosen, new choices must serve.
+  // An existing target may stay, but new targets must be available.
   expect(move(3, 5)).toBe(0);
   expect(move(4, 5)).toBe('INVALID_REPLICA_ASSIGNMENT');
   core.join(3);
@@ -119,13 +119,13 @@ test('a broker that dies in the middle holds it up until it is back or replaced'
 });
 
 test.each([
-  ['a broker twice', [3, 3], 'INVALID_REPLICA_ASSIGNMENT'],
+  ['the same broker twice', [3, 3], 'INVALID_REPLICA_ASSIGNMENT'],
   ['an unknown broker', [1, 9], 'INVALID_REPLICA_ASSIGNMENT'],
-  ['a negative broker', [1, -1], 'INVALID_REPLICA_ASSIGNMENT'],
+  ['a negative broker id', [1, -1], 'INVALID_REPLICA_ASSIGNMENT'],
   ['a fenced broker', [1, 6], 'INVALID_REPLICA_ASSIGNMENT'],
-  ['a broker that shuts down', [1, 5], 'INVALID_REPLICA_ASSIGNMENT'],
+  ['a broker that is shutting down', [1, 5], 'INVALID_REPLICA_ASSIGNMENT'],
   ['a broker that is being decommissioned', [1, 4], 'INVALID_REPLICA_ASSIGNMENT'],
-])('%s is refused', (_name, replicas, code) => {
+])('rejects a reassignment to %s', (_name, replicas, code) => {
   core.register(core.registration(6));
   const change = { brokerId: 4, brokerEpoch: core.broker(4).epoch, decommissioning: true };
   core.write({ record: { $case: 'brokerRegistrationChange', brokerRegistrationChange: change } });
@@ -135,7 +135,7 @@ test.each([
   expect(core.image).toBe(image);
 });
 
-test('each partition stands or falls alone, and none is named twice', () => {
+test('handles each partition independently, and rejects duplicates', () => {
   expect(
     reassign([
       [0, [3]],
@@ -149,7 +149,7 @@ test('each partition stands or falls alone, and none is named twice', () => {
   expect(() => move(3)).toThrow(expect.objectContaining({ errorName: 'UNSUPPORTED_VERSION' }));
 });
 
-test('those under way are listed, of all partitions or of some', () => {
+test('lists running reassignments, for all partitions or the requested ones', () => {
   core.writeTopic('b', [1], [1]);
   move(3, 4);
   reassign([[1, [2]]], false, 'b');
@@ -160,7 +160,7 @@ test('those under way are listed, of all partitions or of some', () => {
   expect([named('b'), named('b', 0), named('b', 1), named('x')]).toEqual([[second], [], [second], []]);
 });
 
-test('partitions that are added meanwhile have as many replicas as the target', () => {
+test('partitions added during a reassignment get the target’s replication factor', () => {
   move(1, 2, 3);
   const topics = [{ name: 'a', totalCount: 3, assignments: [] }];
   core.run(core.topics.createPartitions(core.image, v1.CreatePartitionsRequest.create({ topics })));

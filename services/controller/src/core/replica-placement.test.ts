@@ -10,7 +10,7 @@ interface Case {
   readonly seed: number;
 }
 
-/** Racks of the given sizes; rack names are empty where there are none. */
+/** Creates brokers in racks of the given sizes. Without `racked`, the rack names are empty. */
 function brokersOf(sizes: readonly number[], racked: boolean, serving = (_id: number) => true): PlacementBroker[] {
   let id = 0;
   return sizes.flatMap((size, rack) =>
@@ -45,7 +45,7 @@ function spread(counts: readonly number[]): number {
   return Math.max(...counts) - Math.min(...counts);
 }
 
-test('replicas are on different brokers, and on different racks while there are enough (RPL1)', () => {
+test('places replicas on distinct brokers, and on distinct racks if there are enough (RPL1)', () => {
   fc.assert(
     fc.property(anyRacks, (given) => {
       const rackOf = new Map(given.brokers.map(({ id, rack }) => [id, rack]));
@@ -59,7 +59,7 @@ test('replicas are on different brokers, and on different racks while there are 
   );
 });
 
-test('with equally large racks brokers differ by at most one replica (RPL2)', () => {
+test('with racks of equal size, replica counts per broker differ by at most one (RPL2)', () => {
   fc.assert(
     fc.property(equalRacks, (given) => {
       const lists = place(given);
@@ -70,7 +70,7 @@ test('with equally large racks brokers differ by at most one replica (RPL2)', ()
   );
 });
 
-test('with one replica each, leaders are as even as replicas', () => {
+test('with replication factor 1, leader counts per broker differ by at most one', () => {
   fc.assert(
     fc.property(equalRacks, (given) => {
       const lists = place({ ...given, replicationFactor: 1 });
@@ -80,7 +80,7 @@ test('with one replica each, leaders are as even as replicas', () => {
   );
 });
 
-test('the preferred leader serves, and fenced brokers are used only when the others are too few (RPL3)', () => {
+test('never prefers a fenced leader, and uses fenced brokers only if the others are too few (RPL3)', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 6 }),
@@ -99,7 +99,7 @@ test('the preferred leader serves, and fenced brokers are used only when the oth
   );
 });
 
-test('added partitions even out what the topic has', () => {
+test('places added partitions so that they balance the topic’s existing replicas', () => {
   const brokers = brokersOf([4], false);
   const existing = [[1], [1], [2]];
   const added = placeReplicas({ brokers, partitions: 5, replicationFactor: 1, random: new SeededRandom(1), existing });
@@ -107,7 +107,7 @@ test('added partitions even out what the topic has', () => {
   expect(counts).toEqual([2, 2, 2, 2]);
 });
 
-test('when a broker dies, many share what it led', () => {
+test('spreads the next-in-line replicas of one broker’s partitions over many brokers', () => {
   const brokers = brokersOf([10], false);
   const lists = placeReplicas({ brokers, partitions: 200, replicationFactor: 2, random: new SeededRandom(5) });
   const heirs = new Set(lists.filter(([leader]) => leader === 1).map(([, next]) => next));
@@ -118,7 +118,7 @@ test('the same seed gives the same placement', () => {
   fc.assert(fc.property(anyRacks, (given) => expect(place(given)).toEqual(place(given))));
 });
 
-/** Racks of unequal size, some brokers of which do not serve. */
+/** Generates racks of unequal size, in which some brokers are unavailable. */
 const partlyServing = fc
   .record({
     sizes: fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 2, maxLength: 6 }),
@@ -130,7 +130,7 @@ const partlyServing = fc
   .map(({ sizes, away, ...rest }) => ({ brokers: brokersOf(sizes, true, (id) => !away.includes(id)), ...rest }))
   .filter(({ brokers, replicationFactor }) => brokers.filter(({ serving }) => serving).length >= replicationFactor);
 
-test('never two replicas on a rack while there are enough racks that serve, for 2 to 5 replicas', () => {
+test('never places two replicas in one rack if enough racks have available brokers', () => {
   fc.assert(
     fc.property(partlyServing, (given) => {
       const serving = new Map(given.brokers.filter((broker) => broker.serving).map(({ id, rack }) => [id, rack]));
@@ -143,7 +143,7 @@ test('never two replicas on a rack while there are enough racks that serve, for 
   );
 });
 
-test('replicas that must leave keep to the racks as new ones do, and even out what the topic has', () => {
+test('moves a replica off a broker to an unused rack if possible, and leaves the others in place', () => {
   fc.assert(
     fc.property(partlyServing, fc.nat(), (given, which) => {
       const lists = place(given);
@@ -162,10 +162,10 @@ test('replicas that must leave keep to the racks as new ones do, and even out wh
         if (moved === undefined) throw new Error('there are enough brokers');
         expect(moved).toHaveLength(replicas.length);
         expect(new Set(moved).size).toBe(moved.length);
-        // Everybody else stays, in its place.
+        // The other replicas keep their positions.
         expect(moved.filter((id, index) => id !== replicas[index])).toHaveLength(1);
         expect(moved).not.toContain(leaving);
-        // Only one replica moved: where the others were on racks of their own, so is the new one, if one is left.
+        // The moved replica goes to an unused rack, if there is one.
         const others = new Set(replicas.filter((id) => id !== leaving).map((id) => rackOf.get(id)));
         const spare = [...racks].some((rack) => !others.has(rack));
         const used = new Set(moved.map((id) => rackOf.get(id))).size;
@@ -176,13 +176,13 @@ test('replicas that must leave keep to the racks as new ones do, and even out wh
 });
 
 describe('several brokers on a machine', () => {
-  /** Sizes of machines, by rack. */
+  /** Creates brokers from the number of brokers on each machine, by rack. */
   const brokersOn = (racks: readonly (readonly number[])[], serving = (_id: number) => true): PlacementBroker[] => {
     let id = 0;
     return racks.flatMap((machines, rack) =>
       machines.flatMap((size, machine) =>
         Array.from({ length: size }, () => {
-          // Machines of different racks may bear the same name.
+          // Machines in different racks may have the same name.
           return { id: ++id, rack: racks.length === 1 ? '' : `r${rack}`, machine: `m${machine}`, serving: serving(id) };
         }),
       ),
@@ -194,7 +194,7 @@ describe('several brokers on a machine', () => {
   });
   const request = { replicationFactor: fc.integer({ min: 1, max: 5 }), partitions: fc.integer({ min: 1, max: 40 }) };
 
-  test('never two replicas on a machine while enough machines serve, nor in a rack while there are enough (RPL1)', () => {
+  test('never places two replicas on one machine or in one rack if there are enough of them (RPL1)', () => {
     fc.assert(
       fc.property(
         fc.record({ racks: anyMachines, away: fc.array(fc.nat(30), { maxLength: 8 }), seed: fc.integer(), ...request }),
@@ -215,7 +215,7 @@ describe('several brokers on a machine', () => {
     );
   });
 
-  test('with equally large machines and racks brokers differ by at most one replica (RPL2)', () => {
+  test('with machines and racks of equal size, replica counts differ by at most one (RPL2)', () => {
     const equal = fc.tuple(
       fc.integer({ min: 1, max: 4 }),
       fc.integer({ min: 1, max: 4 }),
@@ -235,14 +235,14 @@ describe('several brokers on a machine', () => {
     );
   });
 
-  test('a replica that must leave goes to a machine that has none', () => {
+  test('moves a replica to a machine that has no replica of the partition', () => {
     const brokers = brokersOn([[2, 2, 2]]);
     const existing = [[1, 3]];
     const mover = new ReplicaMover({ brokers, existing, random: new SeededRandom(1) });
     expect(mover.move([1, 3], [3])?.[1]).toBeGreaterThan(4);
   });
 
-  test('brokers that have not named their machine count as alone on one', () => {
+  test('treats each broker without a machine name as its own machine', () => {
     const brokers = [1, 2, 3].map((id) => ({ id, rack: '', serving: true, machine: id === 3 ? 'm' : undefined }));
     const lists = place({ brokers, partitions: 30, replicationFactor: 2, seed: 1 });
     expect(lists.some((replicas) => !replicas.includes(3))).toBe(true);

@@ -1,4 +1,4 @@
-/** What the controller does for brokers whose disks were restored, and when it was restored itself. */
+/** How the controller handles a broker's disk, or its own metadata log, being restored from a backup. */
 import { CoreCluster, SESSION_TIMEOUT_MS } from '../test-kit/core-cluster.js';
 import { reportOffline } from './isr-control.js';
 
@@ -12,13 +12,13 @@ beforeEach(() => {
 });
 
 describe('the disk generation of a broker', () => {
-  test('is returned to every later registration of the same directory, and not to another', () => {
+  test('returns the disk generation to later registrations with the same directory id only', () => {
     core.heartbeat(1, { diskGeneration: 7 });
     expect([again(), again()]).toMatchObject([{ diskGeneration: 7 }, { diskGeneration: 7 }]);
     expect(again('two').diskGeneration).toBeUndefined();
   });
 
-  test('reaches the metadata log when the broker is fenced, and every 60 generations', () => {
+  test('writes the disk generation to the metadata log on fencing, and every 60 generations', () => {
     const { offset } = core.image;
     core.heartbeat(1, { diskGeneration: 59 });
     expect(core.image.offset).toBe(offset);
@@ -30,7 +30,7 @@ describe('the disk generation of a broker', () => {
     expect(core.broker(1)).toMatchObject({ fenced: true, diskGeneration: 61 });
   });
 
-  test('a process that changes its directory id has lost an unknown part of its replicas', () => {
+  test('marks replicas as lost from an unknown offset if a running broker changes its directory id', () => {
     const request = core.registration(1, { logDirectoryId: 'one' });
     core.register(request);
     core.register({ ...request, logDirectoryId: 'two' });
@@ -38,7 +38,7 @@ describe('the disk generation of a broker', () => {
   });
 });
 
-describe('a metadata log', () => {
+describe('detection of a restored metadata log', () => {
   const seenNow = () => ({
     metadataOffset: core.image.offset,
     brokerEpoch: core.broker(1).epoch,
@@ -46,13 +46,13 @@ describe('a metadata log', () => {
     nextProducerId: core.image.nextProducerId,
   });
 
-  test('that has everything a broker has seen is left alone', () => {
+  test('reports no rollback if the metadata log has everything that a broker has seen', () => {
     expect(core.register(core.registration(1, { seen: seenNow() })).isMetadataOlder).toBeUndefined();
     expect(core.partition('a', 0).leaderEpoch).toBe(1);
   });
 
   test.each(['metadataOffset', 'brokerEpoch', 'nextProducerId'] as const)(
-    'that lacks a %s that a broker has seen skips leader epochs and producer ids',
+    'skips leader epochs and producer ids if a broker has seen a higher %s than the log',
     (field) => {
       const seen = seenNow();
       seen[field] += 1;
@@ -62,14 +62,14 @@ describe('a metadata log', () => {
     },
   );
 
-  test('that is behind a running broker says so only together with a record, which a deposed controller cannot commit', () => {
+  test('reports a rollback to a running broker only with a record, which a deposed controller cannot commit', () => {
     const { offset } = core.image;
     expect(core.heartbeat(1, { diskGeneration: 1, metadataOffset: offset + 5 }).isMetadataOlder).toBe(true);
     expect(core.image.offset).toBe(offset + 1);
   });
 });
 
-test('the last replica is elected again when it retries after a transient failure, in the current leader epoch only', () => {
+test('re-elects the last replica when it retries after a transient failure, in the current leader epoch only', () => {
   const retry = (leaderEpoch: number) => {
     const replicas = [{ topicId: 'id of a', partition: 0, leaderEpoch, retry: true }];
     core.run(reportOffline(core.image, core.broker(1), replicas, core.settings.defaults));

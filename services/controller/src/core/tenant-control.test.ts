@@ -12,7 +12,7 @@ beforeEach(() => {
   core.join(1);
 });
 
-/** An empty value deletes the key. */
+/** Alters a tenant's configuration. An empty value deletes the key. */
 function set(name: string, entries: Readonly<Record<string, string>>): v1.Error | undefined {
   const ops = Object.entries(entries).map(([key, value]) => ({
     key,
@@ -29,7 +29,7 @@ const refused = (code: v1.ErrorCode, message: RegExp) => ({
   message: expect.stringMatching(message) as string,
 });
 
-test('topics and partitions of a tenant are limited, and those of others are not', () => {
+test('enforces max.topics and max.partitions for a tenant’s topics only', () => {
   core.createTopic('shop.old', { partitions: 2 });
   expect(set('shop', { 'max.topics': '2', 'max.partitions': '5' })).toBeUndefined();
   expect(core.createTopic('shop.new', { partitions: 4 }).error).toEqual(
@@ -48,14 +48,14 @@ test('topics and partitions of a tenant are limited, and those of others are not
   expect(core.createTopic('shopping', { partitions: 9 }).error).toBeUndefined();
 });
 
-test('topics that one request makes count together', () => {
+test('counts all topics of one request against the tenant’s limit', () => {
   set('shop', { 'max.topics': '1' });
   const topics = ['shop.a', 'shop.b'].map((name) => v1.NewTopic.create({ name }));
   const results = core.run(core.topics.createTopics(core.image, v1.CreateTopicsRequest.create({ topics })));
   expect(results.map(({ error }) => error?.code)).toEqual([undefined, ErrorCode.POLICY_VIOLATION]);
 });
 
-test('tenants do not share names or users', () => {
+test('rejects tenants with overlapping prefixes or shared users', () => {
   set('shop', { users: 'ann;bob' });
   expect(set('shops', { prefix: 'shop.eu.' })).toEqual(
     refused(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./),
@@ -70,7 +70,7 @@ test('tenants do not share names or users', () => {
   expect(set('x', { prefix: '__consumer' })?.code).toBe(ErrorCode.INVALID_CONFIG);
 });
 
-test('what leaders tell is added up, without those that do not serve', () => {
+test('sums the tenant usage that brokers report, excluding fenced brokers', () => {
   core.join(2);
   core.createTopic('shop.a', { partitions: 3 });
   set('shop', { users: 'ann', 'max.stored.bytes': '100' });

@@ -21,7 +21,7 @@ function addPartitions(name: string, totalCount: number, assignments: number[][]
   return core.run(core.topics.createPartitions(core.image, request));
 }
 
-test('a topic gets the defaults of the cluster, or what it asks for', () => {
+test('creates a topic with the requested settings, or the cluster defaults', () => {
   core = new CoreCluster({ numPartitions: 3 });
   core.join(1);
   expect(core.createTopic('a')).toMatchObject({ name: 'a', partitions: 3, replicationFactor: 1, error: undefined });
@@ -31,7 +31,7 @@ test('a topic gets the defaults of the cluster, or what it asks for', () => {
   expect(core.image.topics.named('b')?.partitions).toHaveLength(5);
 });
 
-test('partitions are spread over the brokers that serve', () => {
+test('spreads partitions evenly over unfenced brokers', () => {
   for (const id of [2, 3]) core.join(id);
   core.register(core.registration(4));
   core.createTopic('a', { partitions: 9 });
@@ -42,7 +42,7 @@ test('partitions are spread over the brokers that serve', () => {
   expect(leaders).toEqual([1, 1, 1, 2, 2, 2, 3, 3, 3]);
 });
 
-test('replicas are on the machines that brokers have registered with, one on each', () => {
+test('places the replicas of a partition on different machines', () => {
   core = new CoreCluster();
   for (const id of [1, 2, 3, 4]) core.join(id, { machine: id < 3 ? 'a' : 'b' });
   core.createTopic('a', { partitions: 12, replicationFactor: 2 });
@@ -51,7 +51,7 @@ test('replicas are on the machines that brokers have registered with, one on eac
   for (const ids of replicas) expect(ids.map((id) => id < 3).sort()).toEqual([false, true]);
 });
 
-test('a topic has as many replicas as it asks for, or the default, all of them in sync while they serve', () => {
+test('uses the requested or default replication factor, with the unfenced replicas in the ISR', () => {
   core = new CoreCluster({ defaultReplicationFactor: 2 });
   for (const id of [1, 2]) core.join(id);
   core.register(core.registration(3));
@@ -72,7 +72,7 @@ test('a topic has as many replicas as it asks for, or the default, all of them i
   expect(core.partition('c', 1).replicas).toHaveLength(3);
 });
 
-test('a cluster that may still have nodes of the first release in it has no more than one replica', () => {
+test('rejects a replication factor above 1 at metadata.version 1', () => {
   for (const id of [2, 3]) core.join(id);
   core.write({ record: { $case: 'featureLevel', featureLevel: { name: 'metadata.version', level: 1 } } });
   const refused = { code: ErrorCode.INVALID_REPLICATION_FACTOR, message: expect.stringMatching(/metadata.version 2/) };
@@ -102,7 +102,7 @@ test('a broker whose disks have all failed gets no new replicas while another ca
   expect(partitions.map(({ replicas }) => replicas)).toEqual([[2], [2], [2], [2]]);
 });
 
-test('a broker whose directories are all cordoned gets no new replicas', () => {
+test('a broker whose log directories are all cordoned gets no new replicas', () => {
   for (const id of [2, 3]) core.join(id);
   const resource = { resourceType: internal.ConfigRecordResourceType.BROKER, resourceName: '2' };
   const cordon = (value?: string) =>
@@ -140,13 +140,13 @@ test.each([
   ['a', { configs: { 'retention.ms': 'x' } }, ErrorCode.INVALID_CONFIG],
   ['a', { configs: { 'cleanup.policy': 'shred' } }, ErrorCode.INVALID_CONFIG],
   ['a', { configs: { 'retention.ms': ' '.repeat(32_768) } }, ErrorCode.INVALID_CONFIG],
-])('topic %j with %j is refused and leaves nothing behind', (name, change, code) => {
+])('rejects topic %j with %j, and writes nothing', (name, change, code) => {
   const before = core.image;
   expect(core.createTopic(name, change).error?.code).toBe(code);
   expect(core.image).toBe(before);
 });
 
-test('errors name what to do', () => {
+test('error messages state the broker count or the nearest configuration key', () => {
   expect(core.createTopic('a', { replicationFactor: 3 }).error?.message).toMatch(
     /3 exceeds the number of brokers that accept replicas \(1\)/,
   );
@@ -155,7 +155,7 @@ test('errors name what to do', () => {
   );
 });
 
-test('each topic of a request stands or falls alone, but names must not be repeated', () => {
+test('creates each topic of a request independently, and rejects duplicate names', () => {
   const names = ['good', 'twice', '/', 'twice', 'also-good'];
   const results = create({ topics: names.map((name) => v1.NewTopic.create({ name })) });
   expect(results.map(({ name, error }) => [name, error?.code ?? 0])).toEqual([
@@ -168,7 +168,7 @@ test('each topic of a request stands or falls alone, but names must not be repea
   expect([...core.image.topics.idsByName.keys()].sort()).toEqual(['also-good', 'good']);
 });
 
-test("names that differ only in '.' and '_' collide, in one request and over time", () => {
+test("names that differ only in '.' and '_' collide, within a request and with existing topics", () => {
   const results = create({ topics: ['a.b', 'a_b'].map((name) => v1.NewTopic.create({ name })) });
   expect(results.map(({ error }) => error?.code ?? 0)).toEqual([0, ErrorCode.INVALID_TOPIC_EXCEPTION]);
   expect(core.createTopic('a_b').error?.message).toMatch(/collides with topic a.b/);
@@ -176,7 +176,7 @@ test("names that differ only in '.' and '_' collide, in one request and over tim
   expect(core.createTopic('a_b').error).toBeUndefined();
 });
 
-test('a topic that exists is refused, one that was deleted may be created again with a new id', () => {
+test('rejects an existing topic, and gives a recreated topic a new id', () => {
   const { topicId } = core.createTopic('a', { configs: { 'retention.ms': '1' } });
   expect(core.createTopic('a').error?.code).toBe(ErrorCode.TOPIC_ALREADY_EXISTS);
   expect(core.run(core.topics.deleteTopics(core.image, ['a', 'b']))).toMatchObject([
@@ -187,7 +187,7 @@ test('a topic that exists is refused, one that was deleted may be created again 
   expect(core.image.configs.of({ type: 'topic', name: 'a' }).size).toBe(0);
 });
 
-test('deletion names topics once, and can be switched off', () => {
+test('rejects a deletion with duplicate names, or when topic deletion is disabled', () => {
   core.createTopic('a');
   const twice = core.run(core.topics.deleteTopics(core.image, ['a', 'a']));
   expect(twice.map(({ error }) => error?.code)).toEqual([ErrorCode.INVALID_REQUEST, ErrorCode.INVALID_REQUEST]);
@@ -203,7 +203,7 @@ test('one request creates at most 10,000 partitions', () => {
   expect(create({ topics: topics.slice(2) })[0]?.error).toBeUndefined();
 });
 
-test('replicas may be placed by hand, on brokers of which one serves', () => {
+test('accepts a manual replica assignment only if it includes an unfenced broker', () => {
   core.register(core.registration(2));
   const refused = core.createTopic('a', { assignments: [{ replicas: [2] }] });
   expect(refused.error?.code).toBe(ErrorCode.INVALID_REPLICA_ASSIGNMENT);
@@ -214,7 +214,7 @@ test('replicas may be placed by hand, on brokers of which one serves', () => {
   expect([core.partition('a', 0).leader, core.partition('a', 1).leader]).toEqual([2, 1]);
 });
 
-test('without a broker that serves there is nowhere to put a topic', () => {
+test('rejects topic creation if all brokers are fenced', () => {
   const empty = new CoreCluster();
   empty.register(empty.registration(1));
   expect(empty.createTopic('a').error).toMatchObject({
@@ -223,7 +223,7 @@ test('without a broker that serves there is nowhere to put a topic', () => {
   });
 });
 
-test('validation alone answers the same and changes nothing', () => {
+test('validate_only returns the results without creating topics', () => {
   const topics = [v1.NewTopic.create({ name: 'a', partitions: 2 }), v1.NewTopic.create({ name: '' })];
   const before = core.image;
   expect(create({ topics, validateOnly: true })).toMatchObject([
@@ -233,7 +233,7 @@ test('validation alone answers the same and changes nothing', () => {
   expect(core.image).toBe(before);
 });
 
-test('partitions can be added, never taken away', () => {
+test('the partition count can be increased, but never decreased', () => {
   core.join(2);
   core.createTopic('a', { partitions: 2 });
   const code = (results: v1.CreatePartitionsResult[]) => results[0]?.error?.code ?? 0;
@@ -254,7 +254,7 @@ test('partitions can be added, never taken away', () => {
   expect(core.partition('a', 4)).toMatchObject({ leader: 2, replicas: [2] });
 });
 
-test('topics that are asked about are created once, where that is allowed', () => {
+test('auto-creates a topic once, unless auto.create.topics.enable is false', () => {
   const results = core.run(core.topics.autoCreateTopics(core.image, ['a', '..', 'a']));
   expect(results.map(({ name, error }) => [name, error?.code ?? 0])).toEqual([
     ['a', 0],
@@ -279,7 +279,7 @@ describe('internal topics', () => {
     configs: { 'cleanup.policy': 'compact' },
   });
 
-  test('are made once, with as many replicas as there are brokers that serve', () => {
+  test('creates an internal topic once, with at most as many replicas as unfenced brokers', () => {
     core.join(2);
     core.register(core.registration(3));
     const made = core.run(core.topics.createInternalTopic(core.image, request));
@@ -294,7 +294,7 @@ describe('internal topics', () => {
     [1, '1'],
     [2, '1'],
     [3, '2'],
-  ])('of %i brokers one may be down: min.insync.replicas is %s', (brokers, minInSync) => {
+  ])('with %i brokers, an internal topic gets min.insync.replicas=%s', (brokers, minInSync) => {
     const cluster = new CoreCluster();
     for (let id = 1; id <= brokers; id++) cluster.join(id);
     const configs = { 'min.insync.replicas': '2' };
@@ -303,7 +303,7 @@ describe('internal topics', () => {
     expect(made.get('min.insync.replicas')).toBe(minInSync);
   });
 
-  test('wait for a broker that serves, and are no other topics', () => {
+  test('rejects an internal topic without an unfenced broker, or with a non-internal name', () => {
     const empty = new CoreCluster();
     const refused = empty.topics.createInternalTopic(empty.image, request).response;
     expect(refused.result.error?.code).toBe(ErrorCode.INVALID_REPLICATION_FACTOR);
@@ -312,7 +312,7 @@ describe('internal topics', () => {
     expect(other.response.result.error?.code).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION);
   });
 
-  test('wait for as many brokers as topics have replicas by default', () => {
+  test('creates an internal topic only once default.replication.factor brokers are available', () => {
     const growing = new CoreCluster({ defaultReplicationFactor: 2 });
     growing.join(1);
     const early = growing.topics.createInternalTopic(growing.image, request).response;
@@ -322,7 +322,7 @@ describe('internal topics', () => {
     expect(made).toMatchObject({ created: true, result: { replicationFactor: 2, error: undefined } });
   });
 
-  test('cannot be created, deleted or grown by clients', () => {
+  test('clients cannot create, delete or expand an internal topic', () => {
     const refused = { code: ErrorCode.INVALID_TOPIC_EXCEPTION, message: expect.stringMatching(/internal/) };
     const { name } = request;
     expect(core.createTopic(name).error).toMatchObject(refused);
@@ -334,14 +334,14 @@ describe('internal topics', () => {
   });
 });
 
-test('producer ids end where numbers do', () => {
+test('fails when producer ids would exceed Number.MAX_SAFE_INTEGER', () => {
   const broker = core.cluster.registered(core.image, 1, core.image.brokers.get(1)?.epoch ?? -1);
   const nextProducerId = Number.MAX_SAFE_INTEGER - 500;
   core.write({ record: { $case: 'producerIds', producerIds: { brokerId: 1, brokerEpoch: 1, nextProducerId } } });
   expect(() => allocateProducerIds(core.image, broker)).toThrow(/exhausted its producer ids/);
 });
 
-test('deciding changes nothing; replaying the records alone gives what was decided', () => {
+test('making a decision does not modify the metadata image', () => {
   core.createTopic('a', { partitions: 3 });
   const topics = [v1.NewTopic.create({ name: 'b', partitions: 4 }), v1.NewTopic.create({ name: 'c' })];
   const { image } = core;

@@ -1,4 +1,4 @@
-/** DescribeConfigs of the active controller, over a quorum whose proof of leadership the test holds back. */
+/** DescribeConfigs on the active controller, with a Raft read barrier that the test controls. */
 import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -68,7 +68,7 @@ const describeConfigs = () => admin().describeConfigs(v1.DescribeConfigsRequest.
 const retention = ({ results }: v1.DescribeConfigsResponse) =>
   results[0]?.entries.find(({ key }) => key === 'log.retention.ms')?.value;
 
-test('waits for the proof that this controller leads, and tells what was acknowledged meanwhile', async () => {
+test('waits for the Raft read barrier, and includes writes acknowledged in the meantime', async () => {
   const answer = describeConfigs();
   const ops = [{ key: 'log.retention.ms', value: '4711' }];
   const { results } = await admin().incrementalAlterConfigs(
@@ -79,7 +79,7 @@ test('waits for the proof that this controller leads, and tells what was acknowl
   expect(retention(await answer)).toBe('4711');
 });
 
-test('tells nothing where there is no proof', async () => {
+test('returns NOT_CONTROLLER if the read barrier fails', async () => {
   const refused = expect(describeConfigs()).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
   proof.reject(new BarnabasError('NOT_CONTROLLER', 'another one leads'));
   await refused;

@@ -7,7 +7,7 @@ import type { DumpedMetadata } from './metadata-log.js';
 const DIRECTORY = 'metadata';
 const SECRET = 'salt=c2FsdA==,stored_key=c3RvcmVk,server_key=c2VydmVy,iterations=4096';
 
-/** The log of a controller that has been stopped, once it has a snapshot if that is wanted. */
+/** Returns the store of a stopped controller, optionally after it has taken a snapshot. */
 async function written({ withSnapshot = false } = {}): Promise<MemoryStoreFactory> {
   const store = new MemoryStoreFactory();
   const config = withSnapshot ? { 'metadata.log.max.record.bytes.between.snapshots': 1024 } : {};
@@ -36,7 +36,7 @@ async function dump(store: MemoryStoreFactory): Promise<DumpedMetadata[]> {
 
 const recordsOf = (items: readonly DumpedMetadata[]) => items.flatMap((item) => (item.kind === 'record' ? [item] : []));
 
-test('every record is told with its offset, and no secret', async () => {
+test('dumps every record with its offset, and hides secrets', async () => {
   const items = await dump(await written());
   expect(items[0]).toMatchObject({
     kind: 'snapshot',
@@ -52,7 +52,7 @@ test('every record is told with its offset, and no secret', async () => {
   expect(JSON.stringify(items)).not.toContain('c3RvcmVk');
 });
 
-test('a snapshot and the log behind it make one image', async () => {
+test('builds the image from a snapshot and the log entries after it', async () => {
   const store = await written({ withSnapshot: true });
   const stored = await readStoredMetadata(store, DIRECTORY);
   expect(stored?.problem).toBeUndefined();
@@ -63,7 +63,7 @@ test('a snapshot and the log behind it make one image', async () => {
   expect(ofSnapshot.length).toBeGreaterThan(1);
 });
 
-test('a damaged entry is named; the dump goes on behind it, and the image ends before it', async () => {
+test('reports a corrupt entry; the dump continues after it, but the image ends before it', async () => {
   const store = await written();
   const open = await store.open(DIRECTORY);
   const { entries } = await open.readChunk({ gte: Buffer.from('e'), lt: Buffer.from('f'), chunkBytes: 1 << 20 });
@@ -91,7 +91,7 @@ test('a damaged entry is named; the dump goes on behind it, and the image ends b
   expect(stored?.image.configs.groups.size).toBe(19);
 });
 
-test('a store that holds something else has no metadata', async () => {
+test('finds no metadata in a store without a metadata log', async () => {
   const store = new MemoryStoreFactory();
   await (await store.open(DIRECTORY)).close();
   expect(await readStoredMetadata(store, DIRECTORY)).toBeUndefined();

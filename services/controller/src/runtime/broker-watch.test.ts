@@ -1,4 +1,4 @@
-/** When a broker counts as gone before its session expires. */
+/** When a broker counts as dead before its session expires. */
 import { VirtualTime } from '@barnabas/common';
 import type { BrokerImage } from '@barnabas/metadata';
 import { BrokerWatch } from './broker-watch.js';
@@ -6,7 +6,7 @@ import { BrokerWatch } from './broker-watch.js';
 type Result = 'accepted' | 'refused' | 'unknown';
 const BROKER = { id: 1, epoch: 7, endpoints: [{ name: 'INTERNAL', host: 'b1', port: 7700 }] } as unknown as BrokerImage;
 
-/** The port answers with `results` in turn, and then keeps to the last. */
+/** Port probes return `results` in order, and then repeat the last one. */
 function watching(...results: Result[]) {
   const time = new VirtualTime();
   const gone: number[] = [];
@@ -38,21 +38,21 @@ test.each<[string, Result[], number[]]>([
   ['refuses only once', ['accepted', 'refused', 'accepted'], []],
   ['cannot be reached', ['accepted', 'unknown'], []],
   ['never accepted this controller', ['refused'], []],
-])('the stream closes and the port %s', async (_what, results, expected) => {
+])('decides whether a broker is dead when its stream closes and its port %s', async (_what, results, expected) => {
   const { open, pass, gone } = watching(...results);
   open().end();
   await pass(3_000);
   expect(gone).toEqual(expected);
 });
 
-test('a broker whose stream stays open is never gone', async () => {
+test('a broker whose stream stays open is never declared dead', async () => {
   const { open, pass, gone } = watching('accepted', 'refused');
   open();
   await pass(3_000);
   expect(gone).toEqual([]);
 });
 
-test('a broker that opens another stream is not gone', async () => {
+test('a broker that opens a new stream is not declared dead', async () => {
   const { open, pass, gone } = watching('accepted', 'refused');
   open().end();
   await pass(0);
@@ -61,7 +61,7 @@ test('a broker that opens another stream is not gone', async () => {
   expect(gone).toEqual([]);
 });
 
-test('a controller that is no longer active decides nothing', async () => {
+test('a controller that is no longer active declares no broker dead', async () => {
   const { watch, open, pass, gone } = watching('accepted', 'refused');
   open().end();
   watch.stop();

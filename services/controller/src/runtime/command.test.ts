@@ -7,7 +7,7 @@ const unit = (size: number, name: string) =>
     return { record: { $case: 'topic', topic: { name: `${name}${index}`, topicId: name } } };
   });
 
-test('units are packed together, never divided, in order', () => {
+test('packs atomic record units into commands in order, without splitting any', () => {
   const units = [unit(3_000, 'a'), unit(2_000, 'b'), unit(1, 'c'), unit(12_000, 'd'), unit(0, 'e'), unit(4_999, 'f')];
   const packed = packUnits(units);
   expect(packed.map(({ length }) => length)).toEqual([5_000, 1, 12_000, 4_999]);
@@ -15,7 +15,7 @@ test('units are packed together, never divided, in order', () => {
   expect(packUnits([])).toEqual([]);
 });
 
-test('a command is not larger than Raft takes, however large its records', () => {
+test('keeps each command below Raft’s size limit, even with large records', () => {
   const config = (key: string): internal.MetadataRecord => ({
     record: { $case: 'config', config: { resourceType: 2, resourceName: '', key, value: 'v'.repeat(30_000) } },
   });
@@ -28,7 +28,7 @@ test('a command is not larger than Raft takes, however large its records', () =>
   }
 });
 
-test('a command is its batch', () => {
+test('a record batch round-trips through a Raft command', () => {
   const batch = { baseOffset: 7, endOffset: 9, term: 3, records: unit(2, 'a') };
   expect(decodeCommand(encodeCommand(batch))).toEqual(batch);
 });

@@ -27,7 +27,7 @@ async function advance(ms: number): Promise<void> {
   for (let turn = 0; turn < 10; turn++) await Promise.resolve();
 }
 
-test('looks every interval while it is started', async () => {
+test('checks the leader balance at every interval while it is running', async () => {
   await advance(500);
   expect(asked).toBe(0);
   balance.start();
@@ -42,7 +42,7 @@ test('looks every interval while it is started', async () => {
   expect(asked).toBe(2);
 });
 
-test('takes step after step until nothing is left to move', async () => {
+test('repeats the rebalance at once while there are more leaders to move', async () => {
   steps = [
     { moved: 3, hasMore: true },
     { moved: 3, hasMore: true },
@@ -55,7 +55,7 @@ test('takes step after step until nothing is left to move', async () => {
   expect(asked).toBe(4);
 });
 
-test('ends with the leadership, also in the middle, and starts again with the next', async () => {
+test('stops when the controller loses leadership, even mid-rebalance, and can be restarted', async () => {
   steps = [undefined];
   balance.start();
   await advance(100);

@@ -18,7 +18,7 @@ beforeEach(() => {
   timeline = new Timeline();
   leaderId = 1;
   voters = [voter(1)];
-  // Room for four batches; trimmed to two.
+  // The tail holds four batches, and is trimmed to two.
   feeds = new MetadataFeeds({
     image: () => timeline.committed,
     quorum: () => ({ leaderId, voters }),
@@ -47,7 +47,7 @@ function follow(fromOffset: number, room?: number, clusterId = ''): FakeStream<R
   return stream;
 }
 
-/** What a follower makes of what it was sent. */
+/** Returns the image that a follower builds from these messages. */
 function applied(messages: readonly Response[], base: MetadataImage = emptyImage): MetadataImage {
   let image = base;
   let loader = new SnapshotLoader();
@@ -69,7 +69,7 @@ function applied(messages: readonly Response[], base: MetadataImage = emptyImage
 
 const kinds = (messages: readonly Response[]) => messages.map(({ part }) => part?.$case ?? 'leader');
 
-test('a new follower gets the state in pieces, then every batch', () => {
+test('a new follower gets a chunked snapshot, then every batch', () => {
   commitTopics(0, 3);
   const stream = follow(0);
   const first = stream.take();
@@ -81,7 +81,7 @@ test('a new follower gets the state in pieces, then every batch', () => {
   expect(plainImage(applied(more, applied(first)))).toEqual(plainImage(timeline.committed));
 });
 
-test('a follower that comes back gets what it missed, and only that', () => {
+test('a reconnecting follower gets only the batches that it missed', () => {
   commitTopics(0, 3);
   const stream = follow(3);
   expect(stream.take().map(({ part }) => part)).toEqual([
@@ -90,7 +90,7 @@ test('a follower that comes back gets what it missed, and only that', () => {
   ]);
 });
 
-test('a follower that comes back after the tail has moved on gets a snapshot', () => {
+test('a reconnecting follower gets a snapshot if its offset is no longer in the tail', () => {
   const stream = follow(1);
   stream.close();
   expect(feeds.size).toBe(0);
@@ -101,7 +101,7 @@ test('a follower that comes back after the tail has moved on gets a snapshot', (
   expect(plainImage(applied(messages))).toEqual(plainImage(timeline.committed));
 });
 
-test('a follower that does not read is sent no more than it takes, and catches up by a snapshot', () => {
+test('applies backpressure for a slow follower, which then catches up from a snapshot', () => {
   const stream = follow(1, 2);
   const received = stream.take();
   commitTopics(0, 20);
@@ -110,7 +110,7 @@ test('a follower that does not read is sent no more than it takes, and catches u
   stream.drain(3);
   received.push(...stream.take());
   expect(received).toHaveLength(5);
-  // While its snapshot is on its way, time goes on.
+  // More records are committed while the snapshot is in flight.
   commitTopics(20, 40);
   expect(stream.take()).toEqual([]);
   stream.drain(1000);
@@ -120,7 +120,7 @@ test('a follower that does not read is sent no more than it takes, and catches u
   expect(plainImage(applied(received.slice(2)))).toEqual(plainImage(timeline.committed));
 });
 
-test('a follower that is ahead of a controller that lags waits for it', () => {
+test('a follower that is ahead of the controller gets nothing until the controller catches up', () => {
   const stream = follow(3);
   expect(kinds(stream.take())).toEqual(['leader']);
   commitTopics(0, 2);
@@ -129,7 +129,7 @@ test('a follower that is ahead of a controller that lags waits for it', () => {
   expect(stream.take().map(({ part }) => part)).toMatchObject([{ records: { baseOffset: 3 } }]);
 });
 
-test('after a snapshot from the leader the followers of this controller get it too', () => {
+test('sends a snapshot to its followers after the controller installs one from the Raft leader', () => {
   const stream = follow(1);
   stream.take();
   const { image } = new Timeline().commit({
@@ -146,7 +146,7 @@ test('after a snapshot from the leader the followers of this controller get it t
   expect(plainImage(applied(stream.take()))).toEqual(plainImage(image));
 });
 
-test('a new leader is announced once', () => {
+test('announces a new Raft leader once', () => {
   const stream = follow(1);
   stream.take();
   feeds.announceQuorum();
@@ -157,7 +157,7 @@ test('a new leader is announced once', () => {
   expect(stream.take()).toMatchObject([{ leaderId: 2, part: undefined }]);
 });
 
-test('who votes is told at first, and again only when it has changed', () => {
+test('sends the voters at first, and again only when they change', () => {
   const stream = follow(1);
   expect(stream.take().map((message) => message.voters)).toEqual([[voter(1)]]);
   commitTopics(0, 1);
@@ -170,12 +170,12 @@ test('who votes is told at first, and again only when it has changed', () => {
   expect(stream.take()).toMatchObject([{ leaderId: 1, voters: [{ id: 1 }, { id: 2 }], part: undefined }]);
 });
 
-test('another cluster and an impossible offset are refused; stopping ends streams in good order', () => {
+test('rejects another cluster’s id or a negative offset, and ends streams cleanly on stop', () => {
   expect(() => follow(1, 1, 'other')).toThrow(expect.objectContaining({ errorName: 'INCONSISTENT_CLUSTER_ID' }));
   expect(() => follow(-1)).toThrow(expect.objectContaining({ errorName: 'INVALID_REQUEST' }));
   const stream = follow(1, 1, 'cluster');
   feeds.stop();
   expect(stream.ended).toEqual({ error: undefined });
-  // One that comes back to the controller that stops would hold it up.
+  // A follower that reconnected to a stopping controller would delay its shutdown.
   expect(() => follow(1, 1, 'cluster')).toThrow(expect.objectContaining({ errorName: 'NOT_CONTROLLER' }));
 });

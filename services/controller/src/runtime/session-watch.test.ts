@@ -3,7 +3,7 @@ import type { Timers } from '@barnabas/common';
 import { CoreCluster, SESSION_TIMEOUT_MS } from '../test-kit/core-cluster.js';
 import { SessionWatch } from './session-watch.js';
 
-/** A watch whose looks come as late as `lateMs` says, and when each broker was found expired. */
+/** A SessionWatch whose timers fire `lateMs` late. Records when it expires sessions. */
 class Watched {
   readonly core = new CoreCluster();
   readonly time = new VirtualTime();
@@ -27,13 +27,13 @@ class Watched {
   }
 }
 
-test('a silent broker is found when its session is over', () => {
+test('expires a broker’s session at the session timeout', () => {
   const watched = new Watched();
   watched.time.advance(SESSION_TIMEOUT_MS);
   expect(watched.expiredAt).toEqual([SESSION_TIMEOUT_MS]);
 });
 
-test('a controller that stood still gives brokers half a session to be heard', () => {
+test('a controller that was stalled extends sessions by half the timeout', () => {
   const watched = new Watched();
   watched.watch.stop();
   watched.lateMs = 10 * SESSION_TIMEOUT_MS;
@@ -45,17 +45,17 @@ test('a controller that stood still gives brokers half a session to be heard', (
   expect(watched.expiredAt).toEqual([11.5 * SESSION_TIMEOUT_MS]);
 });
 
-test('a controller whose looks are always late forgives once', () => {
+test('a controller whose timers are always late extends sessions only once', () => {
   const watched = new Watched();
   watched.watch.stop();
   watched.lateMs = SESSION_TIMEOUT_MS;
   watched.watch.arm();
   watched.time.advance(10 * SESSION_TIMEOUT_MS);
-  // Late at 2 sessions, forgiven until 2.5, and looked at again, late, at 3.5.
+  // The check is late at 2 timeouts, extends the session to 2.5, and runs late again at 3.5.
   expect(watched.expiredAt).toEqual([3.5 * SESSION_TIMEOUT_MS]);
 });
 
-test('a look that was on time makes room for forgiveness again', () => {
+test('a check that runs on time allows the next stall to extend sessions again', () => {
   const watched = new Watched();
   const standStill = (sessions: number) => {
     watched.watch.stop();
@@ -70,7 +70,7 @@ test('a look that was on time makes room for forgiveness again', () => {
   };
   standStill(3);
   heard();
-  watched.time.advance(SESSION_TIMEOUT_MS / 2); // A look on time: the broker has been heard.
+  watched.time.advance(SESSION_TIMEOUT_MS / 2); // This check runs on time, and finds the session active.
   standStill(2.5);
   expect(watched.expiredAt).toEqual([]);
   watched.time.advance(SESSION_TIMEOUT_MS / 2);

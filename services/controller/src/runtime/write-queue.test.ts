@@ -37,7 +37,7 @@ beforeEach(() => {
   queue.activate(1);
 });
 
-/** Decides a topic; refuses one that exists in the state that it is decided on. */
+/** Returns a request that creates a topic, or fails if the image already has it. */
 function topic(name: string): (image: MetadataImage) => Decision<string> {
   return (image) => {
     if (image.topics.named(name) !== undefined) throw new BarnabasError('TOPIC_ALREADY_EXISTS', name);
@@ -47,7 +47,7 @@ function topic(name: string): (image: MetadataImage) => Decision<string> {
   };
 }
 
-/** How each promise stands, in words. */
+/** Returns each promise's value, error name, or "pending". */
 async function outcomes(...promises: Promise<unknown>[]): Promise<string[]> {
   const pending = new Promise((resolve) => setImmediate(resolve, 'pending'));
   const say = (promise: Promise<unknown>) =>
@@ -61,7 +61,7 @@ function submit(name: string): Promise<string> {
   return promise;
 }
 
-/** As Raft does it: applies, then resolves. */
+/** Applies a proposal and then resolves it, as Raft does. */
 function commit(proposal: Proposal | undefined): void {
   for (const command of proposal?.commands ?? []) {
     expect(queue.takeInFlight(command, proposal?.term ?? 0)).toBe(true);
@@ -72,9 +72,9 @@ function commit(proposal: Proposal | undefined): void {
 
 const names = (image: MetadataImage) => [...image.topics.idsByName.keys()].sort().join();
 
-test('what comes together is one proposal, each decided on what the one before it left', async () => {
+test('batches concurrent requests into one proposal, each decided on the previous one’s result', async () => {
   const answers = [submit('a'), submit('b'), submit('a')];
-  // Refusals wait too: they tell of a state that may never be.
+  // Errors wait too, because they depend on state that may never be committed.
   expect(await outcomes(...answers)).toEqual(['pending', 'pending', 'pending']);
   expect(proposals.map(({ commands, term }) => [commands.length, term])).toEqual([[1, 1]]);
   expect([names(timeline.committed), names(timeline.latest)]).toEqual(['', 'a,b']);
@@ -82,7 +82,7 @@ test('what comes together is one proposal, each decided on what the one before i
   expect(await outcomes(...answers)).toEqual(['a', 'b', 'TOPIC_ALREADY_EXISTS']);
 });
 
-test('what comes meanwhile is the next group', async () => {
+test('requests that arrive during a proposal form the next one', async () => {
   const first = submit('a');
   await outcomes(first);
   const later = [submit('b'), submit('c'), submit('a')];
@@ -95,7 +95,7 @@ test('what comes meanwhile is the next group', async () => {
   expect(await outcomes(...later)).toEqual(['b', 'c', 'TOPIC_ALREADY_EXISTS']);
 });
 
-test('a group that is too large for one command is several, and still one proposal', async () => {
+test('splits a large batch of requests into several commands of one proposal', async () => {
   const many = (prefix: string) => (image: MetadataImage) => {
     const plan = new Plan(image);
     for (let index = 0; index < 4_000; index++) {
@@ -112,20 +112,20 @@ test('a group that is too large for one command is several, and still one propos
   expect(timeline.committed.topics.size).toBe(8_000);
 });
 
-test('a decision with records says what it leaves behind', async () => {
+test('faults on a decision that has records but no resulting image', async () => {
   const unit = [{ record: { $case: 'topic', topic: { name: 'a', topicId: 'A' } } } as const];
   const answer = queue.submit(() => ({ units: [unit], response: 'done' }), 1000);
   expect(await outcomes(answer)).toEqual(['UNKNOWN_SERVER_ERROR']);
   expect(faults).toHaveLength(1);
 });
 
-test('a group that decides nothing is answered without Raft', async () => {
+test('responds without a Raft proposal if no request writes records', async () => {
   const answer = queue.submit(() => ({ units: [], response: 'nothing' }), 1000);
   expect(await answer).toBe('nothing');
   expect(proposals).toEqual([]);
 });
 
-test('a proposal that was refused leaves no trace', async () => {
+test('discards the staged state of a rejected proposal', async () => {
   const answers = [submit('a'), submit('a')];
   await outcomes(...answers);
   proposals[0]?.done.reject(new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'later'));
@@ -137,7 +137,7 @@ test('a proposal that was refused leaves no trace', async () => {
   expect(await again).toBe('a');
 });
 
-test('after a proposal of unknown outcome nothing is decided until Raft has said who leads', async () => {
+test('after a proposal with an unknown outcome, rejects requests until leadership is known again', async () => {
   const answer = submit('a');
   await outcomes(answer);
   const waiting = submit('b');
@@ -151,7 +151,7 @@ test('after a proposal of unknown outcome nothing is decided until Raft has said
   expect(timeline.latest).toBe(timeline.committed);
 });
 
-test('leadership lost and won again: what was on its way is refused, nothing of it is proposed again', async () => {
+test('after losing and regaining leadership, fails in-flight requests without proposing them again', async () => {
   const lost = submit('a');
   const waiting = submit('b');
   await outcomes(lost);
@@ -173,7 +173,7 @@ test('leadership lost and won again: what was on its way is refused, nothing of 
   expect(names(timeline.committed)).toBe('d');
 });
 
-test('a request that waited past its deadline is not carried out', async () => {
+test('does not execute a request that waited past its deadline', async () => {
   const first = submit('a');
   await outcomes(first);
   const late = submit('b');
@@ -183,7 +183,7 @@ test('a request that waited past its deadline is not carried out', async () => {
   expect(names(timeline.latest)).toBe('a');
 });
 
-test('a flood is refused on arrival', async () => {
+test('rejects a request with THROTTLING_QUOTA_EXCEEDED when the queue is full', async () => {
   const first = submit('a');
   await outcomes(first);
   const flood = Array.from({ length: 20_000 }, (_, index) => submit(`t${index}`));
@@ -192,7 +192,7 @@ test('a flood is refused on arrival', async () => {
   expect(new Set(await outcomes(...flood))).toEqual(new Set(['NOT_CONTROLLER']));
 });
 
-test('a fault ends the queue, and leaves no caller waiting', async () => {
+test('an invariant violation stops the queue and fails all waiting requests', async () => {
   const fault = new InvariantError('impossible');
   const broken = queue.submit(() => {
     throw fault;
@@ -202,14 +202,14 @@ test('a fault ends the queue, and leaves no caller waiting', async () => {
   expect(await outcomes(submit('b'))).toEqual(['NOT_CONTROLLER']);
 });
 
-test('something else committed in the own term is a fault', async () => {
+test('throws if a command that it did not propose is committed in its own term', async () => {
   await outcomes(submit('a'));
   expect(() => queue.takeInFlight(Buffer.from('other'), 1)).toThrow(/the one that it proposed/);
   expect(queue.takeInFlight(Buffer.from('other'), 2)).toBe(false);
 });
 
 test.each(Array.from({ length: 12 }, (_, depth) => depth))(
-  'a request that comes %i microtasks after an answer is not forgotten',
+  'processes a request that arrives %i microtasks after a response',
   async (depth) => {
     const chained = submit('a').then(async () => {
       for (let n = 0; n < depth; n++) await Promise.resolve();
@@ -223,7 +223,7 @@ test.each(Array.from({ length: 12 }, (_, depth) => depth))(
   },
 );
 
-test('a retry gets the response of the attempt with its key, but only once that attempt has committed', async () => {
+test('a retry with the same key gets the first attempt’s response, once that attempt has committed', async () => {
   const first = queue.submit(topic('a'), 1000, 'key');
   await outcomes(first);
   const retry = queue.submit(topic('a'), 1000, 'key');

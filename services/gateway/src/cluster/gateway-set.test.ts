@@ -33,7 +33,7 @@ beforeEach(() => {
   );
 });
 
-/** The hosts that are known after so many heartbeats. */
+/** Returns the known hosts after this many heartbeats. */
 async function after(beats: number): Promise<string> {
   for (let beat = 0; beat < beats; beat++) {
     time.advance(500);
@@ -42,7 +42,7 @@ async function after(beats: number): Promise<string> {
   return set.alive.map(({ host }) => host).join('');
 }
 
-test('the list follows the controller, and is the same array until it changes', async () => {
+test('tracks the controller’s gateway list, and keeps the same array until the list changes', async () => {
   await set.join();
   const { alive } = set;
   answer = answerOf('cba');
@@ -52,13 +52,13 @@ test('the list follows the controller, and is the same array until it changes', 
   expect(await after(1)).toBe('ab');
 });
 
-test('a new controller takes only those off the list that leave', async () => {
+test('a partial response from a new controller removes only gateways that are leaving', async () => {
   await set.join();
   answer = answerOf('ad', { leaving: 'c', partial: true });
   expect(await after(1)).toBe('abd');
 });
 
-test('the list outlasts an election, but not controllers that stay away', async () => {
+test('keeps the gateway list during an election, but clears it if the controllers stay unavailable', async () => {
   await set.join();
   answer = new BarnabasError('NETWORK_EXCEPTION', 'away');
   expect(await after(19)).toBe('abc');
@@ -68,7 +68,7 @@ test('the list outlasts an election, but not controllers that stay away', async 
   expect(await after(1)).toBe('ab');
 });
 
-test('with older controllers a gateway is alone until they are upgraded', async () => {
+test('lists no gateways until controllers from an older release are upgraded', async () => {
   answer = new BarnabasError('UNSUPPORTED_VERSION', 'no such method');
   await set.join();
   expect(await after(3)).toBe('');
@@ -77,7 +77,7 @@ test('with older controllers a gateway is alone until they are upgraded', async 
   expect(await after(1)).toBe('ab');
 });
 
-test('a gateway says at once that it leaves, and listens until it is closed', async () => {
+test('announces at once that it is leaving, and keeps sending heartbeats until it is closed', async () => {
   await set.join();
   await set.leave();
   await after(1);

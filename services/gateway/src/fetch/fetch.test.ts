@@ -24,7 +24,7 @@ function subscribe(inbox: FetchInbox, more: Partial<v1.FetchSubscribe> & { subsc
 const credit = (inbox: FetchInbox, bytes: number) =>
   inbox.stream.write({ request: { $case: 'credit', credit: { bytes } } });
 
-/** Values that came for a subscription, in order. */
+/** Returns the values received for a subscription, in order. */
 const values = (inbox: FetchInbox, id: number) =>
   inbox.messages
     .filter(({ subscriptionId }) => subscriptionId === id)
@@ -37,7 +37,7 @@ const ends = (inbox: FetchInbox) =>
 const bytesOf = (inbox: FetchInbox) => inbox.messages.reduce((sum, { batches }) => sum + batches.length, 0);
 
 describe('a fetch stream', () => {
-  test('brings partitions of several leaders, each in order, as they are written', async () => {
+  test('streams partitions from several leaders, each in order, as records are produced', async () => {
     await twoBrokers();
     await cluster.log.produce(request(batchEntry('clicks', 0, batchOf('a0')), batchEntry('clicks', 1, batchOf('b0'))));
     const inbox = new Inbox(cluster.log.fetch());
@@ -56,7 +56,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('sends nothing with batches without credit, and overdraws it by one message at most', async () => {
+  test('sends no batches without credit, and exceeds the credit by at most one message', async () => {
     await twoBrokers();
     for (let index = 0; index < 20; index += 1) cluster.broker(1).append('clicks', 0, batchOf(Buffer.alloc(1_000)));
     const inbox = new Inbox(cluster.log.fetch());
@@ -76,7 +76,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('goes on at the new leader where the old one stopped', async () => {
+  test('resumes from the same offset on the new leader after a leader change', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('one', 'two'));
     const inbox = new Inbox(cluster.log.fetch());
@@ -94,7 +94,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('survives a broker that dies and comes back', async () => {
+  test('resumes after a broker crashes and restarts', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     broker.append('clicks', 0, batchOf('before'));
@@ -111,7 +111,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('answers an unsubscribe with one end, and nothing of the subscription follows', async () => {
+  test('ends a subscription exactly once on unsubscribe, and sends nothing more for it', async () => {
     await twoBrokers();
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
@@ -124,13 +124,13 @@ describe('a fetch stream', () => {
     await settled();
     expect(inbox.messages.at(-1)).toMatchObject({ subscriptionId: 1, ended: true, error: undefined });
     expect(ends(inbox)).toHaveLength(1);
-    // The id may be used again.
+    // The subscription id can be reused.
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
     await inbox.until(() => values(inbox, 1).length === 1);
     inbox.stream.cancel();
   });
 
-  test('sends nothing more of a subscription that was given up, not even what had come for it', async () => {
+  test('discards buffered batches of a subscription on unsubscribe', async () => {
     await twoBrokers();
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
@@ -146,7 +146,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('ends when the client has half-closed and nothing more can follow', async () => {
+  test('ends the stream when the client has half-closed it and its credit is used up', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('x'));
     const inbox = new Inbox(cluster.log.fetch());
@@ -157,7 +157,7 @@ describe('a fetch stream', () => {
     expect(values(inbox, 1)).toEqual(['x']);
   });
 
-  test('ends subscriptions of a topic that is deleted, also if it is made again', async () => {
+  test('ends the subscriptions of a deleted topic, even if it is recreated', async () => {
     await twoBrokers();
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
@@ -170,14 +170,14 @@ describe('a fetch stream', () => {
 
   test.each<[string, Partial<v1.FetchSubscribe>, ErrorName]>([
     ['an unknown topic', { topic: 'nowhere' }, 'UNKNOWN_TOPIC_OR_PARTITION'],
-    ['an illegal name', { topic: '..' }, 'INVALID_TOPIC_EXCEPTION'],
-    ['a partition that is not there', { partition: 7 }, 'UNKNOWN_TOPIC_OR_PARTITION'],
+    ['an invalid topic name', { topic: '..' }, 'INVALID_TOPIC_EXCEPTION'],
+    ['an unknown partition', { partition: 7 }, 'UNKNOWN_TOPIC_OR_PARTITION'],
     ['a negative offset', { offset: -1 }, 'OFFSET_OUT_OF_RANGE'],
     ['an offset beyond the end', { offset: 99 }, 'OFFSET_OUT_OF_RANGE'],
     ['a negative size', { maxBytes: -1 }, 'INVALID_REQUEST'],
-    ['a leader epoch of the future', { leaderEpoch: 9 }, 'UNKNOWN_LEADER_EPOCH'],
-    ['another topic of its name', { topicId: 'another' }, 'INCONSISTENT_TOPIC_ID'],
-  ])('ends the subscription of %s alone', async (_what, bad, name) => {
+    ['a future leader epoch', { leaderEpoch: 9 }, 'UNKNOWN_LEADER_EPOCH'],
+    ['a mismatched topic id', { topicId: 'another' }, 'INCONSISTENT_TOPIC_ID'],
+  ])('ends only the subscription with %s', async (_what, bad, name) => {
     await twoBrokers();
     cluster.controller.moveLeader('clicks', 0, 2);
     cluster.controller.moveLeader('clicks', 0, 1);
@@ -191,16 +191,16 @@ describe('a fetch stream', () => {
 
   test.each<[string, v1.FetchRequest[]]>([
     ['an empty message', [{ request: undefined }]],
-    ['an id used twice', [subscription(1), subscription(1)]],
+    ['a duplicate subscription id', [subscription(1), subscription(1)]],
     ['too many subscriptions', [subscription(1), subscription(2), subscription(3), subscription(4)]],
-  ])('fails as a whole for %s', async (_what, messages) => {
+  ])('fails the whole stream for %s', async (_what, messages) => {
     await twoBrokers({ 'barnabas.fetch.max.stream.subscriptions': 3 });
     const inbox = new Inbox(cluster.log.fetch());
     for (const message of messages) inbox.stream.write(message);
     expect((await inbox.closed)?.errorName).toBe('INVALID_REQUEST');
   });
 
-  test('is broken off by a stop, for the client to go on elsewhere', async () => {
+  test('closes fetch streams with BROKER_NOT_AVAILABLE when the gateway stops', async () => {
     await twoBrokers();
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
@@ -219,7 +219,7 @@ describe('a client that never reads', () => {
   const BUFFER = 256 * 1024;
   const MESSAGE = 32 * 1024;
 
-  test('costs one buffer, though it grants any credit', async () => {
+  test('the gateway stays within the stream buffer limit, even with unlimited credit', async () => {
     await twoBrokers({ 'barnabas.fetch.stream.buffer.bytes': BUFFER });
     const log = await cluster.overGrpc();
     const stream = log.fetch();
@@ -229,7 +229,7 @@ describe('a client that never reads', () => {
     subscribe(inbox, { subscriptionId: 2, partition: 1 });
     credit(inbox, CREDIT);
     await writeMuch();
-    // The transport takes what its windows and buffers hold; what the gateway itself holds is its buffer.
+    // The transport has its own windows and buffers. The metric counts only the gateway's buffer.
     const held = await bufferedBytes();
     expect(held).toBeGreaterThan(0);
     expect(held).toBeLessThanOrEqual(BUFFER + 2 * (MESSAGE + 1_000));
@@ -239,7 +239,7 @@ describe('a client that never reads', () => {
     expect(await bufferedBytes()).toBe(0);
   });
 
-  test('costs one buffer, though it grants no credit and leaders have more', async () => {
+  test('the gateway stops fetching at the stream buffer limit if the client grants no credit', async () => {
     await twoBrokers({ 'barnabas.fetch.stream.buffer.bytes': BUFFER });
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
@@ -252,7 +252,7 @@ describe('a client that never reads', () => {
     inbox.stream.cancel();
   });
 
-  test('costs one buffer on Consume', async () => {
+  test('the gateway stays within the stream buffer limit on Consume', async () => {
     await twoBrokers({ 'barnabas.fetch.stream.buffer.bytes': BUFFER });
     const log = await cluster.overGrpc();
     const stream = log.consume(
@@ -269,7 +269,7 @@ describe('a client that never reads', () => {
     stream.cancel();
   });
 
-  /** Far more than every buffer on the way holds together: 25 MB from each leader. */
+  /** Appends 25 MB on each leader, far more than all buffers together can hold. */
   async function writeMuch(): Promise<void> {
     const batch = batchOf(Buffer.alloc(MESSAGE));
     for (let index = 0; index < 800; index += 1) {
@@ -285,7 +285,7 @@ describe('a client that never reads', () => {
   }
 });
 
-describe('consume', () => {
+describe('Consume through a gateway', () => {
   const consume = (more: Partial<v1.ConsumeRequest>) =>
     new Inbox(cluster.log.consume(v1.ConsumeRequest.create({ topic: 'clicks', ...more })));
   const earliest: v1.StartPosition = { position: { $case: 'earliest', earliest: true } };
@@ -293,7 +293,7 @@ describe('consume', () => {
   const texts = (inbox: { messages: v1.ConsumeResponse[] }) =>
     records(inbox).map(({ value }) => Buffer.from(value ?? []).toString());
 
-  test('streams all partitions decoded, and ends at the end where it is asked to', async () => {
+  test('streams decoded records from all partitions, and ends with stop_at_end', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
     cluster.broker(1).append('clicks', 0, batchOf('c'));
@@ -312,14 +312,14 @@ describe('consume', () => {
     expect(byPartition(1)).toEqual([[0, 'd', 1000]]);
   });
 
-  test('of empty partitions ends at once', async () => {
+  test('ends at once with stop_at_end if all partitions are empty', async () => {
     await twoBrokers();
     const inbox = consume({ start: earliest, stopAtEnd: true });
     expect(await inbox.closed).toBeUndefined();
     expect(inbox.messages).toEqual([]);
   });
 
-  test('begins in the middle of a batch, and ends after so many records', async () => {
+  test('starts in the middle of a batch, and ends after max_records', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('a', 'b', 'c', 'd'));
     const start: v1.StartPosition = { position: { $case: 'offset', offset: 1 } };
@@ -328,7 +328,7 @@ describe('consume', () => {
     expect(texts(inbox)).toEqual(['b', 'c']);
   });
 
-  test('begins at the end by default, and goes on with what is written', async () => {
+  test('starts at the log end by default, and streams new records', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('old'));
     const inbox = consume({ maxRecords: 1 });
@@ -338,7 +338,7 @@ describe('consume', () => {
     expect(texts(inbox)).toEqual(['new']);
   });
 
-  test('begins at a time, and at the end when all is older', async () => {
+  test('starts at a timestamp, or at the log end if all records are older', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('old'));
     const at = (timestampMs: number): v1.StartPosition => ({ position: { $case: 'timestampMs', timestampMs } });
@@ -355,7 +355,7 @@ describe('consume', () => {
     expect(texts(later)).toEqual(['new']);
   });
 
-  test('goes on through a move of the leader', async () => {
+  test('continues across a leader change', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('one'));
     const inbox = consume({ start: earliest, partitions: [0], maxRecords: 2 });
@@ -367,7 +367,7 @@ describe('consume', () => {
     expect(texts(inbox)).toEqual(['one', 'two']);
   });
 
-  test('gives what can be read, names a partition that has no leader, and reads it when it has one', async () => {
+  test('delivers the available partitions, reports a leaderless one, and reads it once it has a leader', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('one'));
     cluster.broker(2).append('clicks', 1, batchOf('two'));
@@ -386,7 +386,7 @@ describe('consume', () => {
     inbox.stream.cancel();
   });
 
-  test('cuts a large batch into messages of a bounded size', async () => {
+  test('splits a large batch into messages of bounded size', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf(...Array.from({ length: 60 }, () => Buffer.alloc(20_000))));
     const inbox = consume({ start: earliest, partitions: [0], stopAtEnd: true });
@@ -395,7 +395,7 @@ describe('consume', () => {
     for (const { records: some } of inbox.messages) expect(some.length * 20_000).toBeLessThan(300_000);
   });
 
-  test('refuses a batch that was damaged on its way', async () => {
+  test('fails with CORRUPT_MESSAGE for a corrupt batch', async () => {
     await twoBrokers();
     const damaged = batchOf('good');
     cluster.broker(1).append('clicks', 0, damaged);
@@ -407,14 +407,14 @@ describe('consume', () => {
 
   test.each<[string, Partial<v1.ConsumeRequest>, ErrorName]>([
     ['an unknown topic', { topic: 'nowhere' }, 'UNKNOWN_TOPIC_OR_PARTITION'],
-    ['an illegal name', { topic: 'a b' }, 'INVALID_TOPIC_EXCEPTION'],
-    ['a partition that is not there', { partitions: [0, 5] }, 'UNKNOWN_TOPIC_OR_PARTITION'],
-    ['a partition named twice', { partitions: [1, 1] }, 'INVALID_REQUEST'],
-    ['a negative count', { maxRecords: -1 }, 'INVALID_REQUEST'],
-    ['a negative time', { start: { position: { $case: 'timestampMs', timestampMs: -5 } } }, 'INVALID_REQUEST'],
+    ['an invalid topic name', { topic: 'a b' }, 'INVALID_TOPIC_EXCEPTION'],
+    ['an unknown partition', { partitions: [0, 5] }, 'UNKNOWN_TOPIC_OR_PARTITION'],
+    ['a duplicate partition', { partitions: [1, 1] }, 'INVALID_REQUEST'],
+    ['a negative max_records', { maxRecords: -1 }, 'INVALID_REQUEST'],
+    ['a negative timestamp', { start: { position: { $case: 'timestampMs', timestampMs: -5 } } }, 'INVALID_REQUEST'],
     ['a negative offset', { start: { position: { $case: 'offset', offset: -5 } } }, 'OFFSET_OUT_OF_RANGE'],
     ['an offset beyond the end', { start: { position: { $case: 'offset', offset: 500 } } }, 'OFFSET_OUT_OF_RANGE'],
-  ])('fails for %s', async (_what, bad, name) => {
+  ])('fails a Consume request with %s', async (_what, bad, name) => {
     await twoBrokers();
     expect((await consume(bad).closed)?.errorName).toBe(name);
   });

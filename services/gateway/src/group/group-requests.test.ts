@@ -1,4 +1,4 @@
-/** Unary group calls through a gateway, over fake brokers. What a real coordinator does with them: test/integration/subscribe.test.ts. */
+/** Unary group RPCs through a gateway, with fake brokers. test/integration/subscribe.test.ts uses real ones. */
 import { CONSUMER_OFFSETS_TOPIC, errorNameOf, errorToProto, BarnabasError, v1 } from '@barnabas/protocol';
 import { rejectAll, service } from '@barnabas/rpc';
 import type { Handlers } from '@barnabas/rpc';
@@ -14,7 +14,7 @@ afterEach(() => cluster.close());
 
 const groups = () => cluster.connector.channel('gateway.invalid:7600').client(v1.GroupServiceDefinition);
 
-/** What a fake broker answers about groups. */
+/** Sets the GroupService handlers of a fake broker. */
 function serves(id: number, handlers: Partial<GroupHandlers>): void {
   const broker = cluster.broker(id);
   cluster.kill(broker);
@@ -32,7 +32,7 @@ const lists = (...groupIds: string[]): Partial<GroupHandlers> => ({
 
 const refuses = (error: BarnabasError): Partial<GroupHandlers> => ({ listGroups: () => Promise.reject(error) });
 
-test('lists the groups of all brokers, each once, in order', async () => {
+test('lists the groups of all brokers, sorted and without duplicates', async () => {
   serves(1, lists('a', 'c'));
   serves(2, lists('b', 'c'));
   const listed = await groups().listGroups({ states: [] });
@@ -40,7 +40,7 @@ test('lists the groups of all brokers, each once, in order', async () => {
   expect(listed.errors).toEqual([]);
 });
 
-test('says which broker has not answered, and lists what the others have', async () => {
+test('reports an unreachable broker, and lists the groups of the others', async () => {
   serves(1, lists('a'));
   cluster.kill(cluster.broker(2));
   const listed = await groups().listGroups({ states: [] });
@@ -49,14 +49,14 @@ test('says which broker has not answered, and lists what the others have', async
   expect(listed.errors[0]?.message).toContain('broker 2');
 });
 
-test('a broker that does not serve groups yet does not hide those of the others', async () => {
+test('reports UNSUPPORTED_VERSION from an older broker without failing ListGroups', async () => {
   serves(1, lists('a'));
   serves(2, refuses(new BarnabasError('UNSUPPORTED_VERSION', 'an earlier release')));
   const listed = await groups().listGroups({ states: [] });
   expect(listed.errors.map(({ code }) => errorNameOf(code))).toEqual(['UNSUPPORTED_VERSION']);
 });
 
-test('a state that there is not is the caller’s error', async () => {
+test('fails ListGroups with INVALID_REQUEST for an unknown group state', async () => {
   serves(1, refuses(new BarnabasError('INVALID_REQUEST', 'no such state')));
   serves(2, lists());
   await expect(groups().listGroups({ states: [17 as v1.GroupState] })).rejects.toMatchObject({
@@ -64,7 +64,7 @@ test('a state that there is not is the caller’s error', async () => {
   });
 });
 
-test('a call goes to the coordinator, says where the member is, and brings its refusal back', async () => {
+test('forwards a heartbeat to the coordinator with the client’s host, and returns its error', async () => {
   cluster.controller.createTopic(CONSUMER_OFFSETS_TOPIC, [2]);
   const heard: v1.ConsumerGroupHeartbeatRequest[] = [];
   const error = errorToProto(new BarnabasError('FENCED_MEMBER_EPOCH', 'join again'));
@@ -80,12 +80,9 @@ test('a call goes to the coordinator, says where the member is, and brings its r
   expect(heard).toMatchObject([{ groupId: 'g', memberId: 'm', clientHost: 'local' }]);
 });
 
-test.each(['describeGroups', 'deleteGroups'] as const)(
-  '%s without groups, or with too many, is refused',
-  async (method) => {
-    for (const count of [0, 10_001]) {
-      const groupIds = Array.from({ length: count }, (_, index) => `g${index}`);
-      await expect(groups()[method]({ groupIds })).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
-    }
-  },
-);
+test.each(['describeGroups', 'deleteGroups'] as const)('rejects %s with no groups or too many', async (method) => {
+  for (const count of [0, 10_001]) {
+    const groupIds = Array.from({ length: count }, (_, index) => `g${index}`);
+    await expect(groups()[method]({ groupIds })).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
+  }
+});

@@ -6,7 +6,7 @@ test.each([0, 1, 2_048, 2_049, 65_536, 2 ** 20, 2 ** 20 + 1])('a buffer for %i b
   expect(buffers.take(bytes).length).toBeGreaterThanOrEqual(bytes);
 });
 
-test('a buffer is handed out again only after its release', () => {
+test('reuses a buffer only after it is released', () => {
   const buffers = new BatchBuffers();
   const first = buffers.take(3_000);
   expect(buffers.take(3_000)).not.toBe(first);

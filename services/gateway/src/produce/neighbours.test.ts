@@ -1,4 +1,4 @@
-/** What one client does through a gateway is felt by that client alone. */
+/** Isolation between the clients of a gateway: one client's load and errors do not affect the others. */
 import { BarnabasError, ERRORS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
@@ -17,7 +17,7 @@ async function start(config: Record<string, unknown> = {}): Promise<void> {
 }
 
 describe('a topic without a leader', () => {
-  test('uses up the buffer memory of clients that write to it, and of no others', async () => {
+  test('exhausts the buffer memory only of clients that produce to it', async () => {
     await start({ 'queued.max.request.bytes': 3000 * KiB, 'buffer.memory': 1024 * KiB });
     cluster.controller.createTopic('dead', [2]);
     cluster.controller.moveLeader('dead', 0, -1);
@@ -30,7 +30,7 @@ describe('a topic without a leader', () => {
       ),
     );
     await settled();
-    // Its records would fill the gateway twice. Some are refused, some wait, and none takes the others' place.
+    // These records would fill the gateway twice. Some are rejected and some wait, within the client's own limit.
     const queued = Number(/barnabas_gateway_queued_request_bytes (\d+)/.exec(await cluster.metrics.expose())?.[1]);
     expect(queued).toBeGreaterThan(900 * KiB);
     expect(queued).toBeLessThanOrEqual(1024 * KiB);
@@ -44,7 +44,7 @@ describe('a topic without a leader', () => {
   });
 });
 
-describe('a record that its topic does not take', () => {
+describe('a record that its topic rejects', () => {
   const now = Date.now();
   const cases: readonly [string, Record<string, string>, Partial<v1.Record>, ErrorName][] = [
     ['without a key', { 'cleanup.policy': 'compact' }, { key: undefined }, 'INVALID_RECORD'],
@@ -63,7 +63,7 @@ describe('a record that its topic does not take', () => {
     ['that is too large', { 'max.message.bytes': '1000' }, { value: Buffer.alloc(2000) }, 'MESSAGE_TOO_LARGE'],
   ];
 
-  test.each(cases)('%s is refused alone: others of its entry, client and batch are written', async (...each) => {
+  test.each(cases)('rejects only a record %s, and writes the rest of its entry and batch', async (...each) => {
     const [, config, flaw, name] = each;
     await start({ 'linger.ms': 20 });
     for (const [key, value] of Object.entries(config)) cluster.controller.setConfig('alive', key, value);
@@ -85,13 +85,13 @@ describe('a record that its topic does not take', () => {
     expect(cluster.broker(1).partition('alive', 0).batches).toHaveLength(1);
   });
 
-  test('for a rule that only its broker knows is found in its batch', async () => {
+  test('isolates the record that a broker rejects, and writes the rest of its batch', async () => {
     await start({ 'linger.ms': 20 });
     cluster.broker(1).refuseValue = (value) =>
       value === 'bad' ? new BarnabasError('INVALID_RECORD', 'a rule of the broker') : undefined;
     const client = cluster.client('one');
     const values = ['a', 'b', 'bad', 'c', 'd', 'e', 'f'];
-    // The fake broker does not look at sequences, which keep the order with acks ALL: see the client's delivery.test.ts.
+    // Use acks=leader: ordering with acks=all relies on sequence numbers, which the fake broker ignores.
     const write = (value: string) =>
       client.produce({ ...request(recordsEntry('alive', [value], { partition: 0 })), acks: v1.Acks.LEADER });
     const results = (await Promise.all(values.map(write))).flatMap((response) => response.results);
@@ -103,8 +103,8 @@ describe('a record that its topic does not take', () => {
   });
 });
 
-describe('records of many clients', () => {
-  test('go in batches of their own, which share requests to a leader', async () => {
+describe('records from many clients', () => {
+  test('each client gets its own batches, which share requests to the leader', async () => {
     await start();
     const clients = Array.from({ length: 40 }, (_, index) => cluster.client(`${index}`));
     const write = () =>
@@ -118,7 +118,7 @@ describe('records of many clients', () => {
     expect(cluster.broker(1).partition('alive', 0).batches).toHaveLength(80);
   });
 
-  test('that come one after the other use one producer id', async () => {
+  test('consecutive clients reuse one producer id', async () => {
     await start();
     for (let index = 0; index < 10; index += 1) {
       const response = await cluster.client(`${index}`).produce(request(recordsEntry('alive', [`${index}`])));
@@ -128,11 +128,11 @@ describe('records of many clients', () => {
   });
 });
 
-describe('a size error names the limit, whose it is, and the size', () => {
+describe('record size limits', () => {
   test.each([
     ['of the topic', '3000000', 4_000_000, "topic alive's max.message.bytes (3000000 bytes)"],
     ['of the gateway', undefined, 1_100_000, "this gateway's message.max.bytes (1048588 bytes)"],
-  ])('%s', async (_whose, own, size, limit) => {
+  ])('the error states the record size and the limit %s', async (_whose, own, size, limit) => {
     await start();
     if (own !== undefined) cluster.controller.setConfig('alive', 'max.message.bytes', own);
     const { results } = await cluster.log.produce(request(recordsEntry('alive', ['x'.repeat(size)])));
@@ -140,14 +140,14 @@ describe('a size error names the limit, whose it is, and the size', () => {
     expect(results[0]?.error?.message).toMatch(new RegExp(`A record of ${String(size).slice(0, 4)}\\d+ bytes`));
   });
 
-  test('and a topic may take more than the gateway does by default', async () => {
+  test('a topic’s max.message.bytes may exceed the gateway’s default limit', async () => {
     await start();
     cluster.controller.setConfig('alive', 'max.message.bytes', '3000000');
     expect(codes(await cluster.log.produce(request(recordsEntry('alive', ['x'.repeat(2_000_000)]))))).toEqual([0]);
   });
 });
 
-test('a client that was told of a time-out still holds the memory of what is on its way', async () => {
+test('in-flight records count against queued bytes even after their request has timed out', async () => {
   await start();
   cluster.broker(1).hold();
   const late = { ...request(recordsEntry('alive', ['late'.repeat(1000)])), timeoutMs: 20 };

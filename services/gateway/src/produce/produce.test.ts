@@ -16,8 +16,8 @@ async function twoBrokers(config: Record<string, unknown> = {}): Promise<void> {
   cluster.controller.createTopic('clicks', [1, 2]);
 }
 
-describe('batches', () => {
-  test('go to the leaders of their partitions, byte for byte', async () => {
+describe('producing batches', () => {
+  test('forwards batches to their partition leaders', async () => {
     await twoBrokers();
     const batch = batchOf('a', 'b');
     const response = await cluster.log.produce(request(batchEntry('clicks', 0, batch), batchEntry('clicks', 1, batch)));
@@ -31,7 +31,7 @@ describe('batches', () => {
     expect(cluster.broker(1).values('clicks', 1)).toEqual([]);
   });
 
-  test('of one stream keep their order in a partition, through refusals and a move of the leader', async () => {
+  test('keeps the order of a stream’s batches across retries', async () => {
     await twoBrokers();
     let refusals = 3;
     cluster.broker(1).refuse = () =>
@@ -55,7 +55,7 @@ describe('batches', () => {
     expect(cluster.broker(1).values('clicks', 0)).toEqual(sent);
   });
 
-  test('wait for a leader and go to the new one', async () => {
+  test('waits for a leader election, and sends the batch to the new leader', async () => {
     await twoBrokers();
     cluster.controller.moveLeader('clicks', 0, -1);
     const answer = cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x'))));
@@ -65,20 +65,20 @@ describe('batches', () => {
     expect(cluster.broker(2).values('clicks', 0)).toEqual(['x']);
   });
 
-  test('of records are as small as the configuration says, down to none at all', async () => {
+  test('rejects every record if message.max.bytes is 0', async () => {
     await twoBrokers({ 'message.max.bytes': 0 });
     const response = await cluster.log.produce(request(recordsEntry('clicks', ['a'], { partition: 0 })));
     expect(codes(response)).toEqual([code('MESSAGE_TOO_LARGE')]);
   });
 
-  test('fail with REQUEST_TIMED_OUT when the partition gets no leader in time', async () => {
+  test('fails with REQUEST_TIMED_OUT if the partition gets no leader in time', async () => {
     await twoBrokers();
     cluster.controller.moveLeader('clicks', 0, -1);
     const response = await cluster.log.produce({ ...request(batchEntry('clicks', 0, batchOf('x'))), timeoutMs: 50 });
     expect(codes(response)).toEqual([code('REQUEST_TIMED_OUT')]);
   });
 
-  test('fail at once with what trying again does not mend', async () => {
+  test('returns a non-retriable error at once', async () => {
     await twoBrokers();
     cluster.broker(1).refuse = () => new BarnabasError('MESSAGE_TOO_LARGE', 'too large');
     const response = await cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x'))));
@@ -86,7 +86,7 @@ describe('batches', () => {
     expect(response.results[0]).toMatchObject({ baseOffset: -1, logStartOffset: -1, partition: 0 });
   });
 
-  test('without idempotence are not sent twice when it is unknown whether they were appended', async () => {
+  test('does not retry a non-idempotent batch whose outcome is unknown', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     broker.hold();
@@ -99,7 +99,7 @@ describe('batches', () => {
     expect(broker.values('clicks', 0)).toEqual(['once']);
   });
 
-  test('with acks 0 are not answered on a stream', async () => {
+  test('sends no response for acks=0 on a stream', async () => {
     await twoBrokers();
     const inbox = new Inbox(cluster.log.produceStream());
     const unanswered = { ...request(batchEntry('clicks', 0, batchOf('quiet'))), acks: v1.Acks.NONE };
@@ -118,8 +118,8 @@ describe('batches', () => {
   });
 });
 
-describe('records', () => {
-  test('are batched, and go by key as Kafka’s clients send them', async () => {
+describe('producing records', () => {
+  test('partitions records by key as Kafka’s clients do', async () => {
     cluster = await new TestCluster().start(1);
     cluster.controller.createTopic('orders', [1, 1, 1, 1]);
     const keys = ['a', 'b', 'c', 'd', 'e', 'f'].map((key) => Buffer.from(key));
@@ -143,7 +143,7 @@ describe('records', () => {
     }
   });
 
-  test('keep null, headers and timestamps, and stay in order in the partition they name', async () => {
+  test('preserves null values, headers, timestamps and order in an explicit partition', async () => {
     await twoBrokers();
     const headers = [
       { key: 'h', value: Buffer.from('1') },
@@ -172,7 +172,7 @@ describe('records', () => {
     expect(stored[2]?.timestamp).toBeGreaterThan(1_600_000_000_000);
   });
 
-  test('of many callers share batches', async () => {
+  test('batches the records of concurrent calls together', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     await cluster.log.produce(request(recordsEntry('clicks', ['warm up'], { partition: 0 })));
@@ -186,14 +186,14 @@ describe('records', () => {
     expect(broker.values('clicks', 0).slice(1)).toEqual(calls.map((_, index) => `${index}`));
   });
 
-  test('without a key go to one partition for a while', async () => {
+  test('sends keyless records to one sticky partition', async () => {
     cluster = await new TestCluster().start(1);
     cluster.controller.createTopic('logs', [1, 1, 1]);
     const { results } = await cluster.log.produce(request(recordsEntry('logs', ['a', 'b', 'c'])));
     expect(results).toHaveLength(1);
   });
 
-  test('tell the leader’s time where it stamps them, and only there', async () => {
+  test('returns the log append time only if the leader sets it', async () => {
     await twoBrokers();
     const own = await cluster.log.produce(request(recordsEntry('clicks', ['a'], { partition: 0 })));
     cluster.broker(1).logAppendTimeMs = 777;
@@ -201,7 +201,7 @@ describe('records', () => {
     expect([...own.results, ...stamped.results].map(({ logAppendTimeMs }) => logAppendTimeMs)).toEqual([-1, 777]);
   });
 
-  test('are answered with REQUEST_TIMED_OUT when the client’s time is over', async () => {
+  test('fails with REQUEST_TIMED_OUT when the request timeout expires', async () => {
     await twoBrokers();
     cluster.broker(1).hold();
     const response = await cluster.log.produce({
@@ -212,7 +212,7 @@ describe('records', () => {
     cluster.broker(1).release();
   });
 
-  test('are refused with NOT_ENOUGH_REPLICAS soon, and while that lasts at once', async () => {
+  test('returns NOT_ENOUGH_REPLICAS after a few retries, then without retries while it persists', async () => {
     await twoBrokers();
     let attempts = 0;
     cluster.broker(1).refuse = () => {
@@ -226,7 +226,7 @@ describe('records', () => {
     }
   });
 
-  test('are refused so too behind records that their leader holds, until it has answered those', async () => {
+  test('returns NOT_ENOUGH_REPLICAS for records queued after a batch that the leader has not answered', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     broker.hold(1);
@@ -243,7 +243,7 @@ describe('records', () => {
     expect(broker.values('clicks', 0)).toEqual(['a', 'b', 'a']);
   });
 
-  test('keep their order in one partition when another one lacks replicas', async () => {
+  test('keeps the order in one partition while another partition lacks replicas', async () => {
     await twoBrokers();
     const [lacking, sound] = [cluster.broker(1), cluster.broker(2)];
     const inbox = new Inbox(cluster.log.produceStream());
@@ -253,7 +253,7 @@ describe('records', () => {
         answerEarly: false,
         request: request(recordsEntry('clicks', [value], { partition })),
       });
-    // The gateway pauses before it sends `first` again.
+    // The gateway backs off before it retries `first`.
     sound.refuse = () => new BarnabasError('LEADER_NOT_AVAILABLE', 'wait for it');
     send(1, 'first');
     await until(() => sound.produceRequests >= 3);
@@ -272,7 +272,7 @@ describe('records', () => {
     expect(sound.values('clicks', 1)).toEqual(['first', 'second']);
   });
 
-  test('say at the end of the client’s time why they are not there', async () => {
+  test('includes the last retriable error in the timeout message', async () => {
     await twoBrokers();
     cluster.broker(1).refuse = () => new BarnabasError('LEADER_NOT_AVAILABLE', 'wait for it');
     const asked = request(recordsEntry('clicks', ['a'], { partition: 0 }));
@@ -283,7 +283,7 @@ describe('records', () => {
     );
   });
 
-  test('create their topic where the cluster allows it, in the order of the stream', async () => {
+  test('auto-creates the topic if allowed, and keeps the order of the stream', async () => {
     cluster = await new TestCluster().start(1);
     cluster.controller.autoCreate = (name) => cluster.controller.createTopic(name, [1]);
     const inbox = new Inbox(cluster.log.produceStream());
@@ -302,7 +302,7 @@ describe('records', () => {
 });
 
 describe('a topic that is being created', () => {
-  test('takes what comes meanwhile in its turn, also when the log shows the topic before the answer', async () => {
+  test('keeps request order even if the topic appears in metadata before the creation response', async () => {
     cluster = await new TestCluster().start(1);
     const answered = deferred<void>();
     cluster.controller.autoCreate = (name) => cluster.controller.createTopic(name, [1]);
@@ -325,7 +325,7 @@ describe('a topic that is being created', () => {
     inbox.stream.cancel();
   });
 
-  test('lets requests go as soon as it is there, not one after the other', async () => {
+  test('sends all waiting requests concurrently once the topic exists', async () => {
     cluster = await new TestCluster().start(1);
     const broker = cluster.broker(1);
     broker.hold();
@@ -338,7 +338,7 @@ describe('a topic that is being created', () => {
         request: request(batchEntry('fresh', partition, batchOf('x'))),
       });
     }
-    // Nothing has been answered, and both are there.
+    // Both batches have reached the broker, although it has responded to neither.
     await until(() => broker.values('fresh', 0).length === 1 && broker.values('fresh', 1).length === 1);
     broker.release();
     await inbox.until(() => inbox.messages.length === 2);
@@ -346,31 +346,31 @@ describe('a topic that is being created', () => {
   });
 });
 
-describe('bad requests', () => {
+describe('invalid produce requests', () => {
   test.each<[string, v1.ProduceEntry, ErrorName]>([
     ['an unknown topic', batchEntry('nowhere', 0, batchOf('x')), 'UNKNOWN_TOPIC_OR_PARTITION'],
-    ['an illegal name', batchEntry('a/b', 0, batchOf('x')), 'INVALID_TOPIC_EXCEPTION'],
-    ['an empty name', recordsEntry('', ['x']), 'INVALID_TOPIC_EXCEPTION'],
-    ['a name that is too long', recordsEntry('x'.repeat(250), ['x']), 'INVALID_TOPIC_EXCEPTION'],
-    ['a partition that is not there', batchEntry('clicks', 9, batchOf('x')), 'UNKNOWN_TOPIC_OR_PARTITION'],
+    ['an invalid topic name', batchEntry('a/b', 0, batchOf('x')), 'INVALID_TOPIC_EXCEPTION'],
+    ['an empty topic name', recordsEntry('', ['x']), 'INVALID_TOPIC_EXCEPTION'],
+    ['a topic name that is too long', recordsEntry('x'.repeat(250), ['x']), 'INVALID_TOPIC_EXCEPTION'],
+    ['an unknown partition', batchEntry('clicks', 9, batchOf('x')), 'UNKNOWN_TOPIC_OR_PARTITION'],
     ['a negative partition', batchEntry('clicks', -1, batchOf('x')), 'UNKNOWN_TOPIC_OR_PARTITION'],
     ['a batch without a partition', batchEntry('clicks', undefined, batchOf('x')), 'INVALID_REQUEST'],
-    ['a batch of nothing', batchEntry('clicks', 0, Buffer.alloc(0)), 'INVALID_REQUEST'],
+    ['an empty batch', batchEntry('clicks', 0, Buffer.alloc(0)), 'INVALID_REQUEST'],
     [
-      'bytes that are no batch',
+      'bytes that are not a batch',
       batchEntry('clicks', 0, Buffer.from('not a batch at all, but long enough to be one, perhaps?')),
       'CORRUPT_MESSAGE',
     ],
-    ['a batch cut short', batchEntry('clicks', 0, batchOf('x').subarray(0, 64)), 'CORRUPT_MESSAGE'],
+    ['a truncated batch', batchEntry('clicks', 0, batchOf('x').subarray(0, 64)), 'CORRUPT_MESSAGE'],
     ['no payload', { topic: 'clicks', partition: 0, payload: undefined }, 'INVALID_REQUEST'],
     ['no records', recordsEntry('clicks', []), 'INVALID_REQUEST'],
     [
-      'a leader epoch of the future',
+      'a future leader epoch',
       { ...batchEntry('clicks', 0, batchOf('x')), currentLeaderEpoch: 9 },
       'UNKNOWN_LEADER_EPOCH',
     ],
     ['a record that is too large', recordsEntry('clicks', ['x'.repeat(1_100_000)]), 'MESSAGE_TOO_LARGE'],
-  ])('%s fails its entry alone', async (_what, bad, name) => {
+  ])('fails only the entry with %s', async (_what, bad, name) => {
     await twoBrokers();
     const response = await cluster.log.produce(request(bad, batchEntry('clicks', 0, batchOf('good'))));
     expect(codes(response)).toEqual([code(name), 0]);
@@ -387,13 +387,13 @@ describe('bad requests', () => {
     ],
     ['a negative timeout', { ...request(batchEntry('clicks', 0, batchOf('x'))), timeoutMs: -1 }, 'INVALID_REQUEST'],
     [
-      'acks of no kind',
+      'an invalid acks value',
       { ...request(batchEntry('clicks', 0, batchOf('x'))), acks: 7 as v1.Acks },
       'INVALID_REQUIRED_ACKS',
     ],
     ['too many records', request(recordsEntry('clicks', new Array<string>(11).fill('x'))), 'INVALID_REQUEST'],
     ['too many bytes', request(recordsEntry('clicks', ['x'.repeat(2_000_000)])), 'RECORD_LIST_TOO_LARGE'],
-  ])('%s refuses the whole, unary and on a stream that goes on', async (_what, bad, name) => {
+  ])('rejects a whole request with %s, and keeps the stream open', async (_what, bad, name) => {
     await twoBrokers({ 'barnabas.request.max.records': 10, 'socket.request.max.bytes': 1_500_000 });
     await expect(cluster.log.produce(bad)).rejects.toMatchObject({ errorName: name });
     const inbox = new Inbox(cluster.log.produceStream());
@@ -413,7 +413,7 @@ describe('bad requests', () => {
     inbox.stream.cancel();
   });
 
-  test('a client that goes away in the middle leaves what it sent whole', async () => {
+  test('writes the fully received requests of a client that cancels its stream', async () => {
     await twoBrokers();
     const log = await cluster.overGrpc();
     const broker = cluster.broker(1);
@@ -436,8 +436,8 @@ describe('bad requests', () => {
   });
 });
 
-describe('back-pressure', () => {
-  test('a stream whose bytes are not written is not read from, and goes on when they are', async () => {
+describe('backpressure', () => {
+  test('pauses a stream while too many of its bytes are queued, and resumes once they are written', async () => {
     await twoBrokers({ 'barnabas.queued.max.stream.bytes': 200_000 });
     const broker = cluster.broker(1);
     broker.hold();
@@ -455,7 +455,7 @@ describe('back-pressure', () => {
       await settled();
       if (refusedAt >= 0) break;
     }
-    // One stream's share at the gateway, and one transport's buffer: the writer was told to stop.
+    // The writer gets backpressure after the per-stream limit plus one transport buffer.
     expect(refusedAt).toBeGreaterThan(0);
     expect(refusedAt).toBeLessThan(40);
     const samples = await cluster.metrics.expose();
@@ -468,7 +468,7 @@ describe('back-pressure', () => {
     expect(await inbox.closed).toBeUndefined();
   });
 
-  test('a call is refused while too much of all clients is on its way', async () => {
+  test('rejects a call while queued.max.request.bytes is exceeded', async () => {
     await twoBrokers({ 'queued.max.request.bytes': 100_000 });
     const broker = cluster.broker(1);
     broker.hold();
@@ -483,7 +483,7 @@ describe('back-pressure', () => {
     expect(codes(await cluster.log.produce(request(batchEntry('clicks', 0, batch))))).toEqual([0]);
   });
 
-  test('a stop answers what was taken in, and then ends the stream', async () => {
+  test('shutdown responds to accepted requests, and then ends the stream', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     broker.hold();
@@ -506,7 +506,7 @@ describe('back-pressure', () => {
     expect((await new Inbox(cluster.log.fetch()).closed)?.errorName).toBe('BROKER_NOT_AVAILABLE');
   });
 
-  test('a stop does not wait beyond its grace', async () => {
+  test('shutdown waits no longer than the grace period', async () => {
     await twoBrokers();
     cluster.broker(1).hold();
     const inbox = new Inbox(cluster.log.produceStream());

@@ -1,11 +1,11 @@
-/** Transactional batches that overtake each other on the way to a new leader. */
+/** Transactional batches that are reordered on the way to a new leader. */
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { SequenceGaps } from './sequence-gaps.js';
 
 const DEADLINE_MS = 30_000;
 
-/** Each batch goes through a stream, and first reaches the leader after its delay. Returns the outcomes. */
+/** Sends each batch through its stream, reaching the leader after its delay. Returns the outcomes. */
 async function outcomesOf(...batches: { stream: number; delayMs: number; isLost?: boolean }[]): Promise<string[]> {
   const time = new VirtualTime();
   const streams = [0, 1].map(() => new SequenceGaps({ clock: time, timers: time }));
@@ -44,7 +44,7 @@ test('a batch waits for a predecessor that goes through another node', async () 
   expect(await outcomesOf({ stream: 0, delayMs: 1_000 }, { stream: 1, delayMs: 0 })).toEqual(['written', 'written']);
 });
 
-test.each([0, 1])('a real gap is reported (stream %d)', async (stream) => {
+test.each([0, 1])('returns OUT_OF_ORDER_SEQUENCE_NUMBER if the predecessor is lost (stream %d)', async (stream) => {
   const outcomes = await outcomesOf({ stream: 0, delayMs: 0, isLost: true }, { stream, delayMs: 0 });
   expect(outcomes).toEqual(['REQUEST_TIMED_OUT', 'OUT_OF_ORDER_SEQUENCE_NUMBER']);
 });

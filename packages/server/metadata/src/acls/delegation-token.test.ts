@@ -1,6 +1,6 @@
 import { DELEGATION_TOKEN, delegationTokenOf, formatDelegationToken } from './delegation-token.js';
 
-test('a token is read as it was written, whatever the names', () => {
+test('a delegation token round-trips, even with special characters in its principals', () => {
   const token = {
     owner: 'User:CN=ann,OU=a;b',
     requester: 'User:Łukasz 50%',
@@ -14,7 +14,7 @@ test('a token is read as it was written, whatever the names', () => {
   }
 });
 
-test('other users are no tokens', () => {
+test('a user without a complete token entry is not a delegation token', () => {
   expect(delegationTokenOf(new Map([['SCRAM-SHA-256', 'salt=a']]))).toBeUndefined();
   expect(delegationTokenOf(new Map([[DELEGATION_TOKEN, 'owner=User:a']]))).toBeUndefined();
 });

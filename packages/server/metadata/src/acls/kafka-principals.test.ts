@@ -1,4 +1,4 @@
-/** ACLs and super users that name a certificate as Kafka spells its subject. */
+/** ACLs and super users that name a certificate subject in Kafka's format. */
 import { AclAuthorizer, ruleKey } from './authorizer.js';
 
 const OURS = 'User:emailAddress=a@b,CN=ann';
@@ -15,7 +15,7 @@ function isAllowed(
   return new AclAuthorizer(rules).decide(principal, 'here', access, settings).allowed;
 }
 
-test('they allow and deny that certificate, and no other', () => {
+test('a principal in Kafka’s subject format matches the same certificate, and no other', () => {
   expect(isAllowed(OURS, [[keyOf(KAFKAS), 'ALLOW']])).toBe(true);
   expect(isAllowed('User:emailAddress=a@c,CN=ann', [[keyOf(KAFKAS), 'ALLOW']])).toBe(false);
   expect(

@@ -14,9 +14,9 @@ let leaderId: number;
 let calls: string[];
 /** Controllers that cannot be reached. */
 let down: Set<number>;
-/** The voters that every controller names. */
+/** The voters that every controller reports. */
 let named: internal.QuorumVoter[];
-/** What each controller answers the next calls with, before it behaves. */
+/** The errors that each controller returns for its next calls. */
 let failures: Map<number, BarnabasError[]>;
 
 function guard(id: number, what: string): void {
@@ -74,7 +74,7 @@ const allocate = (timeoutMs?: number) =>
     client.allocateProducerIds({ brokerId: 1, brokerEpoch: 1 }, timeoutMs === undefined ? {} : { timeoutMs }),
   );
 
-test('finds the active controller with one question, and stays with it', async () => {
+test('discovers the active controller with at most one lookup, and keeps using it', async () => {
   expect((await create()).metadataOffset).toBe(2);
   const asked = calls.filter((call) => call.startsWith('who'));
   expect(asked.length).toBeLessThanOrEqual(1);
@@ -84,7 +84,7 @@ test('finds the active controller with one question, and stays with it', async (
   expect(calls).toEqual(['create@2', 'allocate@2']);
 });
 
-test('follows a change of leader', async () => {
+test('finds the new active controller after a leader change', async () => {
   await create();
   leaderId = 3;
   expect((await create()).metadataOffset).toBe(3);
@@ -92,7 +92,7 @@ test('follows a change of leader', async () => {
   expect((await allocate()).firstProducerId).toBe(1);
 });
 
-test('waits while there is no leader, until the deadline', async () => {
+test('retries until the deadline while there is no active controller', async () => {
   leaderId = -1;
   const waiting = client.createTopics(v1.CreateTopicsRequest.create({}), { timeoutMs: 5_000 });
   await network.settle();
@@ -104,11 +104,11 @@ test('waits while there is no leader, until the deadline', async () => {
   await expect(create(2_000)).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
 });
 
-test('goes round when the leader is gone', async () => {
+test('tries the other controllers when the active one is unreachable', async () => {
   await create();
   down.add(2);
   leaderId = 3;
-  // The first call may or may not have reached a controller: only the caller can know whether to repeat it.
+  // The first call may have reached a controller, so only the caller can decide whether to retry it.
   await expect(create()).rejects.toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
   expect((await create()).metadataOffset).toBe(3);
   down.add(3);
@@ -116,7 +116,7 @@ test('goes round when the leader is gone', async () => {
   expect((await allocate()).firstProducerId).toBe(1);
 });
 
-test('repeats a call of unknown outcome only where that does no harm', async () => {
+test('retries a call with an unknown outcome only if that is safe', async () => {
   await create();
   const lost = () => new BarnabasError('REQUEST_TIMED_OUT', 'who knows');
   failures.set(2, [lost()]);
@@ -125,7 +125,7 @@ test('repeats a call of unknown outcome only where that does no harm', async () 
   expect((await allocate()).firstProducerId).toBe(2);
 });
 
-test('passes on what is wrong with the request at once, and slows down when told to', async () => {
+test('returns INVALID_REQUEST at once, and retries after THROTTLING_QUOTA_EXCEEDED', async () => {
   await create();
   failures.set(2, [new BarnabasError('INVALID_REQUEST', 'bad')]);
   calls = [];
@@ -135,7 +135,7 @@ test('passes on what is wrong with the request at once, and slows down when told
   expect((await create()).metadataOffset).toBe(2);
 });
 
-test('a caller that is gone is not served on', async () => {
+test('stops retrying when the caller aborts', async () => {
   leaderId = -1;
   const abort = new AbortController();
   const call = client.createTopics(v1.CreateTopicsRequest.create({}), { signal: abort.signal });
@@ -144,7 +144,7 @@ test('a caller that is gone is not served on', async () => {
   await expect(call).rejects.toBeInstanceOf(BarnabasError);
 });
 
-test('finds a leader that the configuration does not know, and goes on without anybody that it does', async () => {
+test('finds an active controller that is not configured, and works when all configured ones are down', async () => {
   controllerAt(4);
   leaderId = 4;
   named = [3, 4].map((id) => ({ id, host: 'controller', port: id, logEndOffset: -1, lastContactMs: -1 }));

@@ -2,7 +2,7 @@ import { ControllerDirectory } from './controller-directory.js';
 
 const at = (id: number, host = `c${id}`) => ({ id, host, port: 7800 });
 
-test('configured controllers are asked in turn, and known by id where the configuration gives one', () => {
+test('rotates through the configured controllers, and looks up voters by id', () => {
   const directory = ControllerDirectory.of({
     'controller.quorum.voters': [at(1), at(2)],
     'controller.quorum.bootstrap.servers': [
@@ -17,7 +17,7 @@ test('configured controllers are asked in turn, and known by id where the config
   expect(directory.voters).toEqual([at(1), at(2)]);
 });
 
-test('the voters that the quorum names come first, and configured addresses stay in the list', () => {
+test('lists the voters that the quorum reports first, and keeps the configured addresses', () => {
   const directory = new ControllerDirectory([at(1), at(2)]);
   // 2 has moved, 1 is gone, 3 is new.
   directory.learn([at(3), at(2, 'moved')]);
@@ -28,13 +28,13 @@ test('the voters that the quorum names come first, and configured addresses stay
   expect(directory.places.map(({ host }) => host)).toEqual(['c1', 'c2']);
 });
 
-test('a controller that does not know the quorum, or not its places, teaches nothing', () => {
+test('ignores an empty voter list, and voters without an address', () => {
   const directory = new ControllerDirectory([at(1)]);
   directory.learn([]);
   directory.learn([{ id: 9, host: '', port: 0 }]);
   expect(directory.voters).toEqual([at(1)]);
 });
 
-test('a node that is told of no controller at all is a mistake', () => {
+test('throws if no controller is configured', () => {
   expect(() => new ControllerDirectory([])).toThrow(/at least one controller/);
 });

@@ -89,7 +89,7 @@ function snapshot(
 
 const names = () => [...follower.image.topics.idsByName.keys()].sort().join();
 
-test('follows from the beginning, batch by batch, and tells publishers in order', async () => {
+test('follows the metadata log from offset 0, and notifies publishers of each batch in order', async () => {
   expect(followed[0]?.request).toEqual({ nodeId: 5, fromOffset: 0, clusterId: '' });
   await send(undefined);
   expect([follower.controllerId, published.length]).toEqual([1, 0]);
@@ -101,7 +101,7 @@ test('follows from the beginning, batch by batch, and tells publishers in order'
   expect(published[1]?.changes.changedTopics.map(({ topic }) => topic.name)).toEqual(['b']);
 });
 
-test('what is repeated is skipped, a gap is a fault', async () => {
+test('skips a duplicate batch, and fails on a gap', async () => {
   await send(records(0, clusterRecord, topicRecord('a')));
   await send(records(0, clusterRecord, topicRecord('a')));
   expect(published).toHaveLength(1);
@@ -112,7 +112,7 @@ test('what is repeated is skipped, a gap is a fault', async () => {
   expect([names(), published.length]).toEqual(['a', 1]);
 });
 
-test('a stream that ends is taken up at another controller, at the offset reached', async () => {
+test('resumes from its current offset after the stream breaks', async () => {
   await send(records(0, clusterRecord, topicRecord('a')));
   const [first] = followed;
   first?.stream.end(new BarnabasError('NETWORK_EXCEPTION', 'cut'));
@@ -125,7 +125,7 @@ test('a stream that ends is taken up at another controller, at the offset reache
   expect(names()).toBe('a,b');
 });
 
-test('a controller that is down is passed over', async () => {
+test('skips a controller that is down', async () => {
   down = new Set([1, 2]);
   followed[0]?.stream.end(new BarnabasError('NETWORK_EXCEPTION', 'cut'));
   for (let n = 0; n < 10; n++) {
@@ -143,7 +143,7 @@ test('a controller that is down is passed over', async () => {
   await follower.ready;
 });
 
-test('a snapshot replaces the image at once, when its last piece is there, and says what has changed', async () => {
+test('replaces the image only when the last snapshot chunk arrives, and publishes the changes', async () => {
   await send(records(0, clusterRecord, topicRecord('a'), topicRecord('b')));
   await send(snapshot(9, false, clusterRecord, topicRecord('b')));
   expect([names(), published.length]).toEqual(['a,b', 1]);
@@ -156,7 +156,7 @@ test('a snapshot replaces the image at once, when its last piece is there, and s
   expect(names()).toBe('b,c,d');
 });
 
-test('half a snapshot is forgotten when its stream ends', async () => {
+test('discards a partial snapshot when its stream ends', async () => {
   await send(snapshot(9, false, clusterRecord, topicRecord('b')));
   followed[0]?.stream.end();
   await network.settle();
@@ -166,19 +166,19 @@ test('half a snapshot is forgotten when its stream ends', async () => {
   expect([names(), follower.image.offset]).toEqual(['x', 7]);
 });
 
-test('an older snapshot than the image is not taken', async () => {
+test('ignores a snapshot that is older than the image', async () => {
   await send(records(0, clusterRecord, topicRecord('a'), topicRecord('b')));
   await send(snapshot(2, true, clusterRecord, topicRecord('a')));
   expect([names(), follower.image.offset]).toEqual(['a,b', 3]);
 });
 
-test('controllers of another cluster are a fault', async () => {
+test('fails if a controller belongs to another cluster', async () => {
   await send(records(0, clusterRecord));
   await send(undefined, 'other');
   await expect(follower.failed).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
 });
 
-test('a node that knows its cluster says so, and a refusal for it is final', async () => {
+test('sends its known cluster id, and treats INCONSISTENT_CLUSTER_ID as fatal', async () => {
   const other = newFollower('mine');
   other.start();
   await network.settle();
@@ -188,7 +188,7 @@ test('a node that knows its cluster says so, and a refusal for it is final', asy
   await expect(other.ready).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
 });
 
-test('a publisher that throws ends the follower, and those after it are not told', async () => {
+test('fails if a publisher throws, without notifying later publishers', async () => {
   const other = newFollower();
   other.addPublisher({
     name: 'bad',
@@ -205,7 +205,7 @@ test('a publisher that throws ends the follower, and those after it are not told
   expect([published.length, told.length]).toEqual([1, 0]);
 });
 
-test('waiting for a state ends when it is there, when time is up, and when the follower stops', async () => {
+test('waitFor resolves when the condition holds, the timeout expires or the follower stops', async () => {
   const has = (name: string) => (image: MetadataImage) => image.topics.named(name) !== undefined;
   const soon = follower.waitFor(has('a'), 1000);
   const never = follower.waitFor(has('b'), 1000);
@@ -220,7 +220,7 @@ test('waiting for a state ends when it is there, when time is up, and when the f
   expect(await follower.waitFor(has('c'), 1000)).toBe(false);
 });
 
-test('a follower that is stopped says nothing more and does not come back', async () => {
+test('a stopped follower publishes nothing and does not reconnect', async () => {
   follower.stop();
   await send(records(0, clusterRecord));
   network.time.advance(10_000);
@@ -228,7 +228,7 @@ test('a follower that is stopped says nothing more and does not come back', asyn
   expect([published.length, followed.length, network.time.nextDeadline()]).toEqual([0, 1, undefined]);
 });
 
-test('learns from the stream who votes, and goes on with those when the ones it was told of are gone', async () => {
+test('learns the voters from the stream, and uses them when the configured controllers are down', async () => {
   controllerAt(3);
   await send(records(0, clusterRecord));
   const voter = { id: 3, host: 'controller', port: 3, logEndOffset: -1, lastContactMs: -1 };
@@ -241,7 +241,7 @@ test('learns from the stream who votes, and goes on with those when the ones it 
   expect(followed.at(-1)).toMatchObject({ id: 3, request: { fromOffset: 1, clusterId: 'cluster' } });
 });
 
-test('a controller that has known no leader for long is left for another; one that finds it again is not', async () => {
+test('switches controllers only if the current one has known no leader for 3 seconds', async () => {
   const [first] = followed;
   await send(records(0, clusterRecord), 'cluster', -1);
   network.time.advance(2_999);
@@ -257,7 +257,7 @@ test('a controller that has known no leader for long is left for another; one th
   expect(followed.at(-1)?.id).not.toBe(first?.id);
 });
 
-/** Resolves once streams have been asked for this often. */
+/** Resolves once the follower has opened `count` streams. */
 async function untilFollowed(count: number): Promise<void> {
   while (followed.length < count) await network.settle();
 }

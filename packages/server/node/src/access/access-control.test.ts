@@ -1,4 +1,4 @@
-/** Access rules in front of services: what each call needs, what callers see, and what a change of the rules does. */
+/** ACL enforcement on services: the permissions of each RPC, filtered responses, and ACL changes on open streams. */
 import { silentLogger } from '@barnabas/common';
 import { internal, v1 } from '@barnabas/protocol';
 import { rejectAll, service } from '@barnabas/rpc';
@@ -13,7 +13,7 @@ import { AccessControl } from './index.js';
 const ann: CallOptions = {
   onBehalfOf: { principal: 'User:ann', clientId: '', listener: '', address: '10.0.0.1', gateway: undefined },
 };
-/** What a service that refuses everything says to a call that the rules let through. */
+/** The error that the fake service returns for any call that passes authorization. */
 const PASSED = 'UNSUPPORTED_VERSION';
 
 let network: TestNetwork;
@@ -25,7 +25,7 @@ beforeEach(() => {
 });
 afterEach(() => network.close());
 
-/** A rule for ann as `TOPIC a READ` or `CLUSTER CREATE`; `remove` takes it away. */
+/** Sets an ACL for ann, such as `TOPIC a READ` or `CLUSTER CREATE`. The effect `remove` deletes it. */
 function rule(text: string, effect: 'ALLOW' | 'DENY' | 'remove' = 'ALLOW'): void {
   const [resourceType, ...rest] = text.split(' ');
   const [operation, resourceName = CLUSTER_NAME] = rest.toReversed();
@@ -66,28 +66,32 @@ const heartbeat = (subscription: v1.GroupSubscription) => (client: Groups) =>
   client.consumerGroupHeartbeat(v1.ConsumerGroupHeartbeatRequest.create({ groupId: 'g', subscription }), ann);
 test.each<[string, (client: Groups) => Promise<unknown>, string[]]>([
   ['a heartbeat that subscribes', heartbeat({ topics: ['a'], pattern: '' }), ['GROUP g READ', 'TOPIC a READ']],
-  ['one with a pattern', heartbeat({ topics: [], pattern: '.*' }), ['GROUP g READ', 'TOPIC * READ']],
   [
-    'a commit',
+    'a heartbeat that subscribes to a pattern',
+    heartbeat({ topics: [], pattern: '.*' }),
+    ['GROUP g READ', 'TOPIC * READ'],
+  ],
+  [
+    'an offset commit',
     (client) => client.commitOffsets(v1.CommitOffsetsRequest.create({ groupId: 'g', offsets }), ann),
     ['GROUP g READ', 'TOPIC a READ'],
   ],
   [
-    'a commit in a transaction',
+    'a transactional offset commit',
     (client) => client.commitOffsets(v1.CommitOffsetsRequest.create({ groupId: 'g', offsets, transaction }), ann),
     ['GROUP g READ', 'TOPIC a READ', 'TRANSACTIONAL_ID bills WRITE'],
   ],
   [
-    'a question for offsets',
+    'an offset fetch',
     (client) => client.fetchOffsets(v1.FetchOffsetsRequest.create({ groupId: 'g', partitions: [partition] }), ann),
     ['GROUP g DESCRIBE', 'TOPIC a DESCRIBE'],
   ],
   [
-    'the removal of offsets',
+    'an offset deletion',
     (client) => client.deleteOffsets(v1.DeleteOffsetsRequest.create({ groupId: 'g', partitions: [partition] }), ann),
     ['GROUP g DELETE', 'TOPIC a READ'],
   ],
-])('%s needs all of its rights', async (_, call, needs) => {
+])('%s is denied until all its required ACLs exist', async (_, call, needs) => {
   const client = groups();
   for (const need of needs) {
     await expect(call(client)).rejects.toMatchObject({ errorName: `${need.split(' ')[0]}_AUTHORIZATION_FAILED` });
@@ -96,7 +100,7 @@ test.each<[string, (client: Groups) => Promise<unknown>, string[]]>([
   await expect(call(client)).rejects.toMatchObject({ errorName: PASSED });
 });
 
-test('a pattern is refused to who may not read one of the topics', async () => {
+test('rejects a pattern subscription if the caller is denied READ on any topic', async () => {
   const client = groups();
   const subscribe = heartbeat({ topics: [], pattern: '.*' });
   rule('GROUP g READ');
@@ -106,7 +110,7 @@ test('a pattern is refused to who may not read one of the topics', async () => {
   await expect(subscribe(client)).rejects.toMatchObject({ errorName: 'TOPIC_AUTHORIZATION_FAILED' });
 });
 
-test('only topics that the caller may create are created when it asks for them', async () => {
+test('auto-creates only the topics that the caller has CREATE permission for', async () => {
   const created: string[] = [];
   const autoCreateTopics = async ({ names }: internal.AutoCreateTopicsRequest) => {
     created.push(...names);
@@ -135,7 +139,7 @@ test('only topics that the caller may create are created when it asks for them',
   expect(await ask('other')).toEqual([['other', undefined]]);
 });
 
-test('clients see where coordinators are, and no other topic without a right to', async () => {
+test('metadata includes __consumer_offsets, but no other topic without permission', async () => {
   source.write(...topic('__consumer_offsets', 1));
   const controller = { autoCreateTopics: () => Promise.reject(new Error('not in this test')) };
   const { registration } = createMetadataService({ source, controllers: { voters: [] }, controller });
@@ -148,7 +152,7 @@ test('clients see where coordinators are, and no other topic without a right to'
   }
 });
 
-test('lists show what the caller may see, and all to who may describe the cluster', async () => {
+test('lists only the transactions that the caller may describe, or all with DESCRIBE on the cluster', async () => {
   const transactions = ['bills', 'mail'].map((transactionalId) => v1.ListedTransaction.create({ transactionalId }));
   const client = serve(
     service(v1.TransactionServiceDefinition, {
@@ -166,7 +170,7 @@ test('lists show what the caller may see, and all to who may describe the cluste
   expect(await listed()).toEqual(['bills', 'mail']);
 });
 
-test('an open stream is pushed nothing more once the rules forbid what it reads', async () => {
+test('closes an open fetch stream once its READ permission is revoked', async () => {
   let pushing: MessageStream<unknown, v1.FetchResponse> | undefined;
   const client = serve(
     service(v1.LogServiceDefinition, {

@@ -37,7 +37,7 @@ function may(
   ).allowed;
 }
 
-test('what no rule allows is denied, but for super users and clusters that are open', () => {
+test('denies access without a matching ACL, except for super users and allow.everyone.if.no.acl.found', () => {
   expect(may(rules())).toBe(false);
   expect(may(rules(), {}, 'User:root')).toBe(true);
   const open = { ...closed, allowEveryoneIfNoAclFound: true };
@@ -46,27 +46,27 @@ test('what no rule allows is denied, but for super users and clusters that are o
 });
 
 test.each<[string, Partial<AccessRule>, boolean]>([
-  ['its own name', {}, true],
+  ['the exact topic name', {}, true],
   ['another topic', { resourceName: 'click' }, false],
-  ['the beginning of the name', { patternType: 'PREFIXED', resourceName: 'cli' }, true],
-  ['another beginning', { patternType: 'PREFIXED', resourceName: 'clo' }, false],
+  ['a matching prefix', { patternType: 'PREFIXED', resourceName: 'cli' }, true],
+  ['another prefix', { patternType: 'PREFIXED', resourceName: 'clo' }, false],
   ['all topics', { resourceName: '*' }, true],
   ['all groups', { resourceType: 'GROUP', resourceName: '*' }, false],
-  ['everyone', { principal: 'User:*' }, true],
+  ['all users', { principal: 'User:*' }, true],
   ['another user', { principal: 'User:bob' }, false],
-  ['the address', { host: '10.0.0.1' }, true],
+  ['the caller’s address', { host: '10.0.0.1' }, true],
   ['another address', { host: '10.0.0.2' }, false],
-  ['everything', { operation: 'ALL' }, true],
+  ['all operations', { operation: 'ALL' }, true],
   ['another operation', { operation: 'WRITE' }, false],
-])('a rule for %s', (_, rule, allowed) => {
+])('matches or ignores an ACL for %s', (_, rule, allowed) => {
   expect(may(rules(rule))).toBe(allowed);
-  // A denial that matches wins over any allowance.
+  // A matching DENY takes precedence over any ALLOW.
   expect(
     may(rules({ operation: 'ALL', principal: 'User:*' }, { ...rule, host: rule.host ?? '10.0.0.1', allow: false })),
   ).toBe(!allowed);
 });
 
-test('reading includes looking, and writing settings includes reading them', () => {
+test('READ implies DESCRIBE, and ALTER_CONFIGS implies DESCRIBE_CONFIGS', () => {
   expect(may(rules(), { operation: 'DESCRIBE' })).toBe(false);
   expect(may(rules({ operation: 'READ' }), { operation: 'DESCRIBE' })).toBe(true);
   expect(may(rules({ operation: 'DESCRIBE' }), { operation: 'READ' })).toBe(false);
@@ -74,10 +74,10 @@ test('reading includes looking, and writing settings includes reading them', () 
 });
 
 test.each([
-  ['no JSON', 'x', 'ALLOW'],
-  ['too few parts', '["TOPIC"]', 'ALLOW'],
+  ['a key that is not valid JSON', 'x', 'ALLOW'],
+  ['too few key fields', '["TOPIC"]', 'ALLOW'],
   [
-    'an unknown type',
+    'an unknown resource type',
     ruleKey({
       resourceType: 'SHELF' as never,
       patternType: 'LITERAL',
@@ -89,7 +89,7 @@ test.each([
     'ALLOW',
   ],
   [
-    'another cluster',
+    'a wrong cluster resource name',
     ruleKey({
       resourceType: 'CLUSTER',
       patternType: 'LITERAL',
@@ -113,7 +113,7 @@ test.each([
     'ALLOW',
   ],
   [
-    'another effect',
+    'an unknown permission type',
     ruleKey({
       resourceType: 'CLUSTER',
       patternType: 'LITERAL',
@@ -124,11 +124,11 @@ test.each([
     }),
     'PERHAPS',
   ],
-])('refuses %s', (_, key, effect) => {
+])('rejects an ACL with %s', (_, key, effect) => {
   expect(() => parseRule(key, effect)).toThrow(/not a valid ACL/);
 });
 
-test('every call of the public API says what it needs', () => {
+test('every public RPC declares its required permissions', () => {
   const services = Object.entries(protocol.v1).filter(([name]) => /^[A-Z]\w*ServiceDefinition$/.test(name));
   expect(services.length).toBeGreaterThanOrEqual(7);
   for (const [, definition] of services) {

@@ -1,11 +1,11 @@
-/** Which quota counts for a caller, and how long it is held by one. */
+/** Which quota applies to a caller, and how long the caller is throttled. */
 import type { QuotaEntity } from '@barnabas/protocol';
 import { quotaPath } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 import { PersistentMap } from '@barnabas/metadata';
 import { findQuota, QuotaAccount, QuotaAccounts } from './accounts.js';
 
-/** Kafka's order, the most specific first; and who shares the account that it leads to. */
+/** Kafka's order of precedence, most specific first, with the account that each entity maps to. */
 const ORDER: readonly (readonly [QuotaEntity, account: string])[] = [
   [{ user: 'ann', clientId: 'web' }, 'users/ann/clients/web'],
   [{ user: 'ann', clientId: null }, 'users/ann/clients/web'],
@@ -39,7 +39,7 @@ function caller(name: string, clientId: string): Caller {
   return { principal: `User:${name}`, clientId, listener: '', address: '', gateway: undefined };
 }
 
-test.each(ORDER)('%j wins over all that come after it', (entity, account) => {
+test.each(ORDER)('the quota for %j takes precedence over all less specific ones', (entity, account) => {
   const from = ORDER.findIndex(([one]) => one === entity);
   const set = quotas(
     ...ORDER.slice(from).map(([one], index) => [one, { producer_byte_rate: String(index + 1) }] as const),
@@ -47,7 +47,7 @@ test.each(ORDER)('%j wins over all that come after it', (entity, account) => {
   expect(findQuota(set, 'producer_byte_rate', 'ann', 'web')).toEqual({ path: quotaPath(entity), rate: 1, account });
 });
 
-test('each key is looked for by itself, and others have no quota', () => {
+test('resolves each quota key independently, and finds none for an unmatched caller', () => {
   const set = quotas(
     [{ user: 'ann' }, { consumer_byte_rate: '5' }],
     [{ clientId: 'web' }, { producer_byte_rate: '7', request_percentage: '12.5' }],
@@ -58,7 +58,7 @@ test('each key is looked for by itself, and others have no quota', () => {
   expect(findQuota(set, 'consumer_byte_rate', 'bob', 'web')).toBeUndefined();
 });
 
-test('an account saves up a window, may be overdrawn, and is even again at its rate', () => {
+test('an account allows a burst of one window, can be overdrawn, and refills at its rate', () => {
   const account = new QuotaAccount(100, 10, 0);
   account.take(1_000, 0);
   expect(account.waitMs(0)).toBe(0);
@@ -71,7 +71,7 @@ test('an account saves up a window, may be overdrawn, and is even again at its r
   expect(account.isUntouched(15_000)).toBe(true);
 });
 
-test('callers of a user share its quota, clients of a default have one each, and a change holds at once', () => {
+test('clients of one user share its quota, each user gets its own default, and changes apply at once', () => {
   const accounts = new QuotaAccounts('producer_byte_rate', 1);
   const [web, app, bob] = [caller('ann', 'web'), caller('ann', 'app'), caller('bob', 'app')];
   const byUser = { quotas: quotas([{ user: null }, { producer_byte_rate: '10' }]), tenants: NO_TENANTS };
@@ -83,7 +83,7 @@ test('callers of a user share its quota, clients of a default have one each, and
   expect(accounts.of(web, { quotas: quotas(), tenants: NO_TENANTS }, 0)).toEqual([]);
 });
 
-test('users of a tenant share its quota, beside what each of them has', () => {
+test('users of a tenant share its quota, in addition to their own', () => {
   const accounts = new QuotaAccounts('producer_byte_rate', 1);
   const all = { quotas: quotas([{ user: 'ann' }, { producer_byte_rate: '100' }]), tenants: TENANTS };
   const found = (name: string) => accounts.of(caller(name, ''), all, 0);
@@ -96,7 +96,7 @@ test('users of a tenant share its quota, beside what each of them has', () => {
   expect(found('carl')).toEqual([]);
 });
 
-test('accounts of clients that are gone are forgotten, and those that owe something are not', () => {
+test('evicts idle accounts, but keeps overdrawn ones', () => {
   const accounts = new QuotaAccounts('producer_byte_rate', 1);
   const all = { quotas: quotas([{ clientId: null }, { producer_byte_rate: '10' }]), tenants: NO_TENANTS };
   const debtor = caller('ann', 'debtor');

@@ -1,4 +1,4 @@
-/** Which connections of an address are served, and when. */
+/** Connection count and connection rate limits. */
 import { VirtualTime } from '@barnabas/common';
 import { ConfigsImage, emptyImage } from '@barnabas/metadata';
 import { ConnectionQuotas } from './connection-quotas.js';
@@ -22,7 +22,7 @@ function gate(options: { readonly perAddress?: number; readonly creationRate?: n
   return { connections, time };
 }
 
-test('an address has so many connections at once, whatever version of IP its listener speaks', () => {
+test('limits concurrent connections per address, and treats IPv4-mapped addresses as IPv4', () => {
   const { connections } = gate({ perAddress: 2 });
   expect([connections.opened('10.0.0.9'), connections.opened('::ffff:10.0.0.9')]).toEqual([0, 0]);
   expect(connections.opened('10.0.0.9')).toBeUndefined();
@@ -31,7 +31,7 @@ test('an address has so many connections at once, whatever version of IP its lis
   expect(connections.opened('10.0.0.7')).toBeUndefined();
 });
 
-test('connections of an address that makes too many are served at its rate, those of others at once', () => {
+test('delays connections from an address that exceeds its creation rate, but not from others', () => {
   const { connections, time } = gate({});
   const made = Array.from({ length: 4 }, () => connections.opened('10.0.0.1'));
   expect(made).toEqual([0, 0, 1_000, 2_000]);
@@ -40,7 +40,7 @@ test('connections of an address that makes too many are served at its rate, thos
   expect(connections.opened('10.0.0.1')).toBe(0);
 });
 
-test('a node has a rate over all addresses', () => {
+test('applies the node’s connection creation rate across all addresses', () => {
   const { connections } = gate({ creationRate: 1 });
   expect(['10.0.0.1', '10.0.0.2', '10.0.0.3'].map((address) => connections.opened(address))).toEqual([0, 0, 1_000]);
 });

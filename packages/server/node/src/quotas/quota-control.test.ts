@@ -1,4 +1,4 @@
-/** Quotas in front of services: how calls and streams of a caller are slowed down, and what they are told. */
+/** Quota enforcement on services: how calls and streams are throttled, and how the throttle time is reported. */
 import { noMetrics } from '@barnabas/common';
 import { internal, v1 } from '@barnabas/protocol';
 import { rejectAll, service } from '@barnabas/rpc';
@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => network.close());
 
-/** Of the user ANONYMOUS. */
+/** Sets or deletes a quota of the user ANONYMOUS. */
 function quota(key: string, value: string | undefined): void {
   const resource = {
     resourceType: internal.ConfigRecordResourceType.CLIENT_QUOTA,
@@ -38,7 +38,7 @@ function serve(registration: ServiceRegistration) {
   return network.connector.channel('node:1');
 }
 
-/** What comes on a stream. */
+/** Collects the messages of a stream. */
 function listen<T>(stream: MessageStream<T, never>) {
   const messages: T[] = [];
   stream.handle({ onMessage: (message) => void messages.push(message), onClose() {} });
@@ -58,7 +58,7 @@ function logService(handlers: Partial<Handlers<typeof v1.LogServiceDefinition>>)
   return serve(service(v1.LogServiceDefinition, all)).client(v1.LogServiceDefinition);
 }
 
-test('a call of a caller over its quota waits its turn, and is told so', async () => {
+test('delays the calls of a caller over its quota, and reports the throttle time', async () => {
   quota('producer_byte_rate', '1000');
   const written: number[] = [];
   const client = logService({
@@ -75,7 +75,7 @@ test('a call of a caller over its quota waits its turn, and is told so', async (
   expect(written.map((at) => Math.floor(at / 1_000))).toEqual([0, 2, 3]);
 });
 
-test('a call whose time is over before its turn has done nothing, and owes nothing', async () => {
+test('a call that times out while throttled is neither executed nor charged', async () => {
   quota('producer_byte_rate', '1000');
   let calls = 0;
   const client = logService({
@@ -91,7 +91,7 @@ test('a call whose time is over before its turn has done nothing, and owes nothi
   expect((await network.until(client.produce(request(1)))).throttleTimeMs).toBeLessThan(10_000);
 });
 
-test('a produce stream is not read from while its caller is over its quota, until the quota is raised', async () => {
+test('pauses a produce stream while its caller is over its quota, and resumes when the quota is removed', async () => {
   quota('producer_byte_rate', '1000');
   const got: number[] = [];
   const client = logService({
@@ -110,7 +110,7 @@ test('a produce stream is not read from while its caller is over its quota, unti
     stream.write(v1.ProduceStreamRequest.create({ correlationId, request: request(1_000_000) }));
   }
   await network.settle();
-  // A stream that is paused may still deliver what is on its way.
+  // A paused stream may still deliver the messages in flight.
   expect(got.length).toBeLessThan(4);
   expect(messages[0]?.response?.throttleTimeMs).toBeGreaterThan(900_000);
   quota('producer_byte_rate', undefined);
@@ -119,7 +119,7 @@ test('a produce stream is not read from while its caller is over its quota, unti
   stream.cancel();
 });
 
-test('a stream that reads is told to wait, and goes on when its caller is within its quota', async () => {
+test('applies backpressure to a consume stream until its caller is within its quota', async () => {
   quota('consumer_byte_rate', '1000');
   const sentAt: number[] = [];
   const client = logService({
@@ -140,7 +140,7 @@ test('a stream that reads is told to wait, and goes on when its caller is within
   expect(messages[0]?.throttleTimeMs).toBeGreaterThan(1_000);
 });
 
-test('time that handlers take is counted too, and holds a caller for a window at most', async () => {
+test('counts handler time against request_percentage, and throttles for at most one window', async () => {
   quota('request_percentage', '10');
   const client = logService({
     listOffsets: async () => {
@@ -157,7 +157,7 @@ test('time that handlers take is counted too, and holds a caller for a window at
   await second;
 });
 
-test('partitions beyond the rate are refused, topic by topic, and the others are made', async () => {
+test('rejects the topics that exceed controller_mutation_rate, and creates the others', async () => {
   quota('controller_mutation_rate', '5');
   const asked: string[][] = [];
   const handlers: Partial<Handlers<typeof v1.AdminServiceDefinition>> = {

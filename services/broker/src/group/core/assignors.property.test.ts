@@ -1,4 +1,4 @@
-/** What every assignor owes, and what the uniform one owes beside: balance, few moves, racks. */
+/** Properties of every assignor, and those of the uniform assignor: balance, stickiness and rack awareness. */
 import fc from 'fast-check';
 import { partitionKey, parsePartitionKey } from '../../coordinator/core/partition-key.js';
 import { checkAssignment } from './assignor.js';
@@ -8,7 +8,7 @@ import { uniformAssignor } from './uniform-assignor.js';
 
 interface Shape {
   readonly partitions: readonly number[];
-  /** Of each member: bits of topics; and a rack. */
+  /** Each member's subscribed topics as a bit mask, and its rack. */
   readonly members: readonly { readonly topics: number; readonly rack: number }[];
   readonly replicas: number;
 }
@@ -56,7 +56,7 @@ function spread(assignment: TargetAssignment): number {
   return sizes.length === 0 ? 0 : Math.max(...sizes) - Math.min(...sizes);
 }
 
-/** Partitions that both assignments have, at other members. */
+/** Counts the partitions whose owner differs between the two assignments. */
 function moves(before: TargetAssignment, after: TargetAssignment): number {
   const owners = new Map([...before].flatMap(([id, keys]) => [...keys].map((key) => [key, id] as const)));
   let count = 0;
@@ -71,7 +71,7 @@ describe.each<[string, Assignor]>([
   ['uniform', uniformAssignor],
   ['range', rangeAssignor],
 ])('the %s assignor', (_name, assignor) => {
-  test('gives every partition to one of its subscribers, whatever was before', () => {
+  test('assigns every partition to one of its subscribers, for any previous assignment', () => {
     fc.assert(
       fc.property(shapes, shapes, (first, second) => {
         const before = assignor.assign(inputOf(first));
@@ -83,7 +83,7 @@ describe.each<[string, Assignor]>([
     );
   });
 
-  test('says the same whatever the order of members and topics', () => {
+  test('computes the same assignment for any order of members and topics', () => {
     fc.assert(
       fc.property(shapes, shapes, (first, second) => {
         const input = inputOf(second, assignor.assign(inputOf(first)));
@@ -93,7 +93,7 @@ describe.each<[string, Assignor]>([
     );
   });
 
-  test('says the same again: what it has assigned is what it wants', () => {
+  test('leaves its own previous assignment unchanged', () => {
     fc.assert(
       fc.property(shapes, (shape) => {
         const once = assignor.assign(inputOf(shape));
@@ -105,7 +105,7 @@ describe.each<[string, Assignor]>([
 });
 
 describe('the uniform assignor', () => {
-  test('is balanced within one where all subscribe alike, also from an uneven beginning', () => {
+  test('balances to within one partition if all subscriptions are equal, even from an uneven assignment', () => {
     fc.assert(
       fc.property(alike, alike, (first, second) => {
         const before = rangeAssignor.assign(inputOf(first));
@@ -115,7 +115,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('leaves no member that could take over a partition from one with two more, even through others', () => {
+  test('leaves no imbalance of two that moving partitions between members could reduce', () => {
     fc.assert(
       fc.property(shapes, shapes, (first, second) => {
         const input = inputOf(second, uniformAssignor.assign(inputOf(first)));
@@ -131,7 +131,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('moves only what balance asks for when a member comes', () => {
+  test('moves only as many partitions as balance requires when a member joins', () => {
     fc.assert(
       fc.property(alike, (shape) => {
         const before = uniformAssignor.assign(inputOf({ ...shape, members: shape.members.slice(1) }));
@@ -145,7 +145,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('moves no partition of the members that stay when one leaves', () => {
+  test('moves no partition of the remaining members when a member leaves', () => {
     fc.assert(
       fc.property(alike, (shape) => {
         fc.pre(shape.members.length > 1);
@@ -157,7 +157,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('gives everybody what is in their rack where that is even', () => {
+  test('assigns every partition to a member in a replica’s rack if that is balanced', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 4 }),
@@ -172,7 +172,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('looks at racks when it places, and not where everybody would have to move for it', () => {
+  test('considers racks for new partitions, but does not move assigned partitions for rack locality', () => {
     const members = [
       { topics: 1, rack: 1 },
       { topics: 1, rack: 2 },
@@ -182,13 +182,13 @@ describe('the uniform assignor', () => {
     const turned = inputOf({ ...shape, members: [...members].reverse() });
     const before = uniformAssignor.assign(turned);
     expect(strangers(turned, before)).toBe(0);
-    // The same three ids in each other's racks now: sticky all the same.
+    // The same three members are now in each other's racks, and the assignment stays.
     expect(moves(before, uniformAssignor.assign(inputOf(shape, before)))).toBe(0);
   });
 });
 
 describe('the range assignor', () => {
-  test('divides topics of one size alike, in ranges', () => {
+  test('assigns the same contiguous ranges for topics with the same partition count', () => {
     const members = Array.from({ length: 3 }, () => ({ topics: 3, rack: 0 }));
     const assignment = rangeAssignor.assign(inputOf({ partitions: [7, 7], members, replicas: 0 }));
     const numbers = (id: string, topic: string) =>
@@ -203,7 +203,7 @@ describe('the range assignor', () => {
   });
 });
 
-/** Members that could end up with a partition more if `start` gave one away. */
+/** Returns the members that could gain a partition, directly or through others, if `start` gave one up. */
 function reachable(start: string, { members }: AssignorInput, assignment: TargetAssignment): Set<string> {
   const reached = new Set<string>();
   const open = [start];
@@ -218,7 +218,7 @@ function reachable(start: string, { members }: AssignorInput, assignment: Target
   return reached;
 }
 
-/** Partitions at a member in none of their racks. */
+/** Counts the partitions that are assigned to a member in a rack without a replica. */
 function strangers({ members, topics }: AssignorInput, assignment: TargetAssignment): number {
   let count = 0;
   for (const { id, rackId } of members) {
@@ -230,7 +230,7 @@ function strangers({ members, topics }: AssignorInput, assignment: TargetAssignm
   return count;
 }
 
-test('an unsound assignment is a fault', () => {
+test('checkAssignment rejects missing, duplicate, unsubscribed and nonexistent partitions', () => {
   const input = inputOf({
     partitions: [2],
     members: [

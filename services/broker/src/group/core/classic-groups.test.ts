@@ -1,4 +1,4 @@
-/** Groups whose members assign: the rules one by one, and random lives in which no member may commit for what is another's. */
+/** The classic group protocol: individual rules, and randomized runs that check who may commit offsets. */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, KafkaWriter, writeAssignment } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
@@ -27,7 +27,7 @@ function refused(call: () => unknown): ErrorName | undefined {
   }
 }
 
-/** A member with one protocol; `knows` is what it says with it. */
+/** A member of a classic group, which supports one protocol by default. */
 class Member {
   generation = -1;
   leads = false;
@@ -42,7 +42,7 @@ class Member {
     return { groupId: GROUP, memberId: this.memberId, instanceId: this.options.instanceId ?? '' };
   }
 
-  /** False: it waits. */
+  /** Returns false if the join is still pending. */
   join(change: Partial<ClassicJoin> = {}): boolean {
     const protocols = [{ name: 'own', metadata: bytes('x') }];
     const timeouts = { sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 20_000 };
@@ -56,7 +56,7 @@ class Member {
     return true;
   }
 
-  /** From a leader, each member's id and work. */
+  /** The leader passes each member's assignment, by member id. */
   sync(given: Readonly<Record<string, string>> = {}): string | undefined {
     const assignments = Object.entries(given).map(([memberId, work]) => ({ memberId, assignment: bytes(work) }));
     const request = { ...this.claim, generation: this.generation, assignments };
@@ -78,7 +78,7 @@ class Member {
   }
 }
 
-/** Two members that have their work: a leads. */
+/** Creates a stable group of two members. `a` is the leader. */
 function pair(at: TestCoordinator, options: Partial<ClassicJoin> = {}): [Member, Member] {
   const [a, b] = [
     new Member(at, 'a', { ...options, ...(options.instanceId && { instanceId: 'ia' }) }),
@@ -105,7 +105,7 @@ const pass = (at: TestCoordinator, ms: number): void => {
   }
 };
 
-test('members wait for each other, the leader assigns, and all are told', () => {
+test('a rebalance waits for all members to join, then distributes the leader’s assignment', () => {
   const at = coordinator();
   const [a, b] = pair(at);
   expect([a.generation, b.generation]).toEqual([2, 2]);
@@ -121,7 +121,7 @@ test('members wait for each other, the leader assigns, and all are told', () => 
   expect(refused(() => c.commit(1))).toBe('REBALANCE_IN_PROGRESS');
 });
 
-test('the first waits a while for others, and each that comes makes it a little longer', () => {
+test('the first rebalance waits for the initial delay, which each new member extends', () => {
   const at = coordinator({ initialRebalanceDelayMs: 3_000 });
   const [a, b] = [new Member(at, 'a'), new Member(at, 'b')];
   expect(a.join()).toBe(false);
@@ -133,7 +133,7 @@ test('the first waits a while for others, and each that comes makes it a little 
   expect([a.join(), b.join(), a.generation]).toEqual([true, true, 1]);
 });
 
-test('a member that is silent, or does not join again in time, is removed and has to join as a new one', () => {
+test('removes a member whose session expires, and rejects its later requests with UNKNOWN_MEMBER_ID', () => {
   const at = coordinator();
   const [a, b] = pair(at);
   for (let beats = 0; beats < 3; beats++) {
@@ -147,7 +147,7 @@ test('a member that is silent, or does not join again in time, is removed and ha
   ]);
 });
 
-test('a coordinator that stood still gives members time to be heard', () => {
+test('a coordinator that was stalled does not expire sessions at once', () => {
   const at = coordinator();
   const [a] = pair(at);
   at.pass(60_000);
@@ -155,27 +155,30 @@ test('a coordinator that stood still gives members time to be heard', () => {
   a.beat();
 });
 
-test.each([false, true])('another coordinator knows the members and their work (compacted: %s)', (compacted) => {
-  const at = coordinator();
-  const [a, b] = pair(at);
-  expect(a.commit(7)).toEqual([undefined]);
-  at.move({ compacted });
-  a.beat();
-  expect([b.sync(), b.commit(3, 1)]).toEqual(['two', [undefined]]);
-  b.generation -= 1;
-  expect(refused(() => b.commit(4, 1))).toBe('ILLEGAL_GENERATION');
-  b.generation += 1;
-  // The last commit counts, also where it is lower.
-  expect(a.commit(5)).toEqual([undefined]);
-  a.leave();
-  b.leave();
-  at.move({ compacted });
-  expect(at.shard.listGroups(new Set()).response).toMatchObject([{ state: 'Empty', members: 0, protocolType: '' }]);
-  expect([...(at.shard.group(GROUP)?.offsets.values() ?? [])].map(({ offset }) => offset)).toEqual([5, 3]);
-  expect(refused(() => a.commit(9))).toBe('UNKNOWN_MEMBER_ID');
-});
+test.each([false, true])(
+  'a new coordinator restores the members and their assignments (compacted: %s)',
+  (compacted) => {
+    const at = coordinator();
+    const [a, b] = pair(at);
+    expect(a.commit(7)).toEqual([undefined]);
+    at.move({ compacted });
+    a.beat();
+    expect([b.sync(), b.commit(3, 1)]).toEqual(['two', [undefined]]);
+    b.generation -= 1;
+    expect(refused(() => b.commit(4, 1))).toBe('ILLEGAL_GENERATION');
+    b.generation += 1;
+    // The last commit wins, even if its offset is lower.
+    expect(a.commit(5)).toEqual([undefined]);
+    a.leave();
+    b.leave();
+    at.move({ compacted });
+    expect(at.shard.listGroups(new Set()).response).toMatchObject([{ state: 'Empty', members: 0, protocolType: '' }]);
+    expect([...(at.shard.group(GROUP)?.offsets.values() ?? [])].map(({ offset }) => offset)).toEqual([5, 3]);
+    expect(refused(() => a.commit(9))).toBe('UNKNOWN_MEMBER_ID');
+  },
+);
 
-test('a generation that is too large is not kept, and its members join another coordinator as new ones', () => {
+test('does not persist an oversized generation, so a new coordinator does not know its members', () => {
   const at = coordinator();
   const a = new Member(at, 'a');
   a.join();
@@ -185,7 +188,7 @@ test('a generation that is too large is not kept, and its members join another c
   expect(refused(() => a.beat())).toBe('UNKNOWN_MEMBER_ID');
 });
 
-test('a static member comes back to its work, and fences the process before', () => {
+test('a static member that rejoins keeps its assignment, and fences its previous process', () => {
   const at = coordinator();
   const [a, b] = pair(at, { instanceId: 'ib' });
   const again = new Member(at, 'b2', { instanceId: 'ib' });
@@ -194,12 +197,12 @@ test('a static member comes back to its work, and fences the process before', ()
   a.beat();
   at.move();
   expect([again.sync(), refused(() => b.commit(1))]).toEqual(['two', 'FENCED_INSTANCE_ID']);
-  // One that wants other work is news for all.
+  // A static member that rejoins with different metadata triggers a rebalance.
   const other = new Member(at, 'b3', { instanceId: 'ib', protocols: [{ name: 'own', metadata: bytes('y') }] });
   expect([other.join(), refused(() => a.beat())]).toEqual([false, 'REBALANCE_IN_PROGRESS']);
 });
 
-test('a protocol that all know is taken, and who knows none is refused', () => {
+test('selects a protocol that all members support, and rejects a member that supports none of them', () => {
   const at = coordinator();
   const knows = (...names: string[]) => ({ protocols: names.map((name) => ({ name, metadata: bytes(name) })) });
   const [a, b, c] = [
@@ -221,7 +224,7 @@ test('an invalid session timeout is reported before missing protocols, as in Kaf
   expect(refused(() => member.join())).toBe('INVALID_REQUEST');
 });
 
-test('a group is of one kind', () => {
+test('a group cannot mix classic and consumer protocol members', () => {
   const at = coordinator();
   const ours = new TestMember(at, 'ours');
   ours.beat();
@@ -238,7 +241,7 @@ test('a group is of one kind', () => {
   expect(ours.partitions).toHaveLength(4);
 });
 
-test('of consumers it is seen what they read', () => {
+test('decodes the subscriptions and assignments of classic consumer members', () => {
   const at = coordinator();
   const metadata = new KafkaWriter()
     .int16(0)
@@ -266,8 +269,8 @@ test('of consumers it is seen what they read', () => {
 });
 
 /**
- * Members come, go and stall; answers get lost; coordinators move, and lose what is not committed. Work is given out
- * by partition: of the members that an answer has reached, only the one that got a partition last may commit it.
+ * Members join, leave and stall. Responses get lost. Coordinators move and lose uncommitted records. Only the member
+ * that most recently received a partition may commit its offset.
  */
 function live(seed: number): { readonly commits: number; readonly refused: number; readonly moves: number } {
   const random = new SeededRandom(seed);
@@ -277,7 +280,7 @@ function live(seed: number): { readonly commits: number; readonly refused: numbe
   const owners = new Map<string, string>();
   const counts = { commits: 0, refused: 0, moves: 0 };
   let names = 0;
-  /** An answer leaves when its records are committed, so no member has heard of a decision that is lost. */
+  /** A response is sent only after its records are committed, so no member sees a decision that is lost. */
   const ask = <R>(decide: () => Decision<R>): R | undefined => {
     const decision = decide();
     const isLost = decision.records.length > 0 && random.below(10) === 0;
@@ -292,12 +295,12 @@ function live(seed: number): { readonly commits: number; readonly refused: numbe
     const { claim, memberId, generation } = member;
     const rejoin = (): void => {
       if (!member.join()) return;
-      // A new generation: what it had may be another's.
+      // In a new generation, the member's partition may belong to another member.
       work.delete(memberId);
       sync();
     };
     const sync = (): void => {
-      // The work moves with each generation.
+      // The assignment rotates with each generation.
       const all = members.map((one, index) => ({
         memberId: one.memberId,
         assignment: bytes(String((index + member.generation) % 4)),
@@ -347,7 +350,7 @@ function live(seed: number): { readonly commits: number; readonly refused: numbe
   return counts;
 }
 
-test('no member commits offsets of a partition that another one has been given', () => {
+test('no member commits an offset for a partition that has been assigned to another member', () => {
   const total = { commits: 0, refused: 0, moves: 0 };
   for (let seed = 1; seed <= 30; seed++) {
     const counts = live(seed);

@@ -1,11 +1,11 @@
-/** The rules of offsets that groups commit, one by one. */
+/** The rules for committed offsets, one per test. */
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import { TestMetadata } from '../../coordinator/core/test-kit/metadata.js';
 import type { TestCoordinator } from './test-kit/coordinator.js';
 import { coordinator, refused, state } from './test-kit/coordinator.js';
 import { TestMember } from './test-kit/member.js';
 
-describe('offsets', () => {
+describe('committed offsets', () => {
   const commit = (at: TestCoordinator, member: TestMember, partition: number, offset: number, change = {}) => {
     const { groupId, memberId, memberEpoch, incarnation, rewinds, replaces } = {
       ...member.request(),
@@ -23,7 +23,7 @@ describe('offsets', () => {
   };
   const nonMember = { memberId: '', memberEpoch: -1, incarnation: 0 };
 
-  test('outlive the coordinator, with all that was committed', () => {
+  test('committed offsets and their metadata survive a coordinator failover', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     one.beat();
@@ -44,28 +44,28 @@ describe('offsets', () => {
     expect(committed(at, 1)).toBe(-1);
   });
 
-  test('are committed by the owner, at the epoch of the partition or a later one', () => {
+  test('only the partition’s owner can commit, at its assignment epoch or later', () => {
     const at = coordinator(2);
     const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
     one.beat();
     two.beat();
     one.beat();
-    // One is at epoch 1 still and gives a partition up; it may commit both until it has.
+    // Member one is still at epoch 1 and is revoking a partition. It may commit both until it has done so.
     const [kept, moved] = [one.owned[0]?.partition ?? -1, 1 - (one.owned[0]?.partition ?? -1)];
     expect([commit(at, one, kept, 1), commit(at, one, moved, 5)]).toEqual([undefined, undefined]);
     expect(commit(at, two, moved, 4)).toBe('STALE_MEMBER_EPOCH');
     one.beat();
     two.beat();
-    // The commit was on its way when the partition moved on.
+    // This commit was in flight when the partition moved.
     expect(commit(at, one, moved, 3)).toBe('STALE_MEMBER_EPOCH');
     expect(committed(at, moved)).toBe(5);
     expect(commit(at, two, moved, 6)).toBeUndefined();
-    // What one kept it may commit with the epoch it knew; two has had its partition since epoch 2 only.
+    // Member one may commit its remaining partition at epoch 1. Member two has owned its partition only since epoch 2.
     expect(commit(at, one, kept, 7, { memberEpoch: 1 })).toBeUndefined();
     expect(commit(at, two, moved, 8, { memberEpoch: 1 })).toBe('STALE_MEMBER_EPOCH');
   });
 
-  test('are refused where member id, incarnation or epoch is not as the group has it', () => {
+  test('rejects a commit or fetch with the wrong member id, incarnation or epoch', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one', { incarnation: 1 });
     one.beat();
@@ -80,7 +80,7 @@ describe('offsets', () => {
     expect(refused(fetch({}))).toBeUndefined();
   });
 
-  test('do not go back by a commit that was late, but by one that says so', () => {
+  test('ignores a late commit of a lower offset, but applies an explicit rewind', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     one.beat();
@@ -92,7 +92,7 @@ describe('offsets', () => {
     expect(committed(at, 0)).toBe(4);
   });
 
-  test('do not go back by a commit that went back and is late, also after the coordinator has moved', () => {
+  test('ignores late commits from before the latest rewind, even after a coordinator failover', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     one.beat();
@@ -100,15 +100,15 @@ describe('offsets', () => {
       [9, 0, 9],
       [4, 1, 4],
       [6, 1, 6],
-      // Another attempt at what was committed before.
+      // Retries of earlier commits.
       [4, 1, 6],
       [9, 0, 6],
-      // Back again, and the same once more.
+      // A second rewind, followed by more retries.
       [2, 2, 2],
       [3, 2, 3],
       [6, 1, 3],
       [2, 2, 3],
-      // Forward on purpose, and back, without a commit in between.
+      // Two seeks, forward and back, without a commit in between.
       [1, 4, 1],
       [8, 3, 1],
     ] as const;
@@ -117,11 +117,11 @@ describe('offsets', () => {
       expect([offset, rewinds, committed(at, 0)]).toEqual([offset, rewinds, expected]);
       at.move({ compacted: true });
     }
-    // Who does not count goes on from what is committed.
+    // A client that does not count rewinds can only advance the committed offset.
     expect(commit(at, one, 0, 0)).toBeUndefined();
     expect(commit(at, one, 0, 5)).toBeUndefined();
     expect(committed(at, 0)).toBe(5);
-    // As a client of Kafka commits.
+    // A Kafka client's commit always replaces the offset.
     for (const offset of [2, 7, 1]) {
       expect(commit(at, one, 0, offset, { rewinds: 0, replaces: true })).toBeUndefined();
       expect(committed(at, 0)).toBe(offset);
@@ -129,7 +129,7 @@ describe('offsets', () => {
     for (const rewinds of [-1, 0.5, 2 ** 31]) expect(commit(at, one, 0, 6, { rewinds })).toBe('INVALID_REQUEST');
   });
 
-  test('are counted by a reset, so that the next owner goes on behind it', () => {
+  test('an offset reset counts as a rewind, which the next owner continues from', () => {
     const at = coordinator();
     const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
     expect(commit(at, one, 0, 9, nonMember)).toBeUndefined();
@@ -145,7 +145,7 @@ describe('offsets', () => {
     expect(committed(at, 0)).toBe(6);
   });
 
-  test('are committed and reset by any client while there are no members', () => {
+  test('any client can commit and reset offsets while the group is empty', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     expect(commit(at, one, 0, 9, nonMember)).toBeUndefined();
@@ -154,7 +154,7 @@ describe('offsets', () => {
     expect(state(at)).toBe('Empty');
   });
 
-  test('stand or fall one by one', () => {
+  test('validates each partition of a commit independently', () => {
     const at = coordinator(2);
     const one = new TestMember(at, 'one');
     one.beat();
@@ -180,7 +180,7 @@ describe('offsets', () => {
     ]);
   });
 
-  test('are deleted where no member subscribes to their topic', () => {
+  test('deletes offsets only if no member subscribes to their topic', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     one.beat();
@@ -197,7 +197,7 @@ describe('offsets', () => {
     expect(refused(() => at.shard.deleteOffsets('h', [], at.metadata.image))).toBe('GROUP_ID_NOT_FOUND');
   });
 
-  test('go with their topic, seen to be deleted, and not with one that this broker has not heard of', () => {
+  test('deletes offsets with their topic, but not because the broker’s metadata lags', () => {
     const at = coordinator();
     commit(at, new TestMember(at, 'one'), 0, 9, nonMember);
     const behind = new TestMetadata();
@@ -208,7 +208,7 @@ describe('offsets', () => {
     expect(at.shard.group('g')?.offsets.get(partitionKey(topicId, 0))).toBeUndefined();
   });
 
-  test('do not count for a topic that is made anew, which the group is told to have read for as long as they would last', () => {
+  test('discards the offsets of a recreated topic, and reports the recreation until they would expire', () => {
     const at = coordinator(2, { settings: { offsetsRetentionMs: 3_600_000 } });
     for (const partition of [0, 1]) commit(at, new TestMember(at, 'one'), partition, 9, nonMember);
     const found = () => {
@@ -236,7 +236,7 @@ describe('offsets', () => {
     expect(at.shard.group('g')).toBeUndefined();
   });
 
-  test('expire, and then the group; not while its topic is subscribed to', () => {
+  test('expires offsets and then the group, but not while a member subscribes to the topic', () => {
     const at = coordinator(1, { settings: { offsetsRetentionMs: 3_600_000 } });
     const one = new TestMember(at, 'one');
     one.beat();
@@ -259,7 +259,7 @@ describe('offsets', () => {
     expect(at.shard.size).toBe(0);
   });
 
-  test('that are copies stay as long as their topic is a mirror, and as long as others after its promotion', () => {
+  test('mirrored offsets do not expire until their topic is promoted', () => {
     const at = coordinator(1, { settings: { offsetsRetentionMs: 3_600_000 } });
     const topicId = at.metadata.topicId('orders');
     const copy = (mirrored: boolean) => {
@@ -280,7 +280,7 @@ describe('offsets', () => {
     at.passAwake(1_300_000);
     expect(at.shard.group('g')).toBeUndefined();
 
-    // Readers of the mirror are this cluster's own.
+    // Offsets that local consumers commit on a mirror expire as usual.
     at.follow(at.metadata.mirror('orders', 'mirroring'));
     expect(copy(true)).toBeUndefined();
     expect(copy(false)).toBeUndefined();

@@ -1,4 +1,4 @@
-/** The rules of membership, one by one. Those of offsets: group-offsets.test.ts. */
+/** The rules of group membership, one per test. group-offsets.test.ts covers offsets. */
 import type { ErrorName } from '@barnabas/protocol';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import { TestMetadata } from '../../coordinator/core/test-kit/metadata.js';
@@ -11,7 +11,7 @@ const orders = (at: TestCoordinator, ...partitions: number[]) =>
   partitions.map((partition) => partitionKey(at.metadata.topicId('orders'), partition));
 
 describe('joining and leaving', () => {
-  test('the first member gets everything at once', () => {
+  test('the first member gets all partitions at once', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     expect(one.beat()).toMatchObject({ memberEpoch: 1, heartbeatIntervalMs: 5_000 });
@@ -19,7 +19,7 @@ describe('joining and leaving', () => {
     expect(state(at)).toBe('Stable');
   });
 
-  test('a second one gets only what the first has confirmed to have given up, and only that stops', () => {
+  test('a second member gets partitions only after the first has confirmed their revocation', () => {
     const at = coordinator();
     const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
     one.beat();
@@ -28,7 +28,7 @@ describe('joining and leaving', () => {
     expect(state(at)).toBe('Reconciling');
     expect(at.wakeups.at(-1)).toEqual({ groupId: 'g', memberIds: ['one'] });
 
-    // Told to give two up, it says that it still has all four: nothing moves, and its epoch stays.
+    // The member must revoke two partitions but still reports all four, so nothing moves and its epoch stays.
     const before = one.owned;
     expect(one.beat().assignment?.partitions).toHaveLength(2);
     one.beat({ owned: before });
@@ -43,7 +43,7 @@ describe('joining and leaving', () => {
     expect(state(at)).toBe('Stable');
   });
 
-  test('what is heard late of an older assignment confirms nothing', () => {
+  test('a late heartbeat for an older assignment does not confirm a revocation', () => {
     const at = coordinator(2);
     const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
     one.beat();
@@ -53,13 +53,13 @@ describe('joining and leaving', () => {
     at.heartbeat({ ...late, appliedVersion: one.version - 1 });
     two.beat();
     expect(two.partitions).toEqual([]);
-    // The same without a version is a Kafka client's, whose heartbeats come in order.
+    // The same heartbeat with the current assignment version does confirm it.
     at.heartbeat({ ...late, appliedVersion: one.version });
     two.beat();
     expect(two.partitions).toHaveLength(1);
   });
 
-  test('a join that comes once more does not confirm that partitions are given up', () => {
+  test('a duplicate join request does not confirm a revocation', () => {
     const at = coordinator(2);
     const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
     const join = one.request();
@@ -75,7 +75,7 @@ describe('joining and leaving', () => {
     expect(two.partitions).toHaveLength(1);
   });
 
-  test('one that leaves makes room at once', () => {
+  test('the partitions of a member that leaves are reassigned at once', () => {
     const at = coordinator();
     const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
     converge(one, two);
@@ -87,7 +87,7 @@ describe('joining and leaving', () => {
     expect(refused(() => one.beat({ memberEpoch: 3 }))).toBe('UNKNOWN_MEMBER_ID');
   });
 
-  test('group.consumer.max.size is kept', () => {
+  test('rejects a new member beyond group.consumer.max.size', () => {
     const at = coordinator(4, { settings: { maxSize: 1 } });
     new TestMember(at, 'one').beat();
     expect(refused(() => new TestMember(at, 'two').beat())).toBe('GROUP_MAX_SIZE_REACHED');
@@ -105,15 +105,15 @@ describe('joining and leaving', () => {
     ['INVALID_TOPIC_EXCEPTION', { topicNames: ['no/topic'] }],
     ['INVALID_REGULAR_EXPRESSION', { topicPattern: '(' }],
     ['UNSUPPORTED_ASSIGNOR', { serverAssignor: 'best' }],
-  ])('%s for %j', (error, change) => {
+  ])('returns %s for a heartbeat with %j', (error, change) => {
     const at = coordinator();
     expect(refused(() => new TestMember(at, 'one').beat(change))).toBe(error);
     expect(at.log).toEqual([]);
   });
 });
 
-describe('epochs', () => {
-  test('the epoch before is accepted once more, of a member that owns no more than it should', () => {
+describe('member epochs', () => {
+  test('accepts the previous member epoch if the member owns only its assigned partitions', () => {
     const at = coordinator();
     const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
     converge(one, two);
@@ -124,7 +124,7 @@ describe('epochs', () => {
     expect(refused(() => one.beat({ memberEpoch: 3 }))).toBe('FENCED_MEMBER_EPOCH');
   });
 
-  test('an answer that was lost comes again', () => {
+  test('sends the assignment again if the response was lost', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     at.heartbeat(one.request());
@@ -133,7 +133,7 @@ describe('epochs', () => {
     expect(one.beat().assignment).toBeUndefined();
   });
 
-  test('a stream that the member has left behind is fenced, and the new one goes on without a rebalance', () => {
+  test('fences a member’s old stream, and continues on the new one without a rebalance', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     one.beat();
@@ -150,10 +150,10 @@ describe('epochs', () => {
   });
 });
 
-describe('a member of Kafka’s own protocol, which counts nothing', () => {
+describe('a member that uses the Kafka protocol, without assignment versions', () => {
   const ofKafka = { isUnversioned: true } as const;
 
-  test('has an answer that was lost in the next one, and confirms by what it owns alone', () => {
+  test('gets a lost assignment again, and confirms a revocation by its owned partitions alone', () => {
     const at = coordinator();
     const [one, two] = [new TestMember(at, 'one', ofKafka), new TestMember(at, 'two', ofKafka)];
     one.beat(ofKafka);
@@ -167,7 +167,7 @@ describe('a member of Kafka’s own protocol, which counts nothing', () => {
     expect(two.beat(ofKafka).assignment?.partitions).toHaveLength(2);
   });
 
-  test('owns nothing whenever it joins', () => {
+  test('is assumed to own no partitions whenever it joins', () => {
     const at = coordinator();
     const [one, two] = [new TestMember(at, 'one', ofKafka), new TestMember(at, 'two')];
     one.beat(ofKafka);
@@ -180,8 +180,8 @@ describe('a member of Kafka’s own protocol, which counts nothing', () => {
   });
 });
 
-describe('a client that goes on in a new stream', () => {
-  /** Three share four partitions; `behind` is what the client of `one` had heard when there were two. */
+describe('a client that resumes on a new stream', () => {
+  /** Four members share four partitions. `behind` is the state of `one` from when there were two members. */
   const scene = () => {
     const at = coordinator();
     const [one, two, three, four] = ['one', 'two', 'three', 'four'].map((id) => new TestMember(at, id));
@@ -193,7 +193,7 @@ describe('a client that goes on in a new stream', () => {
     return { at, one, two, three, four, behind };
   };
 
-  test('may be epochs behind: it hears what it has not any more, and nothing moves', () => {
+  test('may be several epochs behind, and gets its current assignment without a rebalance', () => {
     const { at, one, behind } = scene();
     const { partitions } = one;
     const groupEpoch = at.shard.group('g')?.epoch;
@@ -202,11 +202,11 @@ describe('a client that goes on in a new stream', () => {
     one.beat(behind);
     expect(one.partitions).toEqual(partitions);
     expect(at.shard.group('g')?.epoch).toBe(groupEpoch);
-    // Its old stream is no more behind than it was, and over.
+    // The same state on the old stream is fenced.
     expect(refused(() => one.beat({ ...behind, incarnation: 0 }))).toBe('FENCED_MEMBER_EPOCH');
   });
 
-  test('is fenced if another member had one of its partitions meanwhile', () => {
+  test('is fenced if another member has owned one of its partitions in the meantime', () => {
     const { one, two, three, four, behind } = scene();
     three.leave();
     four.leave();
@@ -217,8 +217,8 @@ describe('a client that goes on in a new stream', () => {
   });
 });
 
-describe('time', () => {
-  test('a silent member is removed, and its partitions go to the others', () => {
+describe('session and rebalance timeouts', () => {
+  test('removes a member whose session expires, and reassigns its partitions', () => {
     const at = coordinator();
     const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
     converge(one, two);
@@ -230,7 +230,7 @@ describe('time', () => {
     expect(refused(() => one.beat())).toBe('UNKNOWN_MEMBER_ID');
   });
 
-  test('a member may have a session of its own, also at the next coordinator', () => {
+  test('honors a member’s own session timeout, even after a coordinator failover', () => {
     const at = coordinator();
     const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
     converge(one, two);
@@ -245,7 +245,7 @@ describe('time', () => {
     expect(refused(() => one.beat())).toBe('UNKNOWN_MEMBER_ID');
   });
 
-  test('one that does not give up in time is removed, though it is heard from', () => {
+  test('removes a member that does not revoke within the rebalance timeout, despite its heartbeats', () => {
     const at = coordinator(2);
     const one = new TestMember(at, 'one', { rebalanceTimeoutMs: 20_000 });
     const two = new TestMember(at, 'two');
@@ -265,7 +265,7 @@ describe('time', () => {
     expect(two.partitions).toHaveLength(2);
   });
 
-  test('a coordinator that stood still forgives half a session', () => {
+  test('a coordinator that was stalled extends sessions by half the session timeout', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     one.beat();
@@ -277,7 +277,7 @@ describe('time', () => {
     expect(refused(() => one.beat())).toBe('UNKNOWN_MEMBER_ID');
   });
 
-  test('a member stays due until its removal is in the log', () => {
+  test('retries the removal of an expired member until it is written to the log', () => {
     const at = coordinator();
     new TestMember(at, 'one').beat();
     at.tick();
@@ -286,7 +286,7 @@ describe('time', () => {
     at.pass(22_000);
     at.tick();
     at.pass(5_000);
-    // The append is refused: nothing has happened.
+    // The append fails, so the state is unchanged.
     expect(at.shard.tick(at.now, at.metadata.image)).toHaveLength(1);
     expect(state(at)).toBe('Stable');
     expect(at.shard.wakeAt - at.now.monotonicMs).toBeLessThanOrEqual(520);
@@ -295,7 +295,7 @@ describe('time', () => {
     expect(state(at)).toBe('Empty');
   });
 
-  test('a new coordinator gives everybody the whole time', () => {
+  test('a new coordinator gives every member a full session timeout', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     one.beat();
@@ -314,7 +314,7 @@ describe('a client that joins again without resuming its broken stream', () => {
     member.beat = (change) => beat({ isRelayed: true, ...change });
     return member;
   };
-  /** In steps, as a coordinator that is not stalled wakes up for each deadline. */
+  /** Advances time in small steps, so that the coordinator does not appear to have stalled. */
   const pass = (at: TestCoordinator, ms: number): void => {
     for (let passed = 0; passed < ms; passed += 500) {
       at.pass(500);
@@ -344,7 +344,7 @@ describe('a client that joins again without resuming its broken stream', () => {
     expect([again.partitions, at.shard.group('g')?.epoch]).toEqual([old.partitions, epoch]);
   });
 
-  test('removes no member that sends its heartbeat, differs from it, or sends heartbeats itself', () => {
+  test('removes no member that still sends heartbeats, is a different client, or is not relayed', () => {
     const at = coordinator();
     const [alive, different, direct] = [relayed(at, 'a'), relayed(at, 'b', { clientId: 'x' }), new TestMember(at, 'c')];
     for (const member of [alive, different, direct, relayed(at, 'new')]) member.beat();
@@ -366,7 +366,7 @@ describe('a client that joins again without resuming its broken stream', () => {
 describe('static members', () => {
   const member = (at: TestCoordinator, id: string) => new TestMember(at, id, { instanceId: 'i1' });
 
-  test('one that leaves for a moment comes back under another id, and nothing moves', () => {
+  test('a static member that rejoins with a new member id keeps its partitions without a rebalance', () => {
     const at = coordinator();
     const [one, other] = [member(at, 'one'), new TestMember(at, 'other')];
     converge(one, other);
@@ -380,7 +380,7 @@ describe('static members', () => {
     expect(refused(() => member(at, 'one').beat({ memberEpoch: 2 }))).toBe('FENCED_INSTANCE_ID');
   });
 
-  test('one that does not come back is removed when its session is over', () => {
+  test('a static member that does not rejoin is removed when its session expires', () => {
     const at = coordinator();
     const [one, other] = [member(at, 'one'), new TestMember(at, 'other')];
     converge(one, other);
@@ -393,7 +393,7 @@ describe('static members', () => {
     expect(other.partitions).toHaveLength(4);
   });
 
-  test('who wants to delete the group of one that has stopped hears what he waits for', () => {
+  test('the error for deleting a group explains that stopped static members still count', () => {
     const at = coordinator();
     converge(member(at, 'one'), new TestMember(at, 'other'));
     expect(() => at.shard.deleteGroup('g')).toThrow(/active members \(2\)\. Stop them first\.$/);
@@ -401,7 +401,7 @@ describe('static members', () => {
     expect(() => at.shard.deleteGroup('g')).toThrow(/static members \(1\) count/);
   });
 
-  test('the instance id of a living member is not to be had', () => {
+  test('rejects a join with the instance id of an active member', () => {
     const at = coordinator();
     member(at, 'one').beat();
     expect(refused(() => member(at, 'two').beat())).toBe('UNRELEASED_INSTANCE_ID');
@@ -409,7 +409,7 @@ describe('static members', () => {
     member(at, 'two').beat();
   });
 
-  test('what it was giving up is given up when it leaves for a moment', () => {
+  test('a static member that leaves temporarily releases the partitions that it was revoking', () => {
     const at = coordinator();
     const [one, two] = [member(at, 'one'), new TestMember(at, 'two')];
     one.beat();
@@ -420,7 +420,7 @@ describe('static members', () => {
     expect(two.partitions).toHaveLength(2);
   });
 
-  test('a dynamic member cannot leave for a moment, nor change into a static one', () => {
+  test('a dynamic member can neither leave temporarily nor become static', () => {
     const at = coordinator();
     const one = new TestMember(at, 'one');
     one.beat();
@@ -428,7 +428,7 @@ describe('static members', () => {
     expect(refused(() => member(at, 'one').beat())).toBe('INVALID_REQUEST');
   });
 
-  test('one that comes back under the same id and incarnation joins as a new member', () => {
+  test('a static member that rejoins with the same id and incarnation joins as a new member', () => {
     const at = coordinator();
     const [one, two] = [member(at, 'one'), new TestMember(at, 'two')];
     one.beat();
@@ -441,8 +441,8 @@ describe('static members', () => {
   });
 });
 
-describe('topics', () => {
-  test('a topic that grows, appears or goes makes a new target', () => {
+describe('topic changes', () => {
+  test('rebalances when a subscribed topic is expanded, created or deleted', () => {
     const at = coordinator(2);
     const one = new TestMember(at, 'one', { topicNames: ['orders', 'later'] });
     one.beat();
@@ -461,7 +461,7 @@ describe('topics', () => {
     expect(at.shard.group('g')?.epoch).toBe(epoch);
   });
 
-  test('a pattern takes in topics as they come', () => {
+  test('a pattern subscription includes matching topics as they are created', () => {
     const at = coordinator(2);
     const one = new TestMember(at, 'one', { topicNames: [], topicPattern: 'or.*' });
     at.metadata.addTopic('__consumer_offsets', 3);
@@ -476,7 +476,7 @@ describe('topics', () => {
     expect(one.partitions).toHaveLength(1);
   });
 
-  test('a coordinator that has seen other metadata than the last one makes a new assignment', () => {
+  test('a new coordinator rebalances if topic metadata changed during the failover', () => {
     const at = coordinator(2);
     const one = new TestMember(at, 'one');
     one.beat();
@@ -486,19 +486,19 @@ describe('topics', () => {
     expect(one.partitions).toHaveLength(3);
   });
 
-  test('members get what is in their rack', () => {
+  test('balances partitions across members in different racks', () => {
     const metadata = new TestMetadata(['a', 'b', 'c']);
     metadata.addTopic('orders', 6, (partition) => [1 + (partition % 3)]);
     const at = coordinator(6, { metadata });
     const members = ['c', 'b', 'a'].map((rackId) => new TestMember(at, `in-${rackId}`, { rackId }));
-    // All there before the first target: what is placed at once is placed well.
+    // All members join before any partition is assigned, so that stickiness does not affect placement.
     for (const one of members) one.beat({ topicNames: ['none'] });
     for (const one of members) one.beat({ topicNames: ['orders'] });
     converge(...members);
     expect(members.map((one) => one.partitions.length)).toEqual([2, 2, 2]);
   });
 
-  test('the assignor that most prefer is used', () => {
+  test('uses the assignor that most members prefer', () => {
     const at = coordinator(4);
     const members = ['one', 'two'].map((id) => new TestMember(at, id, { serverAssignor: 'range' }));
     converge(...members);
@@ -506,21 +506,24 @@ describe('topics', () => {
   });
 });
 
-describe('a decision that is cut off', () => {
-  test.each([1, 2, 3, 4, 5, 6])('after %i records leaves a group that goes on', (keep) => {
-    const at = coordinator();
-    const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
-    one.beat();
-    at.take(at.shard.heartbeat(two.request(), at.now, at.metadata.image), keep);
-    at.move();
-    converge(one, two);
-    expect([...one.partitions, ...two.partitions].sort()).toEqual(orders(at, 0, 1, 2, 3));
-    expect(state(at)).toBe('Stable');
-  });
+describe('a partially written decision', () => {
+  test.each([1, 2, 3, 4, 5, 6])(
+    'the group converges after a failover that kept only %i records of a decision',
+    (keep) => {
+      const at = coordinator();
+      const [one, two] = [new TestMember(at, 'one'), new TestMember(at, 'two')];
+      one.beat();
+      at.take(at.shard.heartbeat(two.request(), at.now, at.metadata.image), keep);
+      at.move();
+      converge(one, two);
+      expect([...one.partitions, ...two.partitions].sort()).toEqual(orders(at, 0, 1, 2, 3));
+      expect(state(at)).toBe('Stable');
+    },
+  );
 });
 
 describe('administration', () => {
-  test('lists, describes and deletes', () => {
+  test('lists, describes and deletes groups', () => {
     const at = coordinator(1);
     const one = new TestMember(at, 'one');
     one.beat();

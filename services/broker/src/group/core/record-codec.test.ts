@@ -4,7 +4,7 @@ import type { GroupRecord } from './record.js';
 const bytes = (hex: string) => Uint8Array.from(Buffer.from(hex, 'hex'));
 const hex = (of: Uint8Array | null) => (of === null ? null : Buffer.from(of).toString('hex'));
 
-test('keys are a type number and fields in order: what compaction compares', () => {
+test('encodes a key as a type number followed by its fields in order', () => {
   const record: GroupRecord = {
     type: 'offsetCommit',
     key: { groupId: 'g', topicId: 't', partition: 2 },
@@ -16,27 +16,27 @@ test('keys are a type number and fields in order: what compaction compares', () 
   expect(decodeGroupRecord(encoded)).toEqual(record);
 });
 
-test('a group that an earlier release has written has no members who assign, and is written as it was', () => {
+test('decodes a group record from an earlier release, and encodes it to the same bytes', () => {
   const before = { key: bytes('00030a0167'), value: bytes('080710051803') };
   const record = decodeGroupRecord(before);
   expect(record.value).toEqual({ epoch: 7, metadataHash: 5, emptySinceMs: 3, classic: undefined });
   expect(hex(encodeGroupRecord(record).value)).toBe('080710051803');
 });
 
-test('a tombstone has no value', () => {
+test('encodes a tombstone with a null value', () => {
   const encoded = encodeGroupRecord({ type: 'group', key: { groupId: 'g' }, value: undefined });
   expect([hex(encoded.key), encoded.value]).toEqual(['00030a0167', null]);
   expect(decodeGroupRecord(encoded).value).toBeUndefined();
 });
 
 test.each([
-  ['of a type to come', '00630a0167', 'type 99'],
-  ['of none', '00', 'type -1'],
-  ['cut off', '00030a05', 'Cannot decode'],
-])('a key %s is refused', (_name, key, why) => {
+  ['has an unknown type', '00630a0167', 'type 99'],
+  ['has no type', '00', 'type -1'],
+  ['is truncated', '00030a05', 'Cannot decode'],
+])('rejects a key that %s', (_name, key, why) => {
   expect(() => decodeGroupRecord({ key: bytes(key), value: null })).toThrow(why);
 });
 
-test('a value that does not decode is refused', () => {
+test('rejects a value that cannot be decoded', () => {
   expect(() => decodeGroupRecord({ key: bytes('00030a0167'), value: bytes('08') })).toThrow('Cannot decode');
 });

@@ -1,6 +1,6 @@
 /**
- * Random lives of a group whose members need state for their partitions, and those of `orders` and `payments` with the
- * same number together.
+ * Randomized runs of a group whose members need local state for their partitions. The topics `orders` and `payments`
+ * are copartitioned.
  */
 import fc from 'fast-check';
 import { runs } from '../../../../../test/support/runs.js';
@@ -19,7 +19,7 @@ const steps = fc.array(
   fc.record({
     what: fc.constantFrom(...STEPS, 'join', 'ready', 'ready'),
     who: fc.nat(MEMBERS - 1),
-    /** Bits of numbers: what it is ready for, and what it has `orders` alone of. */
+    /** Bit masks of partition numbers: those that the member is ready for, and those ready for `orders` only. */
     ready: fc.nat(2 ** MOST - 1),
     half: fc.nat(2 ** MOST - 1),
   }),
@@ -36,9 +36,9 @@ interface Step {
 class Life {
   readonly #at = new TestCoordinator({ metadata: new TestMetadata() });
   readonly #living = new Map<string, TestMember>();
-  /** What each member has said last that it is ready for; undefined for one that takes everything at once. */
+  /** The partitions that each member last reported as ready. Undefined for a member that does not report readiness. */
   readonly #said = new Map<string, ReadonlySet<number> | undefined>();
-  /** Which members have taken a number that they were ready for from another one. */
+  /** Counts the partitions that a ready member has taken over from another member. */
   takenOver = 0;
   #partitions = 4;
   #joins = 0;
@@ -61,14 +61,14 @@ class Life {
     if (what === 'move') this.#at.move({ compacted: (bits & 1) === 1 });
     if (what === 'grow') this.#grow();
     if (member !== undefined && what === 'leave') member.leave();
-    // A static member says that it will be back.
+    // A static member leaves temporarily.
     if (what === 'pause' && member?.options.instanceId !== undefined) member.beat({ memberEpoch: -2 });
     if (['leave', 'die', 'pause'].includes(what)) this.#living.delete(id);
     const speaker = what === 'join' || what === 'ready' ? id : undefined;
     this.#judge(before, speaker, ready);
   }
 
-  /** All are there and ready for everything, and say so until nothing changes. */
+  /** Joins all members, makes them ready for all partitions, and sends heartbeats until nothing changes. */
   heal(): { readonly state: string; readonly loads: readonly number[]; readonly owned: number } {
     this.#half = [];
     for (let who = 0; who < MEMBERS; who++) if (!this.#living.has(`member-${who}`)) this.#join(who, new Set());
@@ -89,7 +89,7 @@ class Life {
     return this.#partitions;
   }
 
-  /** By numbers: who is to own them. */
+  /** Returns the target owner of each partition number. */
   owners(): ReadonlyMap<number, string> {
     const group = this.#at.shard.group('g');
     const owners = new Map<number, string>();
@@ -98,7 +98,7 @@ class Life {
         const has = TOPICS.map((topic) =>
           targetOf(group, id).has(partitionKey(this.#at.metadata.topicId(topic), number)),
         );
-        // What one task reads is never divided.
+        // The partitions of one task are never split between members.
         expect(has[0]).toBe(has[1]);
         if (has[0] === true) owners.set(number, id);
       }
@@ -108,7 +108,7 @@ class Life {
 
   #join(who: number, ready: ReadonlySet<number>): void {
     const id = `member-${who}`;
-    // The last one is of a release that does not know the field; the second is static.
+    // The last member runs an older release that does not report readiness. The second member is static.
     const isOld = who === MEMBERS - 1;
     this.#said.set(id, isOld ? undefined : ready);
     const member = new TestMember(this.#at, id, {
@@ -144,7 +144,7 @@ class Life {
     for (const member of this.#living.values()) member.beat();
   }
 
-  /** Until those who are silent are out of the group. */
+  /** Advances time until the sessions of silent members have expired. */
   #wait(): void {
     for (let round = 0; round < 8; round++) {
       this.#at.pass(this.#at.settings.sessionTimeoutMs / 4);
@@ -168,7 +168,7 @@ class Life {
     for (const [number, owner] of after) {
       const old = before.get(number);
       if (old === undefined || old === owner || !group.members.has(old)) continue;
-      // It has moved while its old owner was there: that one could not work on it, or the new one can.
+      // The partition moved away from a current member, so either that member was not ready or the new owner is.
       if (this.#said.get(owner) === undefined || this.#said.get(old)?.has(number) !== true) continue;
       expect({ number, owner, isReady: ready.has(number) }).toEqual({ number, owner: speaker, isReady: true });
       this.takenOver++;
@@ -176,7 +176,7 @@ class Life {
   }
 }
 
-test('partitions stay with owners that can work on them until others can, and all are balanced in the end', () => {
+test('a partition stays with a ready owner until its new owner is ready, and the group ends up balanced', () => {
   let takenOver = 0;
   fc.assert(
     fc.property(steps, (all) => {
@@ -193,6 +193,6 @@ test('partitions stay with owners that can work on them until others can, and al
     }),
     { seed: 441, numRuns: 50 },
   );
-  // Lives without a takeover prove nothing.
+  // Check that the runs included takeovers.
   expect(takenOver).toBeGreaterThan(runs(10, 0));
 });

@@ -11,7 +11,7 @@ const keys = (at: Coordinator, topic: string, ...partitions: number[]) =>
 const member = (at: Coordinator, id: string, ...ready: number[]) =>
   new TestMember(at, id, { serverAssignor: 'range', ready: of(at, 'orders', ...ready) });
 
-test('a partition stays with its owner until the new one is ready, also under another coordinator', () => {
+test('a partition stays with its owner until the new owner is ready, even across a coordinator failover', () => {
   const at = coordinator(4);
   const [a, b] = [member(at, 'a', 0, 1, 2, 3), member(at, 'b', 3)];
   converge(a);
@@ -22,23 +22,23 @@ test('a partition stays with its owner until the new one is ready, also under an
   b.beat({ enforceRebalance: true });
   converge(a, b);
   expect(b.partitions).toEqual(keys(at, 'orders', 3));
-  // 0 is not its share, whatever it says.
+  // Partition 0 is not in the target of b, although b reports it as ready.
   b.beat({ enforceRebalance: true, ready: of(at, 'orders', 0, 2) });
   converge(a, b);
   expect([a.partitions, b.partitions]).toEqual([keys(at, 'orders', 0, 1), keys(at, 'orders', 2, 3)]);
-  // What it has taken over stays when another target is made.
+  // A partition that was taken over stays when a new target assignment is computed.
   a.beat({ enforceRebalance: true, ready: of(at, 'orders', 0, 1) });
   converge(a, b);
   expect(b.partitions).toEqual(keys(at, 'orders', 2, 3));
 });
 
-test('what a member that has left had goes to others at once; nothing else moves', () => {
+test('the partitions of a member that leaves are reassigned at once, and no others move', () => {
   const at = coordinator(6);
   const [a, b, c] = [member(at, 'a', 0, 1, 2), member(at, 'b', 3, 4, 5), member(at, 'c', 4, 5)];
   converge(a);
   converge(a, b);
   converge(a, b, c);
-  // The share of b is 2 and 3 now, and 2 is where it was.
+  // The target of b is now 2 and 3, but partition 2 has not moved yet.
   expect([a, b, c].map(({ partitions }) => partitions.length)).toEqual([3, 1, 2]);
   c.leave();
   converge(a, b);
@@ -48,7 +48,7 @@ test('what a member that has left had goes to others at once; nothing else moves
   expect(b.partitions).toHaveLength(6);
 });
 
-test('a new topic does not come to another member than the partitions that belong to it', () => {
+test('the partitions of a new topic go to the same members as their copartitioned partitions', () => {
   const at = coordinator(2);
   const both = { topicNames: ['orders', 'payments'] };
   const [a, b] = [member(at, 'a', 0, 1), member(at, 'b')];
@@ -61,7 +61,7 @@ test('a new topic does not come to another member than the partitions that belon
   expect(b.partitions).toEqual([...keys(at, 'orders', 1), ...keys(at, 'payments', 1)].sort());
 });
 
-test('partitions that nobody is ready for are divided at once', () => {
+test('partitions that no member is ready for are reassigned at once', () => {
   const at = coordinator(4);
   const [a, b] = [member(at, 'a', 0), member(at, 'b')];
   converge(a);
@@ -69,7 +69,7 @@ test('partitions that nobody is ready for are divided at once', () => {
   expect(b.partitions).toEqual(keys(at, 'orders', 2, 3));
 });
 
-test('members that take everything at once are assigned as ever', () => {
+test('a member that does not report readiness gets its partitions at once', () => {
   const at = coordinator(4);
   const a = member(at, 'a', 0, 1, 2, 3);
   const plain = new TestMember(at, 'b', { serverAssignor: 'range' });

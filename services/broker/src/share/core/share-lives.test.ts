@@ -1,7 +1,7 @@
 /**
- * Random lives of a share group: consumers come, go, accept, release, reject and fall silent; coordinators die, lose what
- * was not committed, and begin again from a compacted log. A model that knows only what consumers were told judges:
- *   nothing accepted is delivered again, nothing is lost, keys are in order, counts are right.
+ * Randomized runs of a share group. Consumers join, leave, accept, release, reject and stall. Coordinators crash, lose
+ * uncommitted records, and reload a compacted log. A model that sees only what consumers receive checks that
+ * no accepted record is redelivered, no record is lost, keys stay in order, and delivery counts are correct.
  */
 import { SeededRandom } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
@@ -29,22 +29,22 @@ interface Held {
 
 class Life {
   readonly #random: SeededRandom;
-  /** As in the log of __share_group_state. */
+  /** The records in __share_group_state. */
   #log: ShareRecord[] = [];
   #committed = 0;
   #core = new ShareShard(DEFAULT_SHARE_SETTINGS);
   #now: Now = { monotonicMs: 0, wallMs: 1_000_000 };
   readonly #records: ReadRecord[] = [];
   #endOffset = 0;
-  /** What happens once the log is committed so far. */
+  /** Callbacks to run once the log is committed up to `end`. */
   #later: { readonly end: number; readonly run: () => void }[] = [];
   #held: Held[] = [];
-  /** Accepted by a consumer, which may never hear that it has worked. */
+  /** Offsets that a consumer has accepted, although it may never get the response. */
   readonly #asked = new Set<number>();
-  /** And answered. */
+  /** Accepted offsets whose response has arrived. */
   readonly accepted = new Set<number>();
   readonly dead = new Set<number>();
-  /** Being written to the dead letter topic; written there by this coordinator. */
+  /** Offsets being written to the dead letter topic, and those that this coordinator has written there. */
   #dying = new Set<number>();
   #buried = new Set<number>();
   readonly #deliveries = new Map<number, number>();
@@ -103,7 +103,7 @@ class Life {
     this.#turn();
   }
 
-  /** Everything is processed in the end. */
+  /** Runs without faults, and checks that every record is processed. */
   finish(): void {
     for (let round = 0; round < 2_000 && this.#partition.startOffset < this.#endOffset; round++) {
       if (this.#members === 0 || (this.#core.group('g')?.members.size ?? 0) === 0) this.#join();
@@ -121,7 +121,7 @@ class Life {
 
   #produce(): void {
     for (let left = 1 + this.#random.below(4); left > 0; left--) {
-      // Markers of transactions leave gaps.
+      // Transaction markers leave gaps.
       const offset = this.#endOffset + (this.#random.below(8) === 0 ? 1 : 0);
       this.#endOffset = offset + 1;
       const isDelayed = this.#random.below(5) === 0;
@@ -176,7 +176,7 @@ class Life {
     this.#now = { monotonicMs: this.#now.monotonicMs + ms, wallMs: this.#now.wallMs + ms };
   }
 
-  /** The next coordinator knows what was committed, and of that what compaction has left. */
+  /** The next coordinator loads the committed records that compaction has kept. */
   #crash(): void {
     const latest = new Map<string, ShareRecord>();
     const clean = this.#random.below(this.#committed + 1);
@@ -208,7 +208,7 @@ class Life {
       for (const entry of entries) {
         const { offset, deliveries, keyHash } = entry;
         this.#deliveries.set(offset, (this.#deliveries.get(offset) ?? 0) + 1);
-        // Told to the consumer once all before is committed.
+        // The consumer gets the record once all earlier state is committed.
         this.#whenCommitted(() => {
           if (!member.held.has(entry) || entry.deliveries !== deliveries) return;
           entry.partition.sent(entry, this.#now.monotonicMs + LOCK_MS);
@@ -222,7 +222,7 @@ class Life {
       this.#dying.add(offset);
       this.#whenCommitted(() => {
         this.#dying.delete(offset);
-        // Again after a crash: the topic may have it twice.
+        // After a crash, the dead letter topic may get a duplicate.
         this.dead.add(offset);
         if (this.#core !== core) return;
         if (this.#buried.has(offset)) throw new Error(`${offset} is buried twice`);
@@ -250,7 +250,7 @@ class Life {
     if (deliveries > Math.min(LIMIT, this.#deliveries.get(offset) ?? 0))
       throw new Error(`${offset}: ${deliveries} times`);
     if (keyHash >= 0 && record.deliverAtMs === 0) {
-      // All before it with its key are done with, but for those that had a time of their own.
+      // All earlier records with this key must be finished, except for delayed ones.
       const { progress, startOffset } = this.#partition;
       const before = this.#records.slice(this.#indexOf(startOffset), this.#indexOf(offset));
       const open = before.filter(
@@ -263,7 +263,7 @@ class Life {
   }
 }
 
-test('whatever happens, each record is processed, and none is delivered after it was accepted', () => {
+test('under random faults, every record is processed and none is delivered after it was accepted', () => {
   let accepted = 0;
   let dead = 0;
   for (let seed = 1; seed <= LIVES; seed++) {

@@ -1,4 +1,4 @@
-/** Single rules of share groups, where random lives (share-lives.test.ts) would show them too rarely. */
+/** Individual rules of share groups that the randomized runs in share-lives.test.ts rarely exercise. */
 import { MetadataDelta, emptyImage } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import { Backlog } from './backlog.js';
@@ -26,7 +26,7 @@ function record(offset: number, change: Partial<ReadRecord> = {}): ReadRecord {
   return { offset, timestampMs: 0, keyHash: -1, deliverAtMs: 0, expiresAtMs: Infinity, ...change };
 }
 
-/** A partition with so many records. */
+/** Creates a share partition with `count` records. */
 function partition(topicId: string, count: number, change: Partial<ReadRecord> = {}, index = 0): SharePartition {
   write(core.start([{ groupId: 'g', topicId, partition: index, startOffset: 0 }]));
   const made = core.group('g')?.partition(topicId, index) as SharePartition;
@@ -55,7 +55,7 @@ function member(memberId: string, topicIds: readonly string[], maxRecords: numbe
   return made;
 }
 
-/** Who gets what, as topic/offset. */
+/** Returns the records delivered to each member, as topic/offset. */
 function dispatch(): Record<string, string[]> {
   const given: Record<string, string[]> = {};
   for (const { member: to, partition: from, entries } of write(core.dispatch('g', NOW))) {
@@ -67,7 +67,7 @@ function dispatch(): Record<string, string[]> {
   return given;
 }
 
-test('a consumer that asks is given no more than it has asked for', () => {
+test('a consumer gets no more records than it has requested', () => {
   partition('t', 8);
   const asking = member('m', ['t'], 10);
   asking.demand = 0;
@@ -75,12 +75,12 @@ test('a consumer that asks is given no more than it has asked for', () => {
   asking.demand = 2;
   expect(dispatch()).toEqual({ m: ['t/0', 't/1'] });
   expect(dispatch()).toEqual({});
-  // What it does not ask for is there for others.
+  // The remaining records are available to other consumers.
   member('n', ['t'], 2);
   expect(dispatch()).toEqual({ n: ['t/2', 't/3'] });
 });
 
-test('a consumer that names partitions is given no others', () => {
+test('a consumer that specifies partitions gets records only from those', () => {
   partition('t', 2);
   partition('u', 2);
   const asking = member('m', ['t', 'u'], 10);
@@ -115,7 +115,7 @@ test('a consumer gets runs of records from one partition, and a backlog starves 
   expect(new Set(served).size).toBe(20);
 });
 
-test('a dead letter is written once, also where nothing follows it', () => {
+test('a dead letter is written once, even if it is the last record of its partition', () => {
   const { sharePartition } = partition('t', 2);
   member('m', ['t'], 10);
   dispatch();
@@ -128,7 +128,7 @@ test('a dead letter is written once, also where nothing follows it', () => {
   expect([...core.deadLetters()]).toEqual([]);
 });
 
-test('consumers share what there is, each within its limit, the more important topic first', () => {
+test('distributes records within each consumer’s limit, from the higher-priority topic first', () => {
   partition('urgent', 3);
   partition('other', 5);
   member('one', ['urgent', 'other'], 10);
@@ -140,7 +140,7 @@ test('consumers share what there is, each within its limit, the more important t
   expect((given['one'] ?? []).findLastIndex((one) => one.startsWith('urgent'))).toBeLessThan(3);
 });
 
-test('a consumer that is quick gets some records at once, one that is slow its share', () => {
+test('a fast consumer gets several records at once, and a slow one no more than its share', () => {
   partition('t', 6);
   const accept = (id: string, offsets: number[], atMs: number) =>
     write(
@@ -168,14 +168,14 @@ test('a consumer that is quick gets some records at once, one that is slow its s
   expect(dispatch()).toEqual({ other: ['t/6'], quick: ['t/7', 't/8'] });
 });
 
-test('a partition gives out no more than its limit at once', () => {
+test('a partition delivers no more records at once than its record lock limit', () => {
   partition('t', 20);
   member('m', ['t'], 100);
   expect(dispatch()['m']).toHaveLength(8);
   expect(dispatch()).toEqual({});
 });
 
-test('many records wait for their time in little memory, and come in its order', () => {
+test('holds 100,000 delayed records in little memory, and releases them in order of due time', () => {
   const count = 100_000;
   const waiting = partition('t', 0);
   const before = process.memoryUsage().arrayBuffers;
@@ -191,7 +191,7 @@ test('many records wait for their time in little memory, and come in its order',
   expect(due.map((offset) => (offset * 7_919) % count)).toEqual([0, 1, 2]);
 });
 
-test('a record that was delivered is due, also by a clock that is behind', () => {
+test('a delayed record that was already delivered stays due, even if the clock is behind', () => {
   const made = partition('t', 0);
   const { sharePartition } = made;
   const edit = made.progress.edit(sharePartition);
@@ -202,7 +202,7 @@ test('a record that was delivered is due, also by a clock that is behind', () =>
   expect(dispatch()).toEqual({ m: ['t/0'] });
 });
 
-test('the operator’s configuration counts before what consumers ask for, and stays when they ask for something else', () => {
+test('the group configuration takes precedence over the settings that consumers request', () => {
   const delta = new MetadataDelta(emptyImage);
   delta.replay({ record: { $case: 'topic', topic: { name: 't', topicId: 'id' } } });
   const image = delta.apply({ offset: 1, term: 1 });
@@ -224,14 +224,14 @@ test('the operator’s configuration counts before what consumers ask for, and s
   expect(core.group('g')?.settings).toMatchObject({ deliveryCountLimit: 2, retryBackoffMs: 1_000 });
 });
 
-describe('limits', () => {
+describe('share group limits', () => {
   const image = emptyImage;
   const settings = (change: Partial<v1.ShareGroupSettings>) => v1.ShareGroupSettings.create(change);
   const limited = (change: Partial<typeof DEFAULT_SHARE_SETTINGS>, allGroups?: () => number) => {
     core = new ShareShard({ ...DEFAULT_SHARE_SETTINGS, ...change }, allGroups);
   };
 
-  test('a setting outside of them is refused, and one from before is held to them', () => {
+  test('rejects a setting outside the limits, and clamps a stored one', () => {
     limited({
       deliveryCountLimits: { min: 2, max: 10 },
       recordLockDurationLimits: { min: 15_000, max: 60_000 },
@@ -252,7 +252,7 @@ describe('limits', () => {
     expect(core.group('old')?.settings).toMatchObject({ deliveryCountLimit: 10, recordLockDurationMs: 15_000 });
   });
 
-  test('a coordinator with as many groups as it may have makes no other, however it is asked', () => {
+  test('creates no share group beyond the maximum number, through any request', () => {
     let others = 1;
     limited({ maxGroups: 2 }, () => others + core.size);
     write(core.alterConfig('g', settings({}), image));
@@ -266,7 +266,7 @@ describe('limits', () => {
   });
 });
 
-test('a retry that retention would not wait for is written behind the others, and counts on', () => {
+test('a retry that would outlast retention is appended again, and keeps its delivery count', () => {
   const life = { retentionMs: 5_000, isUncertain: false };
   core = new ShareShard(DEFAULT_SHARE_SETTINGS, undefined, () => life);
   const settings = v1.ShareGroupSettings.create({ recordLockDurationMs: 1_000, retryBackoffMs: 3_000 });
@@ -286,7 +286,7 @@ test('a retry that retention would not wait for is written behind the others, an
   expect(write(core.dispatch('g', NOW))[0]?.entries).toMatchObject([{ offset: 2, deliveries: 2 }]);
 });
 
-test('the time of a lock begins when the record leaves, however long it waits for that', () => {
+test('a record’s lock starts when the record is sent, not when it is dispatched', () => {
   const orders = partition('t', 1);
   member('m', ['t'], 1);
   dispatch();
@@ -299,7 +299,7 @@ test('the time of a lock begins when the record leaves, however long it waits fo
   expect(core.expire(at(5)).records).toMatchObject([{ type: 'page', value: { tries: [{ deliveries: 1 }] } }]);
 });
 
-test('a record that has expired counts no delivery, also where that cannot be written at first', () => {
+test('an expired record is dead-lettered with a delivery count of 0, even if the first write fails', () => {
   partition('t', 1, { expiresAtMs: 1 });
   member('m', ['t'], 1);
   const dead = [{ type: 'page', value: { tries: [{ deliveries: 0, deadReason: 'the record has expired' }] } }];
@@ -329,7 +329,7 @@ describe('prefetched records', () => {
     write(decision);
   }
 
-  /** Sends what is ready, and returns the offset and the delivery count of each record. */
+  /** Sends the available records, and returns the offset and the delivery count of each. */
   function push(): [number, number][] {
     const entries = write(core.dispatch('g', now)).flatMap((delivery) => delivery.entries);
     for (const entry of entries) entry.partition.sent(entry, now.monotonicMs + LOCK_MS);
@@ -351,7 +351,7 @@ describe('prefetched records', () => {
     return push();
   }
 
-  test('keep their attempts while the consumer renews a long job', () => {
+  test('prefetched records keep their delivery count while the consumer renews the lock of a long job', () => {
     member('m', ['t'], 10);
     for (let round = 0; round < 4 * LIMIT; round++) {
       push();
@@ -362,7 +362,7 @@ describe('prefetched records', () => {
     expect(pushToSuccessor()).toEqual(fresh(1));
   });
 
-  test('keep their attempts while the consumer hangs, and only its job is dropped', () => {
+  test('prefetched records keep their delivery count while the consumer hangs on an earlier record', () => {
     member('m', ['t'], 10);
     for (let round = 0; round < 4 * LIMIT; round++) {
       push();
@@ -372,25 +372,28 @@ describe('prefetched records', () => {
     expect(pushToSuccessor()).toEqual(fresh(1));
   });
 
-  test.each(['in order', 'all at once'])('survive a job that crashes a consumer that works %s', (mode) => {
-    const POISON = 4;
-    const accepted: number[] = [];
-    for (let restart = 0; restart < 30 && dropped.length + accepted.length < 10; restart++) {
-      member('m', ['t'], 10);
-      for (let offsets = push().map(([offset]) => offset); offsets.length > 0; offsets = push().map(([at]) => at)) {
-        const crashAt = offsets.indexOf(POISON);
-        const done = crashAt < 0 ? offsets : offsets.slice(0, mode === 'in order' ? crashAt : 0);
-        for (const offset of done) answer(ACCEPT, offset);
-        accepted.push(...done);
-        if (crashAt >= 0) break;
+  test.each(['in order', 'all at once'])(
+    'drops only the poison record that crashes a consumer that processes records %s',
+    (mode) => {
+      const POISON = 4;
+      const accepted: number[] = [];
+      for (let restart = 0; restart < 30 && dropped.length + accepted.length < 10; restart++) {
+        member('m', ['t'], 10);
+        for (let offsets = push().map(([offset]) => offset); offsets.length > 0; offsets = push().map(([at]) => at)) {
+          const crashAt = offsets.indexOf(POISON);
+          const done = crashAt < 0 ? offsets : offsets.slice(0, mode === 'in order' ? crashAt : 0);
+          for (const offset of done) answer(ACCEPT, offset);
+          accepted.push(...done);
+          if (crashAt >= 0) break;
+        }
+        apply(core.leave('g', 'm', true, now));
       }
-      apply(core.leave('g', 'm', true, now));
-    }
-    expect(dropped).toEqual([POISON]);
-    expect(accepted).toEqual([0, 1, 2, 3, 5, 6, 7, 8, 9]);
-  });
+      expect(dropped).toEqual([POISON]);
+      expect(accepted).toEqual([0, 1, 2, 3, 5, 6, 7, 8, 9]);
+    },
+  );
 
-  test('are charged once the consumer has answered a later one', () => {
+  test('counts a delivery of prefetched records once the consumer has acknowledged a later one', () => {
     member('m', ['t'], 4);
     push();
     answer(ACCEPT, 1);
@@ -402,7 +405,7 @@ describe('prefetched records', () => {
     ]);
   });
 
-  test('are all charged if the consumer asked for them', () => {
+  test('counts a delivery for every record that the consumer explicitly requested', () => {
     const asking = member('m', ['t'], 10);
     asking.demand = 2;
     push();

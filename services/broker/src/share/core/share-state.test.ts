@@ -1,4 +1,4 @@
-/** What another cluster is told of a share group, and how the group goes on there. */
+/** Exporting a share group's state, and resuming the group from it on another cluster. */
 import { v1 } from '@barnabas/protocol';
 import { TestMetadata } from '../../coordinator/core/test-kit/metadata.js';
 import { DEFAULT_SHARE_SETTINGS } from './settings.js';
@@ -20,7 +20,7 @@ beforeEach(() => {
   topicId = metadata.topicId('jobs');
 });
 
-/** A coordinator over a partition with 600 records. */
+/** A share coordinator for a partition with 600 records. */
 class Cluster {
   readonly core = new ShareShard(DEFAULT_SHARE_SETTINGS);
 
@@ -29,7 +29,7 @@ class Cluster {
     return response;
   }
 
-  /** Offsets that a consumer gets, with their delivery counts. */
+  /** Joins a consumer, and returns the records that it gets as offset/deliveryCount. */
   work(nowMs = NOW.wallMs): string[] {
     this.take(this.core.join(JOIN, metadata.image));
     this.core.admit(JOIN, metadata.image);
@@ -65,7 +65,7 @@ class Cluster {
 
 const range = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => from + index);
 
-test('a group goes on where it was, behind records that wait, with their delivery counts', () => {
+test('a share group resumes from copied state with its delayed records and delivery counts', () => {
   const [first, second] = [new Cluster(), new Cluster()];
   first.work();
   first.acknowledge(ACCEPT, [0, ...range(4, 590)]);
@@ -79,7 +79,7 @@ test('a group goes on where it was, behind records that wait, with their deliver
   expect(second.state).toEqual({ ...state, isMirrored: true });
   expect(second.core.writeState({ ...state, isMirrored: true }, metadata.image).records).toEqual([]);
 
-  // Its dead letters are written once the topic is promoted.
+  // Dead letters are written only once the topic is promoted.
   expect(second.core.deadLetters(10, metadata.image)).toEqual([]);
   metadata.mirror('jobs', 'promoted');
   expect(second.core.deadLetters(10, metadata.image)).toMatchObject([{ offset: 3, deadReason: 'no' }]);
@@ -87,13 +87,13 @@ test('a group goes on where it was, behind records that wait, with their deliver
   expect(second.work()).toEqual(rest);
   second.leave();
   expect(second.state.isMirrored).toBe(false);
-  // The second delivery of 2 is due at 1500, the first of 1 at 9000.
+  // The second delivery of offset 2 is due at 1500, and the first delivery of offset 1 at 9000.
   expect(second.work(1_500)).toEqual(['2/2', ...rest]);
   second.leave();
   expect(second.work(9_000)).toEqual(['1/1', '2/2', ...rest]);
 });
 
-test('an earlier state takes the place of a later one, and nothing is left of that', () => {
+test('writing an earlier state completely replaces a later one', () => {
   const cluster = new Cluster();
   cluster.work();
   cluster.acknowledge(ACCEPT, range(2, 300));
@@ -109,7 +109,7 @@ test('an earlier state takes the place of a later one, and nothing is left of th
   expect(cluster.state).toEqual(empty);
 });
 
-test('what is said of records that a mirror does not have is left out', () => {
+test('drops the state of records beyond the end of the mirror', () => {
   const pages = [
     { page: 0, finished: Buffer.from([0b1111_0000]), tries: [{ index: 9, deliveries: 1, dueMs: 0, deadReason: '' }] },
     { page: 1, finished: Buffer.from([1]), tries: [] },
@@ -122,7 +122,7 @@ test('what is said of records that a mirror does not have is left out', () => {
   expect(clipped(state, 3)).toMatchObject({ startOffset: 3, pages: [] });
 });
 
-test('a copy is taken for mirrors alone, and for no group that has consumers', () => {
+test('rejects writing state to a group with active consumers, or mirrored state to a regular topic', () => {
   const cluster = new Cluster();
   cluster.work();
   const { state } = cluster;

@@ -1,4 +1,4 @@
-/** What a coordinator decides about one transactional id: epochs, claims, time-outs, and when the id is forgotten. */
+/** The transaction coordinator's decisions for one transactional id: epochs, fencing, timeouts and expiration. */
 import { emptyImage } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
 import { TransactionShard, EXHAUSTED_EPOCH } from './index.js';
@@ -12,7 +12,7 @@ const NEITHER = { direct: false, registers: false };
 let log: TransactionRecord[];
 let core: TransactionShard;
 let wallMs: number;
-/** Since the broker started. */
+/** Time since the broker started. */
 let monotonicMs: number;
 
 beforeEach(() => {
@@ -21,7 +21,7 @@ beforeEach(() => {
   takeOver();
 });
 
-/** Another broker loads the log. */
+/** Simulates a failover, in which another broker loads the log. */
 function takeOver(): void {
   monotonicMs = 0;
   core = new TransactionShard(SETTINGS);
@@ -46,14 +46,14 @@ function ask(claim?: ProducerIdentity, freshId?: number): InitResponse {
   return write(core.init({ transactionalId: ID, timeoutMs: 1000, claim }, freshId, { wallMs, monotonicMs }));
 }
 
-/** Every part has been told of what was decided. */
+/** Marks all participants as notified of the pending outcomes. */
 function tellParts(partitions: readonly number[] = [], keptGroups: readonly string[] = []): void {
   const kept = partitions.map((partition) => ({ topicId: 'topic', partitions: [partition], assignmentEpochs: [] }));
   for (const ending of [...core.pendingCompletions()])
     core.markNotified(ending, { kept, keptGroups }, { wallMs, monotonicMs });
 }
 
-/** As the runtime asks, until there is a producer. */
+/** Retries initialization until it completes, as the runtime does. */
 function init(claim?: ProducerIdentity): ProducerIdentity {
   const answer = ask(claim, 7);
   if (answer.kind !== 'ready') {
@@ -78,21 +78,21 @@ const stateNow = () => core.find(ID)?.state;
 
 test.each([
   ['with a transaction open', () => {}],
-  ['after its time-out', () => pass(1000)],
-])('a producer that goes on %s may ask twice, and gets the same answer', (_when, happens) => {
+  ['after a transaction timeout', () => pass(1000)],
+])('re-initializing a producer %s is idempotent', (_when, happens) => {
   const first = init();
   add(first);
   happens();
   const next = init(first);
   expect(next.producerEpoch).toBeGreaterThan(first.producerEpoch);
   expect(init(first)).toEqual(next);
-  // It writes now: whatever asks for the earlier epoch is late.
+  // Once the new epoch is in use, a request with the old one is stale.
   add(next);
   expect(() => init(first)).toThrow(fenced);
   expect(stateNow()).toBe(State.ONGOING);
 });
 
-test('a producer that goes on is refused once another has begun, whatever epoch it names', () => {
+test('fences a producer that re-initializes after another producer has taken its transactional id', () => {
   const first = init();
   const second = init();
   for (const producerEpoch of [-1, first.producerEpoch, second.producerEpoch + 1]) {
@@ -101,7 +101,7 @@ test('a producer that goes on is refused once another has begun, whatever epoch 
   expect(end(second, true).producerEpoch).toBe(second.producerEpoch + 1);
 });
 
-test('the epoch with which a producer began is known until somebody else ends its transaction', () => {
+test('remembers a producer’s initial epoch until the coordinator aborts its transaction', () => {
   const began = () => core.find(ID)?.beganEpoch;
   const first = init();
   add(first);
@@ -120,7 +120,7 @@ test('the epoch with which a producer began is known until somebody else ends it
   expect([stateNow(), began()]).toEqual([State.PREPARE_ABORT, undefined]);
 });
 
-test('a transaction is aborted after its time-out, also when another broker has taken over', () => {
+test('aborts a transaction at its timeout, even after a coordinator failover', () => {
   const producer = init();
   add(producer);
   pass(600);
@@ -136,7 +136,7 @@ test('a transaction is aborted after its time-out, also when another broker has 
   expect(end(producer, false).producerEpoch).toBe(producer.producerEpoch + 1);
 });
 
-test('the last epoch of a producer id writes nothing: another id follows', () => {
+test('allocates a new producer id when the epoch is exhausted', () => {
   const { producerId } = init();
   const { value } = log[0] as TransactionRecord;
   log = [{ transactionalId: ID, value: value && { ...value, producerEpoch: EXHAUSTED_EPOCH - 1 } }];
@@ -150,7 +150,7 @@ test('the last epoch of a producer id writes nothing: another id follows', () =>
   expect(ask(undefined, 8)).toEqual({ kind: 'ready', producerId: 8, producerEpoch: 0 });
 });
 
-test('an id is forgotten when it has been idle for long, and not while a transaction is open', () => {
+test('expires an idle transactional id, but not while a transaction is open', () => {
   const producer = init();
   add(producer);
   wallMs += SETTINGS.idExpirationMs;
@@ -166,7 +166,7 @@ test('an id is forgotten when it has been idle for long, and not while a transac
   expect(core.size).toBe(0);
 });
 
-test('a completed transaction has no record of its own when the next one follows at once', () => {
+test('omits the completion record if the next transaction starts at once', () => {
   const states = () => log.map(({ value }) => value?.state);
   const first = init();
   add(first);
@@ -176,7 +176,7 @@ test('a completed transaction has no record of its own when the next one follows
   add(second);
   end(second, false);
   expect(states()).toEqual([State.EMPTY, State.ONGOING, State.PREPARE_COMMIT, State.ONGOING, State.PREPARE_ABORT]);
-  // Another coordinator does not know that the parts have been told.
+  // A new coordinator does not know that the participants have been notified.
   tellParts();
   takeOver();
   expect([...core.pendingCompletions()]).toHaveLength(1);
@@ -203,7 +203,7 @@ describe('a prepared transaction', () => {
     state = prepare(producer);
   });
 
-  test('has no time-out, and no other producer begins before it is ended', () => {
+  test('a prepared transaction never times out, and blocks new producers until it ends', () => {
     takeOver();
     pass(SETTINGS.maxTimeoutMs * 100);
     expect(stateNow()).toBe(State.ONGOING);
@@ -212,7 +212,7 @@ describe('a prepared transaction', () => {
     expect(prepare(producer)).toBe(state);
   });
 
-  test('is committed by the state that names it, as often as that is asked', () => {
+  test('commits a prepared transaction idempotently when given its state token', () => {
     expect(complete(state)).toBe(true);
     expect(complete(state)).toBe(true);
     tellParts();
@@ -222,18 +222,18 @@ describe('a prepared transaction', () => {
     expect(complete(state)).toBeUndefined();
   });
 
-  test.each(['', '7:99', '8:0'])('is aborted where another was kept: "%s"', (kept) => {
+  test.each(['', '7:99', '8:0'])('aborts a prepared transaction when given a different state token: "%s"', (kept) => {
     expect(complete(kept)).toBe(false);
     expect(stateNow()).toBe(State.PREPARE_ABORT);
     expect(() => end(producer, true)).toThrow(refused('INVALID_TXN_STATE'));
   });
 
-  test('can be ended by its producer', () => {
+  test('a producer can commit its own prepared transaction', () => {
     end(producer, true);
     expect(stateNow()).toBe(State.PREPARE_COMMIT);
   });
 
-  test('of nothing has no state, which the next one would share', () => {
+  test('preparing an empty transaction returns an empty state token', () => {
     end(producer, true);
     tellParts();
     const next = init();
@@ -243,7 +243,7 @@ describe('a prepared transaction', () => {
     expect(complete('')).toBe(false);
   });
 
-  test('is never one that was only open', () => {
+  test('aborts an open transaction that was never prepared, and rejects a malformed state token', () => {
     end(producer, true);
     tellParts();
     const next = init();
@@ -263,8 +263,8 @@ function writesTo(producer: ProducerIdentity, partition: number, { registers = f
   write(core.add(request, { wallMs, monotonicMs }, image));
 }
 
-describe('a producer of whole transactions', () => {
-  test('has its partitions noted once each, and opens nothing', () => {
+describe('a producer of single-batch transactions', () => {
+  test('records each partition once, without opening a transaction', () => {
     const producer = init();
     writesTo(producer, 0);
     writesTo(producer, 1);
@@ -275,7 +275,7 @@ describe('a producer of whole transactions', () => {
     expect(told()).toEqual([]);
   });
 
-  test('is fenced at all of them before another begins, also by another coordinator', () => {
+  test('is fenced on all its partitions before another producer starts, even after a failover', () => {
     const first = init();
     writesTo(first, 0);
     writesTo(first, 1);
@@ -289,7 +289,7 @@ describe('a producer of whole transactions', () => {
     expect(ask()).toMatchObject({ kind: 'ready' });
   });
 
-  test('has them told of a higher epoch by the end of any other transaction', () => {
+  test('notifies its partitions of the new epoch when a regular transaction ends', () => {
     const producer = init();
     writesTo(producer, 1);
     add(producer);
@@ -302,7 +302,7 @@ describe('a producer of whole transactions', () => {
     expect(told()).toEqual([[[1], false]]);
   });
 
-  test('keeps its id while it writes', () => {
+  test('keeps its transactional id from expiring while it writes', () => {
     const producer = init();
     for (let day = 0; day < 20; day++) {
       writesTo(producer, 0);
@@ -314,7 +314,7 @@ describe('a producer of whole transactions', () => {
   });
 });
 
-describe('a producer whose transactions leaders may commit', () => {
+describe('a producer whose transactions a partition leader may commit', () => {
   const expire = (open: ProducerIdentity, openMs: number) =>
     write(core.expire([{ ...open, openMs }], { wallMs, monotonicMs }));
   let producer: ProducerIdentity;
@@ -323,7 +323,7 @@ describe('a producer whose transactions leaders may commit', () => {
     writesTo(producer, 0, { registers: true });
   });
 
-  test('commits or aborts everywhere at the coordinator', () => {
+  test('commits or aborts on all registered partitions through the coordinator', () => {
     add(producer);
     writesTo(producer, 1, { registers: true });
     const next = end(producer, true);
@@ -334,7 +334,7 @@ describe('a producer whose transactions leaders may commit', () => {
     expect(told()).toEqual([[[1], false]]);
   });
 
-  test('is aborted when a leader has had its transaction open for too long, and not before', () => {
+  test('aborts a transaction only once a leader reports it open for longer than its timeout', () => {
     const { producerId, producerEpoch } = producer;
     expect(expire(producer, 300)).toEqual([{ producerId, leftMs: 700 }]);
     expect(expire({ producerId, producerEpoch: producerEpoch + 1 }, 5_000)).toEqual([]);
@@ -344,7 +344,7 @@ describe('a producer whose transactions leaders may commit', () => {
     expect(() => end(producer, true)).toThrow(expect.objectContaining({ errorName: 'INVALID_TXN_STATE' }));
   });
 
-  test('may prepare what only leaders know, which no time-out ends then', () => {
+  test('can prepare a transaction that only leaders know of, which then never times out', () => {
     const request = { transactionalId: ID, ...producer };
     const now = { wallMs, monotonicMs };
     expect(write(core.prepare(request, now))).toBe('');
@@ -356,7 +356,7 @@ describe('a producer whose transactions leaders may commit', () => {
     expect(told()).toEqual([[[0], true]]);
   });
 
-  test('can be aborted by an operator', () => {
+  test('an operator can abort a transaction that only leaders know of', () => {
     write(core.abort(ID, { wallMs, monotonicMs }));
     expect(told()).toEqual([[[0], false]]);
     expect(() => core.abort(ID, { wallMs, monotonicMs })).toThrow(
@@ -364,10 +364,10 @@ describe('a producer whose transactions leaders may commit', () => {
     );
   });
 
-  test('goes on where partitions were kept for it, and is fenced there like anywhere else', () => {
+  test('reuses partitions retained from its previous transaction, and is fenced on them too', () => {
     const next = end(producer, true, true);
     expect([...core.pendingCompletions()]).toMatchObject([{ keepsPartitions: true }]);
-    // A partition that was told before the others may have taken its next transaction.
+    // A partition that was notified early may already have accepted the next transaction.
     expect(() => end(next, true)).toThrow(expect.objectContaining({ errorName: 'CONCURRENT_TRANSACTIONS' }));
     tellParts([0, 1]);
     const records = log.length;
@@ -382,7 +382,7 @@ describe('a producer whose transactions leaders may commit', () => {
     expect(ask()).toMatchObject({ kind: 'ready' });
   });
 
-  test('has groups that were kept told of each end', () => {
+  test('notifies retained groups of each transaction’s outcome', () => {
     add(producer);
     const next = end(producer, true, true);
     tellParts([], ['g']);
@@ -393,7 +393,7 @@ describe('a producer whose transactions leaders may commit', () => {
     expect(ask()).toMatchObject({ kind: 'ready' });
   });
 
-  test('keeps no partitions for the last epoch, which no producer writes with', () => {
+  test('retains no partitions when the epoch is exhausted', () => {
     const { value } = log.at(-1) as TransactionRecord;
     log = [{ transactionalId: ID, value: value && { ...value, producerEpoch: EXHAUSTED_EPOCH - 1 } }];
     takeOver();
@@ -442,7 +442,7 @@ describe('a producer that keeps its epoch', () => {
     expect(() => add(last)).toThrow(expect.objectContaining({ errorName: 'INVALID_PRODUCER_ID_MAPPING' }));
   });
 
-  test('is fenced by a timeout, and recovers with an initialization that it may retry', () => {
+  test('is fenced by a timeout, and recovers through an idempotent re-initialization', () => {
     initKept();
     addKept(client);
     pass(1000);
@@ -453,7 +453,7 @@ describe('a producer that keeps its epoch', () => {
     expect(() => addKept(client)).toThrow(fenced);
   });
 
-  test('cannot recover once another producer has the id', () => {
+  test('cannot recover once another producer has taken its transactional id', () => {
     initKept();
     initKept();
     expect(() => addKept(client)).toThrow(fenced);

@@ -36,7 +36,7 @@ function start() {
   return { audit, topic, written, change };
 }
 
-test('records are written once and in order after an outage, and a record marks those that did not fit', async () => {
+test('writes queued audit records once and in order after an outage, and records how many were dropped', async () => {
   const { topic, written, change } = start();
   topic.losesResponses = true;
   const padding = 'x'.repeat(MAX_RECORD_BYTES / 2);
@@ -49,13 +49,13 @@ test('records are written once and in order after an outage, and a record marks 
   expect(records.at(-1)).toMatchObject({ action: 'DropAuditRecords', details: { count: 5 } });
 });
 
-test('an oversized record keeps who did what', async () => {
+test('truncates an oversized audit record, but keeps its principal and resources', async () => {
   const { written, change } = start();
   change('big', { padding: 'x'.repeat(MAX_RECORD_BYTES) });
   expect(await written()).toMatchObject([{ principal: 'User:ann', resources: ['big'], details: { truncated: true } }]);
 });
 
-test('a flood of failed logins is counted, and does not hide those from other addresses', async () => {
+test('summarizes a flood of authentication failures without hiding those from other addresses', async () => {
   const { audit, written } = start();
   for (let at = 0; at < MAX_PER_SOURCE + 7; at++) audit.failedLogin('CLIENT', `user-${at}`, '10.0.0.1');
   for (let at = 0; at < MAX_SOURCES + 2; at++) audit.failedLogin('CLIENT', 'ann', `other-${at}`);
@@ -67,7 +67,7 @@ test('a flood of failed logins is counted, and does not hide those from other ad
   ]);
 });
 
-test('nothing is sent below the feature level, and closing gives up on an unavailable topic', async () => {
+test('writes nothing below the required feature level, and closes even if the topic is unavailable', async () => {
   const { audit, topic, written, change } = start();
   topic.isSupported = false;
   change('early');

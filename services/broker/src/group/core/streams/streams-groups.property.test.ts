@@ -1,7 +1,7 @@
 /**
- * Random lives of a streams group: instances come, go, fall silent, miss answers and restart, its coordinator moves, appends
- * are cut short, topics come. At every moment a task is active at one instance at most, as the instances themselves see it;
- * in the end all tasks are at work, evenly.
+ * Randomized runs of a streams group. Instances join, leave, crash and miss responses, and the coordinator moves.
+ * A task is never active on two instances, as the instances themselves see it.
+ * In the end, all tasks are assigned and balanced.
  */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -42,7 +42,7 @@ class Life {
       one.say({ memberEpoch: -1 });
       this.#forget(one);
     } else if (chance < 23) {
-      // It ends without a word; its tasks are free when its session is over.
+      // The instance crashes. Its tasks are released when its session expires.
       this.#forget(one);
       for (let passed = 0; passed <= SESSION_MS; passed += 1_000) {
         at.pass(1_000);
@@ -50,7 +50,7 @@ class Life {
         if (passed % 10_000 === 0) for (const instance of this.instances) this.beat(instance);
       }
     } else if (chance < 30) {
-      // The answer is lost.
+      // The response is lost.
       const { epoch, tasks } = one;
       this.beat(one);
       if (one.epoch > 0) Object.assign(one, { epoch, tasks });
@@ -67,7 +67,7 @@ class Life {
     }
   }
 
-  /** As each has been told last. */
+  /** Checks the tasks that each instance last received. */
   check(): void {
     const holders = new Map<string, string>();
     for (const { memberId, active } of this.instances) {
@@ -83,7 +83,7 @@ class Life {
   }
 }
 
-test('a task is never active twice, and in the end all are at work', () => {
+test('a task is never active on two instances, and all tasks are eventually assigned', () => {
   for (let seed = 1; seed <= LIVES; seed++) {
     const life = new Life(seed);
     for (let step = 0; step < STEPS; step++) {
@@ -100,7 +100,7 @@ test('a task is never active twice, and in the end all are at work', () => {
     const processes = new Set(instances.map(({ facts }) => facts.processId)).size;
     const copies = instances.flatMap(({ tasks }) => [...tasks].filter((key) => key.startsWith('standby/')));
     expect(copies).toHaveLength(PARTITIONS * Math.min(standbys, processes - 1));
-    // It stands still: what is balanced stays.
+    // A balanced assignment stays unchanged.
     const { length } = at.log;
     settle(instances);
     expect(at.log).toHaveLength(length);

@@ -1,4 +1,4 @@
-/** Streams groups: the rules one by one. Random lives: streams-groups.property.test.ts. */
+/** The rules of streams groups, one per test. streams-groups.property.test.ts has the randomized runs. */
 import { v1 } from '@barnabas/protocol';
 import { refused } from '../test-kit/coordinator.js';
 import { GROUP, TOPOLOGY, TestInstance, settle, streamsCoordinator } from '../test-kit/instance.js';
@@ -6,7 +6,7 @@ import { configureTopology } from './topology.js';
 
 const { StreamsStatusCode } = v1;
 
-test('a group begins when others have had time to join, and then everybody has a share', () => {
+test('assigns tasks evenly after the initial rebalance delay', () => {
   const at = streamsCoordinator(4, { initialRebalanceDelayMs: 3_000 });
   const [a, b] = [new TestInstance(at, 'a'), new TestInstance(at, 'b')];
   a.join();
@@ -16,11 +16,11 @@ test('a group begins when others have had time to join, and then everybody has a
   at.tick();
   settle([a, b]);
   expect([a.active.length, b.active.length, a.statuses]).toEqual([4, 4, []]);
-  // Of each subtopology one half: those with state are balanced for themselves.
+  // Each member gets half of each subtopology, because stateful tasks are balanced separately.
   expect(a.active.filter((key) => key.startsWith('active/1/'))).toHaveLength(2);
 });
 
-test('tasks move only when their member has given them up', () => {
+test('moves a task only after its owner has released it', () => {
   const at = streamsCoordinator();
   const [a, b] = [new TestInstance(at, 'a'), new TestInstance(at, 'b')];
   a.join();
@@ -28,7 +28,7 @@ test('tasks move only when their member has given them up', () => {
   const before = a.tasks;
   b.join();
   expect(b.active).toHaveLength(0);
-  // Told to give some up, it still says that it has all.
+  // The member must release some tasks, but still reports all of them.
   a.beat();
   const kept = a.tasks;
   expect(kept.size).toBe(4);
@@ -43,7 +43,7 @@ test('tasks move only when their member has given them up', () => {
   expect([...a.tasks].filter((key) => b.tasks.has(key))).toEqual([]);
 });
 
-test('what is silent for too long, or late to give tasks up, is removed', () => {
+test('removes a member whose session expires or that releases its tasks too late', () => {
   const at = streamsCoordinator();
   const [a, b] = [new TestInstance(at, 'a', { rebalanceTimeoutMs: 10_000 }), new TestInstance(at, 'b')];
   a.join();
@@ -73,7 +73,7 @@ test('what is silent for too long, or late to give tasks up, is removed', () => 
   expect(at.shard.listGroups(new Set()).response).toMatchObject([{ state: 'Empty', protocolType: 'streams' }]);
 });
 
-test('an answer that was lost is given again, and who has missed more begins anew', () => {
+test('resends a lost response, and fences a member with an older epoch', () => {
   const at = streamsCoordinator();
   const [a, b] = [new TestInstance(at, 'a'), new TestInstance(at, 'b')];
   a.join();
@@ -89,7 +89,7 @@ test('an answer that was lost is given again, and who has missed more begins ane
   );
   b.beat();
   expect(b.epoch).toBeGreaterThan(epoch);
-  // It says again what it said before.
+  // The member repeats its previous heartbeat.
   Object.assign(b, { epoch, tasks });
   b.beat();
   expect(b.active).toHaveLength(8);
@@ -99,7 +99,7 @@ test('an answer that was lost is given again, and who has missed more begins ane
   expect(b.active).toHaveLength(8);
 });
 
-test('what is missing is told, and the topics that the application needs are named with their sizes', () => {
+test('reports missing source topics, and lists the internal topics to create with their partition counts', () => {
   const at = streamsCoordinator(0);
   const a = new TestInstance(at, 'a');
   a.join();
@@ -121,7 +121,7 @@ test('what is missing is told, and the topics that the application needs are nam
   expect([a.active.length, a.statuses]).toEqual([0, [StreamsStatusCode.MISSING_SOURCE_TOPICS]]);
 });
 
-test('copies of state are in other processes, and take over', () => {
+test('places standby tasks in other processes, which take over when the active members leave', () => {
   const at = streamsCoordinator(4, { standbyReplicas: 1 });
   const instances = ['a', 'b', 'c'].map(
     (id) => new TestInstance(at, id, { processId: id === 'c' ? 'p-b' : `p-${id}` }),
@@ -141,7 +141,7 @@ test('copies of state are in other processes, and take over', () => {
   expect(a.active).toHaveLength(8);
 });
 
-test('a static member comes back to its tasks, and others hear nothing of it', () => {
+test('a static member that rejoins gets its tasks back without affecting other members', () => {
   const at = streamsCoordinator();
   const [a, b] = [new TestInstance(at, 'a', { instanceId: 'one' }), new TestInstance(at, 'b')];
   a.join();
@@ -159,7 +159,7 @@ test('a static member comes back to its tasks, and others hear nothing of it', (
   expect(refused(() => a.say({ memberEpoch: 3, instanceId: 'one' }))).toBe('FENCED_INSTANCE_ID');
 });
 
-test('a changed application takes the group over when the old one has ended', () => {
+test('accepts a changed topology only after the old application has left the group', () => {
   const at = streamsCoordinator();
   const [a, b] = [new TestInstance(at, 'a'), new TestInstance(at, 'b')];
   a.join();
@@ -176,7 +176,7 @@ test('a changed application takes the group over when the old one has ended', ()
   expect([b.active.length, b.statuses]).toEqual([4, []]);
 });
 
-test('only members commit, for tasks that were theirs at their epoch', () => {
+test('only members can commit, and only for tasks that they owned at their epoch', () => {
   const at = streamsCoordinator();
   const [a, b] = [new TestInstance(at, 'a'), new TestInstance(at, 'b')];
   a.join();
@@ -204,7 +204,7 @@ test('only members commit, for tasks that were theirs at their epoch', () => {
   expect(at.shard.size).toBe(0);
 });
 
-test('members of other kinds cannot join, and older brokers have no streams groups', () => {
+test('rejects mixing streams and consumer members, and requires the streams.version feature', () => {
   const at = streamsCoordinator();
   const a = new TestInstance(at, 'a');
   const consumer = {
@@ -222,7 +222,7 @@ test('members of other kinds cannot join, and older brokers have no streams grou
   expect(refused(() => a.join())).toBe('INCONSISTENT_GROUP_PROTOCOL');
   at.heartbeat({ ...consumer, memberEpoch: -1 });
   expect(at.shard.listGroups(new Set()).response).toMatchObject([{ protocolType: '', state: 'Empty' }]);
-  // Back, with the epochs that the group has reached.
+  // The member rejoins at the epoch that the group has reached.
   a.join();
   expect(a.active).toHaveLength(8);
   at.metadata.setFeature('streams.version', 0);
@@ -238,7 +238,7 @@ describe('the topics of a topology', () => {
     });
   };
 
-  test('a repartition topic is as large as the largest topic that its records come from, over several steps', () => {
+  test('a repartition topic gets the partition count of its largest upstream topic, transitively', () => {
     const { topicsToCreate } = configured(
       [
         { repartitionSourceTopics: [topic('second')], stateChangelogTopics: [topic('state')] },
@@ -254,7 +254,7 @@ describe('the topics of a topology', () => {
     ]);
   });
 
-  test('topics that are joined have one size, which repartition topics follow', () => {
+  test('copartitioned topics must have the same partition count, which repartition topics inherit', () => {
     const joins = (names: string[], own: v1.StreamsInternalTopic) => [
       { sourceTopics: ['wide'], repartitionSinkTopics: [own.name] },
       { sourceTopics: names, repartitionSourceTopics: [own], copartitionGroups: [{ topics: [...names, own.name] }] },
