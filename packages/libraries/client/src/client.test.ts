@@ -5,7 +5,7 @@ import { v1 } from '@barnabas/protocol';
 import { BarnabasClient } from './client.js';
 import { Harness, settle } from './testing/index.js';
 
-test('close closes producers and consumers, once, and nothing begins after it', async () => {
+test('close closes all producers and consumers once, and prevents new ones', async () => {
   const harness = new Harness({ topics: { t: 1 } });
   const { client, cluster } = harness;
   const producer = client.producer({ lingerMs: 60_000 });
@@ -24,7 +24,7 @@ test('close closes producers and consumers, once, and nothing begins after it', 
   cluster.close();
 });
 
-test('producers and consumers that were closed are forgotten', async () => {
+test('drops its references to closed producers and consumers', async () => {
   const harness = new Harness({ topics: { t: 1 } });
   const producer = harness.client.producer();
   await harness.run(producer.send({ topic: 't', value: 'v' }));
@@ -35,7 +35,7 @@ test('producers and consumers that were closed are forgotten', async () => {
   await harness.close();
 });
 
-test('of its environment a client may be given a logger alone: the rest is the system’s, and keeps the process alive', async () => {
+test('uses system timers, which keep the process alive, if the environment has only a logger', async () => {
   const { cluster } = new Harness({ topics: { t: 1 } });
   const holding = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
   const before = holding();
@@ -47,10 +47,10 @@ test('of its environment a client may be given a logger alone: the rest is the s
   cluster.close();
 });
 
-test('several gateways that are gone are not asked without a pause', async () => {
+test('backs off between attempts when all gateways are down', async () => {
   const harness = new Harness({ topics: { t: 1 }, brokers: 2, client: { route: 'bootstrap' } });
   const producer = harness.client.producer({ lingerMs: 0 });
-  // Brokers stand for gateways here: with `route: 'bootstrap'` a client reaches only its bootstrap addresses.
+  // Brokers act as gateways here: with `route: 'bootstrap'` a client connects only to its bootstrap addresses.
   await harness.run(producer.send({ topic: 't', value: 'v' }));
   let streams = 0;
   harness.cluster.intercept(({ method }) => {
@@ -69,7 +69,7 @@ test('several gateways that are gone are not asked without a pause', async () =>
   await sent;
 });
 
-describe('over the network', () => {
+describe('client over a real connection', () => {
   let server: RunningServer;
   let seen: Readonly<Record<string, string | undefined>> | undefined;
 
@@ -87,7 +87,7 @@ describe('over the network', () => {
 
   afterEach(() => server.stop(0));
 
-  test('a client with nothing but an address says who it is and what its interceptors add', async () => {
+  test('sends the client id and the headers that interceptors add', async () => {
     const client = new BarnabasClient({
       bootstrap: `127.0.0.1:${server.port}`,
       clientId: 'shop',

@@ -1,6 +1,6 @@
 import { lineLogger } from './line-logger.js';
 
-test('warnings are lines with what to do, and the same one is not said again at once', () => {
+test('logs a warning as one line with its remedy, and suppresses immediate repeats', () => {
   const lines: string[] = [];
   let now = 0;
   const logger = lineLogger(

@@ -1,4 +1,4 @@
-/** When a client tells the cluster its metrics, and which. */
+/** When a client pushes its metrics to the cluster, and which metrics it pushes. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from './cluster/cluster-router.js';
@@ -37,7 +37,7 @@ function client(answers: readonly Answer[]) {
 
 const wants = (requestedMetrics: string[], pushIntervalMs = 1_000): Answer => ({ requestedMetrics, pushIntervalMs });
 
-test('a client asks after ten seconds, and then pushes what is wanted', async () => {
+test('requests its metric subscription after ten seconds, and then pushes the subscribed metrics', async () => {
   const { telemetry, pushed, pass } = client([wants(['producer.record.', 'consumer.'])]);
   await pass(9_999);
   expect(pushed).toEqual([]);
@@ -61,7 +61,7 @@ test('a client asks after ten seconds, and then pushes what is wanted', async ()
   expect(pushed.slice(3)).toEqual([{ atMs: 11_000, metrics: {}, terminating: true }]);
 });
 
-test('where nothing is wanted, it asks again as it was told, and says no good-bye', async () => {
+test('without subscribed metrics, waits the given interval and sends no final push on close', async () => {
   const { telemetry, pushed, pass } = client([wants([], 60_000), wants(['*'])]);
   await pass(10_000);
   await pass(59_999);
@@ -71,7 +71,7 @@ test('where nothing is wanted, it asks again as it was told, and says no good-by
   expect(pushed).toHaveLength(1);
 });
 
-test('it goes on after a failure, but not where the call is not known', async () => {
+test('retries telemetry after a failure, but stops if the node does not support it', async () => {
   const lost = new BarnabasError('NETWORK_EXCEPTION', 'lost');
   const unknown = new BarnabasError('UNSUPPORTED_VERSION', 'no such call');
   const { pushed, pass } = client([lost, unknown]);

@@ -1,10 +1,10 @@
-/** Whatever is asked of a client ends within its time, also where no node answers. */
+/** Every client call ends within its timeout, even if no node responds. */
 import type { BarnabasClient } from './client.js';
 import type { Consumer } from './consumer/consumer.js';
 import { Harness, settle } from './testing/index.js';
 
 const TIMEOUT_MS = 2_000;
-/** Timers of steps that follow one another. */
+/** Allowance for the timers of consecutive steps. */
 const TOLERANCE_MS = 300;
 
 const T0 = { topic: 't', partition: 0 };
@@ -18,7 +18,7 @@ interface Asked {
   readonly client: BarnabasClient;
   /** A member of a group that owns T0. */
   readonly member: Consumer;
-  /** Without subscription. */
+  /** A consumer without a subscription. */
   readonly consumer: Consumer;
 }
 
@@ -73,11 +73,11 @@ async function timeOf(promise: Promise<unknown>): Promise<number> {
   return harness.environment.time.monotonic() - begunMs;
 }
 
-test.each(CALLS)('%s', async (_, call) => {
+test.each(CALLS)('%s ends within its timeout when no node responds', async (_, call) => {
   expect(await timeOf(call(await loseTheCluster()))).toBeLessThanOrEqual(TIMEOUT_MS + TOLERANCE_MS);
 });
 
-test('close, with records without acknowledgement, a commit without an answer and a membership', async () => {
+test('close ends within its timeout despite unacknowledged records, a pending commit and a membership', async () => {
   const { client, member } = await loseTheCluster();
   const failed = client
     .producer()
@@ -88,7 +88,7 @@ test('close, with records without acknowledgement, a commit without an answer an
   await failed;
 });
 
-test('close waits for records that handlers of consumers send until they end', async () => {
+test('close waits for records that running consumer handlers send', async () => {
   harness = new Harness({ topics: { t: 1, out: 1 } });
   const { client } = harness;
   const producer = client.producer({ lingerMs: 60_000 });

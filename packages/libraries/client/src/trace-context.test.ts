@@ -38,13 +38,13 @@ afterEach(() => {
   tracing.disable();
 });
 
-test('without OpenTelemetry a record is unchanged', () => {
+test('leaves a record unchanged without OpenTelemetry', () => {
   const record = { topic: 't', value: 'v' };
   expect(injectTraceContext(record)).toBe(record);
   expect(withTraceContext({ headers: [] }, () => 7)).toBe(7);
 });
 
-test('each handler runs in the context in which its record was sent', async () => {
+test('runs each handler in the trace context in which its record was sent', async () => {
   register();
   const harness = new Harness({ topics: { t: 1 } });
   try {
@@ -82,7 +82,7 @@ test('each handler runs in the context in which its record was sent', async () =
   }
 });
 
-test('sends, loops and handlers get spans with the messaging attributes', async () => {
+test('creates spans with messaging attributes for sends, loops and handlers', async () => {
   register();
   const ended: object[] = [];
   const startSpan = (name: string, { kind, attributes }: SpanOptions) => {

@@ -23,7 +23,7 @@ function failureOf(promise: Promise<unknown>): Promise<BarnabasError> {
   return harness.run(caught);
 }
 
-test('topics are created, listed, described, widened and deleted', async () => {
+test('creates, lists, describes, expands and deletes topics', async () => {
   const admin = start();
   const created = await harness.run(
     admin.createTopics([{ name: 'b', partitions: 3, configs: { 'retention.ms': '5' } }, { name: 'a' }]),
@@ -42,7 +42,7 @@ test('topics are created, listed, described, widened and deleted', async () => {
   expect(await harness.run(admin.describeTopics([]))).toEqual([]);
 });
 
-test('validateOnly changes nothing', async () => {
+test('validateOnly does not change any topic', async () => {
   const admin = start();
   await harness.run(admin.createTopics([{ name: 't' }], { validateOnly: true }));
   expect(await harness.run(admin.listTopics())).toEqual([]);
@@ -51,7 +51,7 @@ test('validateOnly changes nothing', async () => {
   );
 });
 
-test('one failure is thrown as it is; among several it stands for all and tells of each', async () => {
+test('throws a single failure as is, and a PartialFailureError with all results for several topics', async () => {
   const admin = start({ topics: { t: 1 } });
   const alone = await failureOf(admin.createTopics([{ name: 't' }]));
   expect(alone.errorName).toBe('TOPIC_ALREADY_EXISTS');
@@ -63,7 +63,7 @@ test('one failure is thrown as it is; among several it stands for all and tells 
   expect((failure as PartialFailureError<unknown>).results[0]).toMatchObject({ name: 'fresh' });
 });
 
-test('what failed for one reason is said once', () => {
+test('PartialFailureError reports identical errors once, with a count', () => {
   const failure = (text: string) => new BarnabasError('PREFERRED_LEADER_NOT_AVAILABLE', text);
   const first = failure('wait');
   const many = new PartialFailureError(first, [first, 'fine', failure('wait'), failure('other')]);
@@ -73,7 +73,7 @@ test('what failed for one reason is said once', () => {
   expect(new PartialFailureError(first, different).message).toMatch(/reason 4; and 3 more$/);
 });
 
-test('configurations are described and altered', async () => {
+test('describes and alters configurations', async () => {
   const admin = start({ topics: { t: 1 } });
   const resource = { type: 'topic', name: 't' } as const;
   const alter = (ops: Parameters<Admin['incrementalAlterConfigs']>[0][0]['ops']): Promise<void> =>
@@ -100,14 +100,14 @@ test('configurations are described and altered', async () => {
   );
 });
 
-test('the cluster is described', async () => {
+test('describes the cluster', async () => {
   const description = await harness.run(start().describeCluster());
   expect(description).toMatchObject({ clusterId: 'fake-cluster', controllerId: 1 });
   expect(description.brokers.map(({ address }) => address)).toEqual(['broker-1.fake:7700', 'broker-2.fake:7700']);
   expect(description.controllers).toEqual([{ id: 1, address: 'controller-1.fake:7800' }]);
 });
 
-test('offsets are found at both ends and by time, and records deleted', async () => {
+test('lists earliest, latest and timestamp offsets, and deletes records', async () => {
   const admin = start({ topics: { t: 2 } });
   const producer = harness.client.producer({ lingerMs: 0 });
   const sent = [30, 10, 20].map((timestamp) => producer.send({ topic: 't', partition: 0, value: 'v', timestamp }));
@@ -134,7 +134,7 @@ test('offsets are found at both ends and by time, and records deleted', async ()
   expect((await failureOf(tooFar)).errorName).toBe('OFFSET_OUT_OF_RANGE');
 });
 
-test('calls survive nodes that are gone and pass on what does not pass', async () => {
+test('retries admin calls after a stopped broker or a retriable error, but not after a fatal error', async () => {
   const admin = start();
   harness.cluster.stopBroker(1);
   await harness.run(admin.createTopics([{ name: 't' }]));
@@ -144,7 +144,7 @@ test('calls survive nodes that are gone and pass on what does not pass', async (
   expect((await failureOf(admin.createTopics([{ name: 'v' }]))).errorName).toBe('CLUSTER_AUTHORIZATION_FAILED');
 });
 
-test('with every broker down a call fails at its timeout', async () => {
+test('fails an admin call at its timeout when all brokers are down', async () => {
   const admin = start();
   harness.cluster.stopBroker(1);
   harness.cluster.stopBroker(2);
@@ -153,7 +153,7 @@ test('with every broker down a call fails at its timeout', async () => {
   expect(harness.environment.time.monotonic() - began).toBeLessThan(2_200);
 });
 
-test('a closed client refuses', async () => {
+test('rejects admin calls after the client is closed', async () => {
   const admin = start();
   await harness.run(harness.client.close());
   expect((await failureOf(admin.listTopics())).errorName).toBe('INVALID_REQUEST');
@@ -165,7 +165,7 @@ describe('replicas', () => {
     await harness.run(admin.createTopics([{ name: 't', partitions: 2, replicationFactor: 2 }]));
   };
 
-  test('a reassignment is begun, listed, cancelled, and seen in metadata', async () => {
+  test('starts, lists and cancels a reassignment, and shows it in metadata', async () => {
     const admin = start({ brokers: 3 });
     await spread(admin);
     const move = (replicas: readonly number[] | null) =>
@@ -181,11 +181,11 @@ describe('replicas', () => {
     await move(null);
     expect(await harness.run(admin.listPartitionReassignments())).toEqual([]);
     expect((await failureOf(move(null))).errorName).toBe('NO_REASSIGNMENT_IN_PROGRESS');
-    // On the wire, no brokers at all would mean a cancellation.
+    // On the wire, an empty replica list would mean a cancellation.
     expect((await failureOf(move([]))).errorName).toBe('INVALID_REPLICA_ASSIGNMENT');
   });
 
-  test('leaders are elected; that it is not needed is no failure, that it is impossible is one', async () => {
+  test('electLeaders succeeds if no election is needed, and fails if an election is impossible', async () => {
     const admin = start({ brokers: 3 });
     await spread(admin);
     harness.cluster.moveLeader('t', 0, 2);
@@ -204,7 +204,7 @@ describe('replicas', () => {
     ]);
   });
 
-  test('how far replicas are is told where leaders can be asked, and why not elsewhere', async () => {
+  test('describeReplicas reports replica lag, and an error for a partition without a leader', async () => {
     const admin = start({ brokers: 3 });
     await spread(admin);
     const { replicas } = harness.cluster;
@@ -225,7 +225,7 @@ describe('replicas', () => {
   });
 });
 
-test('a broker is emptied, then stopped, then forgotten', async () => {
+test('unregisters a broker only after it is decommissioned and stopped', async () => {
   const admin = start({ topics: { t: 4 } });
   expect(await harness.run(admin.decommissionBroker(2))).toEqual({ remainingPartitions: 2, stuck: [] });
   expect((await harness.run(admin.describeCluster())).brokers).toMatchObject([
@@ -244,7 +244,7 @@ test('a broker is emptied, then stopped, then forgotten', async () => {
   expect((await harness.run(admin.describeCluster())).brokers).toMatchObject([{ decommissioning: false }]);
 });
 
-test('the quorum is described, grows, hands over, shrinks', async () => {
+test('describes the quorum, adds a voter, transfers leadership and removes a voter', async () => {
   const admin = start();
   const { quorum } = harness.cluster;
   quorum.observers = [fakeController(2, { lag: 3 }), fakeController(3, { directoryId: 'new' })];
@@ -270,7 +270,7 @@ test('the quorum is described, grows, hands over, shrinks', async () => {
   expect(quorum.voters.map(({ id }) => id)).toEqual([1, 2]);
 });
 
-test('features are described and change, all or none', async () => {
+test('describes features and updates them atomically', async () => {
   const admin = start();
   const { features } = harness.cluster.quorum;
   features.set('metadata.version', { level: 1, minSupported: 1, maxSupported: 3 });

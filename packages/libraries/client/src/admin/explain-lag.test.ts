@@ -13,7 +13,7 @@ test.each([
   ['Stable', 2, pace(7, 0, 0), 'bad', 'consumers are not committing'],
   ['Stable', 2, pace(30_000, 150, 50), 'info', 'catching up, about 5 minutes left'],
   ['Stable', 2, pace(5_000, 0.5, 1_200), 'warn', 'consuming 30 per minute, producing 1,200 per second'],
-] as const)('%s with %i members, %j: %s, %s', (state, members, given, kind, text) => {
+] as const)('rates a group in state %s with %i members and %j as %s: %s', (state, members, given, kind, text) => {
   expect(paceVerdict(state, members, given)).toEqual({ kind, text });
 });
 
@@ -72,7 +72,7 @@ test('explains the lag of a group', () => {
   expect(assigning?.text).toContain('late at h has yet to release some partitions.');
 });
 
-test('names who holds a group up, and where', () => {
+test('names the partitions and consumers that cause the lag of a group', () => {
   const error = new BarnabasError('NETWORK_EXCEPTION', 'no route');
   const uneven = [partition(0, 90), partition(1, 5), partition(2, 4), partition(3, 1, { member: undefined })];
   expect(say(['m', 'n'], pace(100, 0, 0), [...uneven, partition(4, 0, { error })])).toEqual([

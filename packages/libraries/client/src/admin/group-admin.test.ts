@@ -36,7 +36,7 @@ function failureOf(promise: Promise<unknown>): Promise<BarnabasError> {
 
 const at = (partition: number, offset: number) => ({ topic: 't', partition, offset });
 
-/** A member of the group that owns all of t. */
+/** Starts a group member that owns all partitions of t. */
 async function join(groupId: string): Promise<Membership> {
   const membership = new Membership(
     harness.client.router,
@@ -58,10 +58,10 @@ async function join(groupId: string): Promise<Membership> {
   return membership;
 }
 
-describe.each(['brokers', 'gateway'] as const)('asked of %s', (bootstrap) => {
+describe.each(['brokers', 'gateway'] as const)('group administration through the %s', (bootstrap) => {
   const options: HarnessOptions = bootstrap === 'gateway' ? { bootstrap, client: { route: 'bootstrap' } } : {};
 
-  test('a cluster without __consumer_offsets has no groups, and asking makes none', async () => {
+  test('reports no groups if __consumer_offsets does not exist, and does not create the topic', async () => {
     const admin = await start(options);
     expect(await harness.run(admin.listGroups())).toEqual([]);
     expect((await failureOf(admin.describeGroups(['none']))).errorName).toBe('GROUP_ID_NOT_FOUND');
@@ -69,7 +69,7 @@ describe.each(['brokers', 'gateway'] as const)('asked of %s', (bootstrap) => {
     expect((await harness.run(admin.listTopics({ internal: true }))).map(({ name }) => name)).toEqual(['t']);
   });
 
-  test('groups of all coordinators are listed, by id and by state', async () => {
+  test('lists the groups of all coordinators, sorted by id and filtered by state', async () => {
     const admin = await start(options);
     const ids = Array.from({ length: 12 }, (_, index) => `group-${index}`).sort();
     for (const id of ids) await harness.run(admin.alterGroupOffsets(id, [at(0, 1)]));
@@ -84,7 +84,7 @@ describe.each(['brokers', 'gateway'] as const)('asked of %s', (bootstrap) => {
     await harness.run(membership.leave(1_000));
   });
 
-  test('offsets are set up and down, told, and forgotten', async () => {
+  test('alters, lists and deletes the committed offsets of a group', async () => {
     const admin = await start(options);
     await harness.run(admin.alterGroupOffsets('g', [at(0, 3), { ...at(1, 0), metadata: 'note' }]));
     await harness.run(admin.alterGroupOffsets('g', [at(0, 2)]));
@@ -98,7 +98,7 @@ describe.each(['brokers', 'gateway'] as const)('asked of %s', (bootstrap) => {
     expect(failure.errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  test('members are removed by their names, or all; those that run join again', async () => {
+  test('removes the named members or all members of a group, and running members rejoin', async () => {
     const admin = await start(options);
     const membership = await join('g');
     const group = harness.cluster.groups.group('g');
@@ -119,7 +119,7 @@ describe.each(['brokers', 'gateway'] as const)('asked of %s', (bootstrap) => {
     await harness.run(membership.leave(1_000));
   });
 
-  test('a group with members is described, and neither changed nor deleted', async () => {
+  test('describes a group with active members, but does not alter its offsets or delete it', async () => {
     const admin = await start(options);
     const membership = await join('g');
     const [group] = await harness.run(admin.describeGroups(['g']));
@@ -144,8 +144,8 @@ describe.each(['brokers', 'gateway'] as const)('asked of %s', (bootstrap) => {
   });
 });
 
-describe('lag', () => {
-  test('is the distance to the end, and the time that the first record not consumed has waited', async () => {
+describe('group lag', () => {
+  test('reports lag as a record count and as the age of the first unconsumed record', async () => {
     const admin = await start();
     await harness.run(admin.alterGroupOffsets('g', [at(0, 1), at(1, 0)]));
     await harness.run(admin.alterGroupOffsets('done', [at(0, 4)]));
@@ -161,7 +161,7 @@ describe('lag', () => {
     expect(done?.partitions).toMatchObject([{ lag: 0, lagMs: 0 }]);
   });
 
-  test('of what is deleted counts from the first record there is, and is none where a log lost its end', async () => {
+  test('counts lag from the log start offset, and reports 0 if the commit is beyond the log end', async () => {
     const admin = await start();
     await harness.run(admin.alterGroupOffsets('g', [at(0, 0), at(1, 9)]));
     harness.cluster.partition('t', 0).deleteRecordsBefore(3);
@@ -170,7 +170,7 @@ describe('lag', () => {
     expect(group?.partitions[0]?.lagMs).toBeLessThan(3_000);
   });
 
-  test('names who owns what, also where nothing is committed', async () => {
+  test('reports the owner of each partition, even if no offset is committed', async () => {
     const admin = await start();
     const membership = await join('g');
     const [group] = await harness.run(admin.groupLag(['g']));
@@ -189,7 +189,7 @@ describe('lag', () => {
     await harness.run(membership.leave(1_000));
   });
 
-  test('is unknown where no leader answers, and known elsewhere', async () => {
+  test('reports unknown lag only for the partitions that have no leader', async () => {
     const admin = await start();
     await harness.run(admin.alterGroupOffsets('g', [at(0, 1), at(1, 0)]));
     harness.cluster.moveLeader('t', 1, -1);
@@ -204,7 +204,7 @@ describe('lag', () => {
   });
 });
 
-test('a coordinator that moves is followed', async () => {
+test('finds the new coordinator after the coordinator moves', async () => {
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
   const [before] = await harness.run(admin.describeGroups(['g']));
@@ -220,7 +220,7 @@ test('a coordinator that moves is followed', async () => {
   expect(await harness.run(admin.listGroups())).toMatchObject([{ groupId: 'g', coordinatorId: to }]);
 });
 
-test('a coordinator that is loading is waited for', async () => {
+test('retries while the coordinator is loading', async () => {
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
   for (const method of ['ListGroups', 'DescribeGroups', 'FetchOffsets']) {
@@ -230,7 +230,7 @@ test('a coordinator that is loading is waited for', async () => {
   expect(await harness.run(admin.groupLag(['g']))).toMatchObject([{ partitions: [{ lag: 3 }] }]);
 });
 
-test('a coordinator that loads for too long is the failure, not the end of the time', async () => {
+test('reports COORDINATOR_LOAD_IN_PROGRESS instead of a timeout if the coordinator keeps loading', async () => {
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
   const { time } = harness.environment;
@@ -246,7 +246,7 @@ test('a coordinator that loads for too long is the failure, not the end of the t
   expect(askedAtMs - begun).toBeLessThan(700);
 });
 
-test('a deletion whose answer was lost is no failure when it is tried again', async () => {
+test('a retried deletion succeeds if the first response was lost', async () => {
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
   harness.cluster.intercept(times(1, onMethod('DeleteGroups', { kind: 'disconnect-after' })));
@@ -254,7 +254,7 @@ test('a deletion whose answer was lost is no failure when it is tried again', as
   expect((await failureOf(admin.deleteGroups(['g']))).errorName).toBe('GROUP_ID_NOT_FOUND');
 });
 
-test('of several groups each fails for itself', async () => {
+test('reports a separate result for each group when some groups fail', async () => {
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
   const failure = await failureOf(admin.deleteGroups(['none', 'g']));

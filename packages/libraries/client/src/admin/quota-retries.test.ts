@@ -13,7 +13,7 @@ const refused = (name: string): Result => ({
   error: errorToProto(new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'later')),
 });
 
-/** Takes one topic a second. */
+/** Accepts one topic per second. */
 function server(environment: ReturnType<typeof testEnvironment>) {
   const requests: string[][] = [];
   let freeAtMs = 0;
@@ -29,7 +29,7 @@ function server(environment: ReturnType<typeof testEnvironment>) {
   return { requests, send };
 }
 
-test('what a quota refuses is asked for again when its time has come, and nothing twice', async () => {
+test('retries only the throttled topics, after the throttle time', async () => {
   const environment = testEnvironment();
   const { requests, send } = server(environment);
   const results = await runUntil(
@@ -44,7 +44,7 @@ test('what a quota refuses is asked for again when its time has come, and nothin
 test.each([
   [{ timeoutMs: 1_500 }, [undefined, undefined, 'refused']],
   [{ timeoutMs: 60_000, retryOnQuotaViolation: false }, [undefined, 'refused', 'refused']],
-])('not past the time of the call, and not where it is turned off: %j', async (options, expected) => {
+])('does not retry a quota violation past the timeout, or if retries are disabled: %j', async (options, expected) => {
   const environment = testEnvironment();
   const { send } = server(environment);
   const results = await runUntil(environment, withQuotaRetries(['a', 'b', 'c'], send, { environment, ...options }));

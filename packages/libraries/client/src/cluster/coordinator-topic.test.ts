@@ -1,4 +1,4 @@
-/** A node that hears of a coordinator's topic later than the broker that created it. */
+/** A node learns of a coordinator's internal topic later than the broker that created it. */
 import { Harness } from '../testing/harness.js';
 import { coordinatorTopic } from './coordinator-topic.js';
 
@@ -8,7 +8,7 @@ beforeEach(() => {
 });
 afterEach(() => harness.close());
 
-test('waits for the topic', async () => {
+test('waits for the internal topic of a coordinator to appear in metadata', async () => {
   const topic = coordinatorTopic(harness.client.router, '__late', 10_000);
   await harness.pass(2_000);
   harness.cluster.createTopic('__late', 2);

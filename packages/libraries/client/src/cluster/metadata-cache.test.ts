@@ -46,13 +46,13 @@ function ensure(topic: string, timeoutMs = 1_000) {
   return runUntil(environment, cache.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: false }));
 }
 
-/** Until the watch covers what has been asked for. */
+/** Waits until the watch covers the requested topics. */
 async function watched(): Promise<void> {
   environment.time.advance(100);
   await settle();
 }
 
-test('knows a topic once it has been asked for, and hears of its changes', async () => {
+test('caches a requested topic and receives its updates', async () => {
   start({ brokers: 2, topics: { t: 2, other: 1 } });
   expect(cache.topic('t')).toBeUndefined();
   expect((await ensure('t')).partitions.map(({ leader }) => leader)).toEqual([1, 2]);
@@ -76,7 +76,7 @@ test('knows a topic once it has been asked for, and hears of its changes', async
   stop();
 });
 
-test('one that watches all topics need not ask', async () => {
+test('learns of every topic without a request when it watches all topics', async () => {
   start({ topics: { a: 1, b: 1 } }, 'all');
   await settle();
   expect([...cache.topics.keys()]).toEqual(['a', 'b']);
@@ -86,7 +86,7 @@ test('one that watches all topics need not ask', async () => {
   expect(cache.topic('c')).toBeDefined();
 });
 
-test('goes on watching at another node when one stops', async () => {
+test('resumes the metadata watch on another node when its node stops', async () => {
   start({ brokers: 3, topics: { t: 1 } });
   await ensure('t');
   await watched();
@@ -98,7 +98,7 @@ test('goes on watching at another node when one stops', async () => {
   expect(cache.broker(1)?.fenced).toBe(true);
 });
 
-test('asks where there is no watch, at once when something is stale and otherwise at metadata.max.age.ms', async () => {
+test('without a watch, refreshes metadata on request and after metadata.max.age.ms', async () => {
   start({ topics: { t: 1 }, brokers: 2 }, 'asked', { metadataMaxAgeMs: 10_000 });
   cluster.intercept(onMethod('WatchMetadata', { kind: 'error', error: 'UNSUPPORTED_VERSION' }));
   await ensure('t');
@@ -120,7 +120,7 @@ test('asks where there is no watch, at once when something is stale and otherwis
   expect(cache.topic('t')?.partitions[0]?.leader).toBe(1);
 });
 
-test('asks no more often than retry.backoff.ms however many ask it to', async () => {
+test('refreshes metadata at most once per retry.backoff.ms, regardless of the number of callers', async () => {
   start({ topics: { t: 1 } }, 'asked', { retryBackoffMs: 100 });
   await ensure('t');
   await watched();
@@ -134,7 +134,7 @@ test('asks no more often than retry.backoff.ms however many ask it to', async ()
   expect(asked()).toBeLessThanOrEqual(11);
 });
 
-test('never goes back to what an older answer says', async () => {
+test('ignores a metadata response that is older than the cached metadata', async () => {
   start({ brokers: 2, topics: { t: 1 } });
   await ensure('t');
   await watched();
@@ -143,7 +143,7 @@ test('never goes back to what an older answer says', async () => {
   cluster.thawMetadata();
   await settle();
   expect(cache.topic('t')?.partitions[0]?.leader).toBe(2);
-  // A node that lags behind is asked.
+  // The request goes to a lagging node.
   const stale = v1.GetMetadataResponse.create({
     clusterId: 'fake-cluster',
     metadataOffset: 1,
@@ -158,7 +158,7 @@ test('never goes back to what an older answer says', async () => {
   expect(cache.broker(1)).toBeDefined();
 });
 
-test('refuses a node of another cluster', async () => {
+test('rejects metadata from a node of another cluster', async () => {
   start({ topics: { t: 1 } });
   await ensure('t');
   const other = v1.GetMetadataResponse.create({ clusterId: 'other', metadataOffset: 99 });
@@ -170,7 +170,7 @@ test('refuses a node of another cluster', async () => {
   expect(cache.topic('t')).toBeDefined();
 });
 
-test('ensureTopic gives up at its time, and at once where asking again is no use', async () => {
+test('ensureTopic fails at its timeout, or immediately after a non-retriable error', async () => {
   start({});
   const began = environment.time.monotonic();
   await expect(ensure('none', 1_000)).rejects.toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
@@ -180,14 +180,14 @@ test('ensureTopic gives up at its time, and at once where asking again is no use
   await expect(refused).rejects.toBeInstanceOf(BarnabasError);
 });
 
-test('ensureTopic survives nodes that are gone', async () => {
+test('ensureTopic succeeds although some nodes are down', async () => {
   start({ brokers: 3, topics: { t: 1 } });
   cluster.stopBroker(1);
   cluster.stopBroker(2);
   expect((await ensure('t')).name).toBe('t');
 });
 
-describe('a leader that a node has named', () => {
+describe('leader hints from error responses', () => {
   const t0 = { topic: 't', partition: 0 };
   const refusals: [string, () => BarnabasError][] = [
     ['names an earlier epoch', () => notLeader(1, 0)],
@@ -211,14 +211,14 @@ describe('a leader that a node has named', () => {
     return router;
   }
 
-  test.each(refusals)('of a topic that was deleted is forgotten when he %s', async (_name, refusal) => {
+  test.each(refusals)('drops the leader hint for a deleted topic when the hinted leader %s', async (_name, refusal) => {
     const router = await learned();
     router.reportRefusal(broker(2), t0, refusal());
     expect(leader()).toMatchObject({ leader: 1, leaderEpoch: 0 });
     router.close();
   });
 
-  test('is believed although another one, and metadata, know only of those before', async () => {
+  test('keeps a leader hint when another broker and the metadata report older leader epochs', async () => {
     const router = await learned();
     router.reportRefusal(broker(1), t0, notLeader(1, 3));
     await watched();

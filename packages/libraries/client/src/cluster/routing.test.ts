@@ -1,4 +1,4 @@
-/** Leaders directly, through a gateway, and around addresses that cannot be reached. */
+/** Routing to leaders: directly, through a gateway, and around unreachable addresses. */
 import type { Logger } from '@barnabas/common';
 import { silentLogger } from '@barnabas/common';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
@@ -17,7 +17,7 @@ function start(options: HarnessOptions = {}): Harness {
   return harness;
 }
 
-/** Nodes that have had produce and fetch messages. */
+/** The nodes that have received produce and fetch messages. */
 function nodesOf(...methods: string[]): Set<number> {
   const nodes = new Set<number>();
   harness.cluster.intercept(({ nodeId, method }) => {
@@ -38,21 +38,21 @@ async function produceAndConsume(): Promise<void> {
   for (const _ of partitions) expect((await harness.run(iterator.next())).done).toBe(false);
 }
 
-test('requests go to the leaders although the bootstrap is a gateway', async () => {
+test('sends requests directly to the leaders even if the bootstrap address is a gateway', async () => {
   start({ bootstrap: 'gateway' });
   const nodes = nodesOf('ProduceStream', 'Fetch', 'ListOffsets');
   await produceAndConsume();
   expect(nodes).toEqual(new Set([1, 2]));
 });
 
-test('with route bootstrap everything goes through the gateway', async () => {
+test('sends all requests through the gateway when route is bootstrap', async () => {
   start({ bootstrap: 'gateway', client: { route: 'bootstrap' } });
   const nodes = nodesOf('ProduceStream', 'Fetch', 'ListOffsets', 'GetMetadata', 'InitProducerId');
   await produceAndConsume();
   expect(nodes).toEqual(new Set([GATEWAY_ID]));
 });
 
-test('brokers that cannot be reached are served through the gateway, with a warning', async () => {
+test('falls back to the gateway for unreachable brokers, and logs a warning', async () => {
   const warnings: string[] = [];
   const logger: Logger = { ...silentLogger, warn: (message) => warnings.push(message), child: () => logger };
   harness = new Harness({ brokers: 2, topics: { t: 2 } });
@@ -66,7 +66,7 @@ test('brokers that cannot be reached are served through the gateway, with a warn
   await harness.run(producer.send({ topic: 't', partition: 0, value: '0' }));
   expect(nodes).toEqual(new Set([GATEWAY_ID]));
   expect(warnings).toContainEqual(expect.stringContaining('unreachable at its advertised address'));
-  // After a while the direct way is tried again.
+  // The direct connection is retried after a delay.
   cluster.setReachable(1, true);
   environment.time.advance(60_000);
   await harness.run(producer.send({ topic: 't', partition: 0, value: '1' }));
@@ -75,7 +75,7 @@ test('brokers that cannot be reached are served through the gateway, with a warn
   await harness.run(client.close());
 });
 
-test('a broker as bootstrap does not pass requests on, so there is no way round for long', async () => {
+test('waits for an unreachable leader if the bootstrap node is a broker, which does not forward', async () => {
   start({ brokers: 2, topics: { t: 2 } });
   harness.cluster.setReachable(2, false);
   const producer = harness.client.producer({ lingerMs: 0 });
@@ -91,7 +91,7 @@ test('a broker as bootstrap does not pass requests on, so there is no way round 
   expect(nodes.has(2)).toBe(true);
 });
 
-test('a broker that does not answer is found out in connection set-up time, not in request time', async () => {
+test('detects an unresponsive broker within the connection timeout, not the request timeout', async () => {
   start({ brokers: 1, client: { socketConnectionSetupTimeoutMs: 50 }, bootstrap: 'gateway' });
   harness.cluster.intercept((request) =>
     request.nodeId === 1 && request.method === 'GetMetadata' ? { kind: 'drop' } : undefined,
@@ -102,7 +102,7 @@ test('a broker that does not answer is found out in connection set-up time, not 
   expect(nodes).toEqual(new Set([GATEWAY_ID]));
 });
 
-describe('calls to leaders', () => {
+describe('requests to partition leaders', () => {
   function offsetsOf(entries: readonly { topic: string; partition: number }[], timeoutMs = 5_000) {
     const { router } = harness.client;
     return harness.run(
@@ -115,7 +115,7 @@ describe('calls to leaders', () => {
     );
   }
 
-  test('are split by leader and answered in the order asked', async () => {
+  test('splits a request by leader and returns the results in request order', async () => {
     start();
     const entries = [1, 0, 1].map((partition) => ({ topic: 't', partition }));
     expect(await offsetsOf(entries)).toMatchObject([
@@ -125,7 +125,7 @@ describe('calls to leaders', () => {
     ]);
   });
 
-  test('each entry fails for itself', async () => {
+  test('reports a separate error for each entry of a request', async () => {
     start();
     const entries = [
       { topic: 't', partition: 0 },
@@ -138,7 +138,7 @@ describe('calls to leaders', () => {
     expect((noTopic as BarnabasError).errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  test('follow a leader that moves while metadata is late', async () => {
+  test('follows a leader change while metadata is stale', async () => {
     start();
     const admin = harness.client.admin();
     const question = { topic: 't', partition: 0, spec: 'latest' } as const;
@@ -151,7 +151,7 @@ describe('calls to leaders', () => {
     expect((await harness.run(asking))[0]?.offset).toBe(0);
   });
 
-  test('say which leader they are meant for, and are not answered by one of the past', async () => {
+  test('sends the current leader epoch, and retries after UNKNOWN_LEADER_EPOCH', async () => {
     start();
     harness.cluster.moveLeader('t', 0, 2);
     const epochs: (number | undefined)[] = [];
@@ -165,7 +165,7 @@ describe('calls to leaders', () => {
     expect(epochs).toEqual([1, 1]);
   });
 
-  test('give up at their time, and do not try once more when it is over', async () => {
+  test('fails a request at its timeout, without a further attempt', async () => {
     start();
     const { clock } = harness.environment;
     let askedAtMs = 0;
@@ -182,7 +182,7 @@ describe('calls to leaders', () => {
     expect(askedAtMs - begun).toBeLessThan(700);
   });
 
-  test('tell of a corrupt log long before their time is up, but not at the first word of it', async () => {
+  test('reports a persistent storage error after five attempts, well before the timeout', async () => {
     start();
     let asked = 0;
     let isCorrupt = true;
@@ -197,7 +197,7 @@ describe('calls to leaders', () => {
     await expect(harness.run(ask())).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
     expect(asked).toBe(5);
     expect(clock.monotonic() - begun).toBeLessThan(10_000);
-    // Another replica takes the lead meanwhile.
+    // Another replica becomes the leader in the meantime.
     asked = 0;
     const asking = ask();
     await settle(20);

@@ -1,4 +1,4 @@
-/** What a client says while it waits: within seconds, once, and then rarely. */
+/** The warnings that a waiting client logs: the first within seconds, and later ones rarely. */
 import type { BarnabasClient } from '../client.js';
 import { Harness } from '../testing/index.js';
 import type { HarnessOptions } from '../testing/index.js';
@@ -20,7 +20,7 @@ afterEach(async () => {
 
 const ignore = (): void => undefined;
 
-/** Each begins something, and leaves it. */
+/** Each entry starts an operation and leaves it pending. */
 const WAYS: readonly [string, (client: BarnabasClient) => Promise<unknown>][] = [
   ['send', (client) => client.producer({ maxBlockMs: 200_000 }).send({ topic: 'gone', value: 'v' })],
   ['assign', (client) => client.consumer().assign([{ topic: 'gone', partition: 0 }])],
@@ -36,8 +36,8 @@ const WAYS: readonly [string, (client: BarnabasClient) => Promise<unknown>][] = 
   ['a table', (client) => client.table('gone', { timeoutMs: 200_000 })],
 ];
 
-describe('of a topic that does not exist', () => {
-  test.each(WAYS)('%s tells, and how to make it', async (_, use) => {
+describe('warnings about a missing topic', () => {
+  test.each(WAYS)('%s warns of a missing topic and explains how to create it', async (_, use) => {
     void use(begin()).catch(ignore);
     await harness.pass(8_000);
     expect(warnings()).toEqual([
@@ -45,7 +45,7 @@ describe('of a topic that does not exist', () => {
     ]);
   });
 
-  test('once, and again after a minute', async () => {
+  test('warns of a missing topic once, and again after a minute', async () => {
     const producer = begin().producer({ maxBlockMs: 200_000 });
     void producer.send({ topic: 'gone', value: 'v' }).catch(ignore);
     await harness.pass(55_000);
@@ -60,7 +60,7 @@ const ADMIN: (typeof WAYS)[number] = ['admin', (client) => client.admin().listTo
 test.each([
   ...[...WAYS, ADMIN].map(([name, use]) => [name, 'disconnect', use] as const),
   [ADMIN[0], 'drop', ADMIN[1]] as const,
-])('of a cluster that cannot be reached %s tells once where it was looked for (%s)', async (_, kind, use) => {
+])('%s warns once of an unreachable cluster, with the bootstrap addresses (%s)', async (_, kind, use) => {
   const client = begin();
   harness.cluster.intercept(() => ({ kind }));
   void use(client).catch(ignore);
@@ -71,7 +71,7 @@ test.each([
 });
 
 test.each([...WAYS, ADMIN])(
-  'credentials that are refused are no reason to wait: %s fails with them',
+  '%s fails instead of waiting when its credentials are rejected',
   async (_, use) => {
     const client = begin();
     harness.cluster.intercept(() => ({ kind: 'error', error: 'SASL_AUTHENTICATION_FAILED' }));
@@ -80,7 +80,7 @@ test.each([...WAYS, ADMIN])(
   },
 );
 
-test('of a partition without a leader a producer and the admin tell', async () => {
+test('the producer and the admin client warn of a partition without a leader', async () => {
   const client = begin();
   const producer = client.producer();
   await harness.run(producer.send({ topic: 't', partition: 0, value: 'v' }));
@@ -98,7 +98,7 @@ test('of a partition without a leader a producer and the admin tell', async () =
   ).toEqual(['Records for t-0 are waiting to be written', 'The leader of t-0 is not responding']);
 });
 
-test('of what passes within seconds nothing is said', async () => {
+test('logs no warning for a problem that clears within seconds', async () => {
   const client = begin();
   const producer = client.producer();
   await harness.run(producer.send({ topic: 't', partition: 0, value: 'v' }));

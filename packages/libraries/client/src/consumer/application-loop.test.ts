@@ -1,4 +1,4 @@
-/** Consumer.poll: records for programs that have a loop of their own. */
+/** Consumer.poll, for applications that run their own loop. */
 import { BatchBuilder } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { ConsumerRecord } from '../records.js';
@@ -6,7 +6,7 @@ import { append, appendToAll, committed, consumer, harness, start, texts } from 
 
 afterEach(() => harness.close());
 
-test('gives records of all partitions, at most so many, which are done with the next call', async () => {
+test('poll returns up to max.poll.records, and the next poll marks them as processed', async () => {
   start();
   appendToAll(3);
   const one = consumer({ maxPollRecords: 5 });
@@ -18,12 +18,12 @@ test('gives records of all partitions, at most so many, which are done with the 
   expect(new Set(texts([...first, ...second, ...third])).size).toBe(12);
   expect(one.metrics()).toMatchObject({ assignedPartitions: 4, recordsLagMax: 0 });
   await harness.run(one.close());
-  // What the last call gave was not known to be done.
+  // The records of the last poll were never marked as processed.
   const done = [0, 1, 2, 3].map((partition) => committed(partition) ?? 0).reduce((sum, offset) => sum + offset, 0);
   expect(done).toBe(10);
 });
 
-test('gives nothing when the time is over, and at once when it is woken or its consumer closed', async () => {
+test('poll returns no records at its timeout, and immediately on wakeup or close', async () => {
   start();
   const one = consumer();
   one.subscribe('t');
@@ -42,11 +42,11 @@ test('gives nothing when the time is over, and at once when it is woken or its c
   await expect(one.poll(0)).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
 });
 
-test('a loop that never waits lets records come', async () => {
+test('poll(0) yields to the event loop, so a busy loop still receives records', async () => {
   start();
   const one = consumer();
   await one.assign([{ topic: 't', partition: 0, position: { offset: 0 } }]);
-  // As what a connection brings: when the event loop has its turn.
+  // Like data from a connection, the record arrives only when the event loop runs.
   setImmediate(() => append(0, 1));
   let polls = 0;
   let given: readonly ConsumerRecord[] = [];
@@ -57,7 +57,7 @@ test('a loop that never waits lets records come', async () => {
   expect(texts(given)).toEqual(['0/0']);
 });
 
-test.each([Number.NaN, -1, undefined as never])('%s is no time to wait', async (timeoutMs) => {
+test.each([Number.NaN, -1, undefined as never])('poll rejects a timeout of %s', async (timeoutMs) => {
   start();
   const one = consumer();
   await expect(one.poll(0)).rejects.toThrow('no subscription or assignment');
@@ -66,7 +66,7 @@ test.each([Number.NaN, -1, undefined as never])('%s is no time to wait', async (
   expect(await harness.run(one.poll(0))).toEqual([]);
 });
 
-test('a failure behind records comes with the next call', async () => {
+test('an error that follows records is thrown by the next poll', async () => {
   start();
   append(0, 3);
   const one = consumer();

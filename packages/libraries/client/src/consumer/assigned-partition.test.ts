@@ -2,7 +2,7 @@ import { AssignedPartition } from './assigned-partition.js';
 
 const partition = () => new AssignedPartition({ topic: 't', partition: 0 }, 5);
 
-test('a partition that was revoked before it had been begun is not begun any more', () => {
+test('does not start a partition that was revoked before it started', () => {
   const assigned = partition();
   assigned.suspend();
   assigned.relinquish();
@@ -11,7 +11,7 @@ test('a partition that was revoked before it had been begun is not begun any mor
   expect(assigned.nextPrerequisite).toBeUndefined();
 });
 
-test('a partition hands out nothing until it has been begun', () => {
+test('delivers no records from a partition until it has started', () => {
   const assigned = partition();
   assigned.suspend();
   expect(assigned.nextPrerequisite).toBeUndefined();

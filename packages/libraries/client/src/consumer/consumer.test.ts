@@ -1,4 +1,4 @@
-/** What a consumer hands out, and how much it holds. */
+/** The records that a consumer delivers, and the memory that it uses. */
 import { buildTransactionMarker, readBatchHeader } from '@barnabas/protocol';
 import { settle } from '../testing/index.js';
 import {
@@ -18,8 +18,8 @@ import {
 
 afterEach(() => harness.close());
 
-describe('reading', () => {
-  test('records come in order with all that they have', async () => {
+describe('consuming records', () => {
+  test('delivers records in order, with all of their fields', async () => {
     const consumer = start();
     const producer = harness.client.producer();
     const sent = producer.send({ topic: 't', key: 'k', value: 'v', headers: { h: 'x', n: null }, timestamp: 7 });
@@ -42,7 +42,7 @@ describe('reading', () => {
     expect(offsets(records)).toEqual(range(0, 6));
   });
 
-  test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)('%s batches are decoded', async (compression) => {
+  test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)('decodes batches with compression %s', async (compression) => {
     const consumer = start();
     append(100, { compression });
     await harness.run(consumer.assign([from('earliest')]));
@@ -50,7 +50,7 @@ describe('reading', () => {
     expect(records.map(({ value }) => value?.toString())).toEqual(range(0, 100).map(String));
   });
 
-  test('what comes later is pushed', async () => {
+  test('delivers records that are appended after the consumer has started', async () => {
     const consumer = start();
     await harness.run(consumer.assign([from('latest')]));
     const taking = take(consumer, 3);
@@ -60,7 +60,7 @@ describe('reading', () => {
     expect(offsets(await harness.run(taking))).toEqual([0, 1, 2]);
   });
 
-  test('several partitions over several brokers, each in order', async () => {
+  test('consumes several partitions from several brokers, each in order', async () => {
     const consumer = start({}, { brokers: 3, topics: { t: 6 } });
     for (const partition of range(0, 6)) appendBatches(10, 10, partition);
     await harness.run(consumer.assign(range(0, 6).map((partition) => from('earliest', partition))));
@@ -70,7 +70,7 @@ describe('reading', () => {
     }
   });
 
-  test('leaving the loop in the middle of a batch keeps the place', async () => {
+  test('keeps the position when the loop exits in the middle of a batch', async () => {
     const consumer = start();
     append(10);
     append(10);
@@ -83,7 +83,7 @@ describe('reading', () => {
     expect(consumer.position(T0)).toBe(20);
   });
 
-  test('batches say what they are and are decoded when asked', async () => {
+  test('exposes the header fields of a batch, and decodes its records on iteration', async () => {
     const consumer = start();
     append(10, { compression: 'gzip', timestamp: 500 });
     await harness.run(consumer.assign([from({ offset: 3 })]));
@@ -102,7 +102,7 @@ describe('reading', () => {
     expect(readBatchHeader(batch?.bytes as Buffer).recordCount).toBe(10);
   });
 
-  test('control batches are skipped and counted', async () => {
+  test('skips control batches and advances the position past them', async () => {
     const consumer = start();
     append(2);
     const marker = { outcome: 'commit', coordinatorEpoch: 0, producerId: 5, producerEpoch: 0, timestamp: 1 } as const;
@@ -112,7 +112,7 @@ describe('reading', () => {
     expect(offsets(await harness.run(take(consumer, 4)))).toEqual([0, 1, 3, 4]);
   });
 
-  test('one loop at a time', async () => {
+  test('rejects a second concurrent consume loop', async () => {
     const consumer = start();
     append(2);
     await harness.run(consumer.assign([from('earliest')]));
@@ -124,7 +124,7 @@ describe('reading', () => {
     expect(await isPending(take(consumer, 1))).toBe(true);
   });
 
-  test('close ends the loop, and nothing begins after it', async () => {
+  test('close ends the consume loop and rejects later calls', async () => {
     const consumer = start();
     await harness.run(consumer.assign([from('earliest')]));
     const taking = take(consumer, 1);
@@ -135,7 +135,7 @@ describe('reading', () => {
     expect((await failureOf(consumer.assign([]))).errorName).toBe('INVALID_REQUEST');
   });
 
-  test('interceptors see what is read; one that throws changes nothing', async () => {
+  test('passes consumed records to interceptors, and ignores an interceptor that throws', async () => {
     const consumer = start({
       interceptors: [
         { onConsume: (records) => records.filter(({ offset }) => offset % 2 === 0) },
@@ -154,8 +154,8 @@ describe('reading', () => {
   });
 });
 
-describe('memory', () => {
-  test('what is fetched ahead stays within fetch.max.bytes and one message for each broker', async () => {
+describe('consumer memory', () => {
+  test('limits prefetched data to fetch.max.bytes plus one message per broker', async () => {
     const [fetchMaxBytes, maxPartitionFetchBytes] = [20_000, 2_000];
     const consumer = start({ fetchMaxBytes, maxPartitionFetchBytes }, { brokers: 2, topics: { t: 4 } });
     for (const partition of range(0, 4)) appendBatches(200, 20, partition);
@@ -166,7 +166,7 @@ describe('memory', () => {
       return undefined;
     });
     await harness.run(consumer.assign(range(0, 4).map((partition) => from('earliest', partition))));
-    // The application takes only the first record: the brokers must stop.
+    // The application consumes only the first record, so the brokers must stop sending.
     await harness.run(take(consumer, 1));
     expect(await isPending(new Promise(() => undefined))).toBe(true);
     expect(granted).toBeGreaterThan(0);
@@ -176,7 +176,7 @@ describe('memory', () => {
     expect(granted).toBeGreaterThan(4 * 200 * 20 * 8);
   });
 
-  test('a partition that is paused with much buffered does not keep the others from coming', async () => {
+  test('a paused partition with a full buffer does not block other partitions', async () => {
     const consumer = start({ fetchMaxBytes: 3_000, maxPartitionFetchBytes: 1_000 }, { topics: { t: 2 } });
     appendBatches(100, 20, 0);
     await harness.run(consumer.assign([from('earliest', 0), from('earliest', 1)]));

@@ -1,4 +1,4 @@
-/** Whatever goes wrong between a consumer and its leaders: every record comes once and in order. */
+/** Under any faults between a consumer and the leaders, every record is delivered once and in order. */
 import { SeededRandom } from '@barnabas/common';
 import { BatchBuilder } from '@barnabas/protocol';
 import fc from 'fast-check';
@@ -62,7 +62,7 @@ async function run(seed: number): Promise<void> {
   }
   isFaulty = false;
   for (let id = 1; id <= BROKERS; id++) cluster.startBroker(id);
-  // The loop looks whether it is done at each record, so there is one more.
+  // The loop checks its exit condition on each record, so it needs one more record.
   const builder = new BatchBuilder({ maxBytes: 10_000 });
   builder.tryAppend({ key: null, value: null, headers: [], timestamp: 1 });
   cluster.partition('t', 0).append(builder.build());
@@ -73,7 +73,7 @@ async function run(seed: number): Promise<void> {
   expect(seen).toEqual(expected.map((count) => Array.from({ length: count }, (_, offset) => offset)));
 }
 
-test('every record comes once and in order', async () => {
+test('delivers every record once and in order under random faults', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 1, max: 1_000_000 }), (seed) => run(seed)),
     { numRuns: 40 },

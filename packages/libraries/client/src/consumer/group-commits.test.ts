@@ -1,4 +1,4 @@
-/** What consumers in groups commit, by themselves and when told to, and what is made of it. */
+/** Automatic and manual offset commits of group consumers. */
 import { onMethod, settle, times } from '../testing/index.js';
 import {
   append,
@@ -17,8 +17,8 @@ import {
 
 afterEach(() => harness.close());
 
-describe('commits by itself', () => {
-  test('cover what the loop has come back from, and no more', async () => {
+describe('auto-commit', () => {
+  test('auto-commits only the records that the loop has finished processing', async () => {
     start();
     append(0, 5);
     const held = gate();
@@ -34,7 +34,7 @@ describe('commits by itself', () => {
     expect(committed(0)).toBe(5);
   });
 
-  test('are not made for a record whose handling failed', async () => {
+  test('does not auto-commit a record whose processing failed', async () => {
     start();
     append(0, 5);
     const one = new Reader(consumer(), ({ offset }) => {
@@ -48,7 +48,7 @@ describe('commits by itself', () => {
     expect(texts(two.records)).toEqual(['0/3', '0/4']);
   });
 
-  test('also remember where a partition without records was begun', async () => {
+  test('auto-commits the start position of a partition without records', async () => {
     start();
     appendToAll(3);
     const one = new Reader(consumer({ autoOffsetReset: 'latest' }));
@@ -57,7 +57,7 @@ describe('commits by itself', () => {
     expect([0, 1, 2, 3].map(committed)).toEqual([3, 3, 3, 3]);
   });
 
-  test('can be switched off', async () => {
+  test('commits nothing when auto-commit is disabled', async () => {
     start();
     append(0, 5);
     const one = new Reader(consumer({ enableAutoCommit: false }));
@@ -68,7 +68,7 @@ describe('commits by itself', () => {
   });
 });
 
-test('interceptors hear of what is committed, and of nothing that is refused', async () => {
+test('notifies interceptors of successful commits, but not of rejected ones', async () => {
   start();
   append(0, 5);
   const heard: string[] = [];
@@ -94,8 +94,8 @@ test('interceptors hear of what is committed, and of nothing that is refused', a
   expect(heard).toEqual(['0/5 1/0 2/0 3/0', '0/2']);
 });
 
-describe('commits of the application', () => {
-  test('at most once: what is committed before it is handled does not come again', async () => {
+describe('manual commits', () => {
+  test('does not redeliver a record that was committed before processing (at most once)', async () => {
     start();
     append(0, 5);
     const one = consumer({ enableAutoCommit: false });
@@ -110,7 +110,7 @@ describe('commits of the application', () => {
     expect(texts(two.records)).toEqual(['0/3', '0/4']);
   });
 
-  test('carry what they are given, and go back when told to', async () => {
+  test('commits explicit offsets with their metadata, including lower offsets', async () => {
     start();
     append(0, 5);
     const one = consumer({ enableAutoCommit: false });
@@ -137,7 +137,7 @@ describe('commits of the application', () => {
     });
   });
 
-  test('after a seek go back, by themselves too', async () => {
+  test('commits a lower offset after a backward seek, also with auto-commit', async () => {
     start();
     append(0, 5);
     const one = consumer();
@@ -158,7 +158,7 @@ describe('commits of the application', () => {
     expect(committed(0)).toBe(5);
   });
 
-  test('that go back and are late undo nothing', async () => {
+  test('a delayed commit of a lower offset does not overwrite a newer commit', async () => {
     start();
     appendToAll(20);
     const one = consumer({ enableAutoCommit: false });
@@ -171,7 +171,7 @@ describe('commits of the application', () => {
     const t0 = { topic: 't', partition: 0 };
     await harness.run(one.commit([{ ...t0, offset: 15 }]));
     one.seek(t0, 3);
-    // The first attempt is held up on its way, and given up for another coordinator; the second comes through.
+    // The first attempt is delayed in flight and abandoned for another coordinator. The second attempt succeeds.
     const late = gate();
     harness.cluster.intercept(times(1, onMethod('CommitOffsets', { kind: 'hold', until: late.whenOpen })));
     const committing = one.commit([{ ...t0, offset: 3 }]);
@@ -185,7 +185,7 @@ describe('commits of the application', () => {
     late.open();
     await settle(10);
     expect(committed(0)).toBe(7);
-    // Going back once more is another matter, by a seek or by name.
+    // A new rewind still works, by a seek or by an explicit offset.
     await harness.run(one.commit([{ ...t0, offset: 5 }]));
     expect(committed(0)).toBe(5);
     one.seek(t0, 0);
@@ -194,7 +194,7 @@ describe('commits of the application', () => {
     await harness.run(one.close());
   });
 
-  test('that are asked for after each record gather while one is on its way', async () => {
+  test('coalesces the commits that are requested while another commit is in flight', async () => {
     start();
     append(0, 100);
     const one = consumer({ enableAutoCommit: false });
@@ -212,7 +212,7 @@ describe('commits of the application', () => {
     expect([committed(0), requests]).toEqual([100, 2]);
   });
 
-  test('of partitions that are assigned by hand need no member, and the next consumer begins there', async () => {
+  test('commits manually assigned partitions without joining, and the next consumer resumes there', async () => {
     start();
     append(1, 5);
     const one = consumer();
@@ -230,7 +230,7 @@ describe('commits of the application', () => {
     await until(() => next.records.length === 1);
   });
 
-  test('of who has lost its membership are refused', async () => {
+  test('rejects a commit from a consumer that has lost its membership', async () => {
     start();
     append(0, 5);
     const one = consumer({ enableAutoCommit: false });
@@ -242,7 +242,7 @@ describe('commits of the application', () => {
   });
 });
 
-test('a callback that throws is not taken for a commit that failed', async () => {
+test('does not treat a commit callback that throws as a failed commit', async () => {
   start();
   const warn = jest.spyOn(harness.environment.logger, 'warn');
   const one = consumer();
@@ -258,8 +258,8 @@ test('a callback that throws is not taken for a commit that failed', async () =>
   warn.mockRestore();
 });
 
-describe('a commit of where everything stands', () => {
-  test('fails for who comes back too late: it covers what was taken away meanwhile', async () => {
+describe('commit without arguments', () => {
+  test('rejects a commit after max.poll.interval.ms has cost the consumer its partitions', async () => {
     start();
     append(0, 3);
     const one = consumer({ enableAutoCommit: false, maxPollIntervalMs: 10_000 });
@@ -276,13 +276,13 @@ describe('a commit of where everything stands', () => {
     one.commitAsync(undefined, (error) => told.push(error));
     await until(() => told.length === 1);
     expect(told).toEqual([expect.objectContaining(refused)]);
-    // In the group again it is given the same, and may commit it.
+    // After it rejoins, the consumer receives the same records and can commit them.
     await harness.run(batches.next());
     await harness.run(one.commit());
     expect(committed(0)).toBe(3);
   });
 
-  test('knows nothing of what the application has given up itself', async () => {
+  test('does not commit a partition that the application has unassigned', async () => {
     start();
     append(0, 3);
     const one = consumer({ enableAutoCommit: false });
@@ -294,8 +294,8 @@ describe('a commit of where everything stands', () => {
   });
 });
 
-describe('the leader epoch of a position', () => {
-  test('is committed, and reading begins with it: records that were lost meanwhile are found out (KIP-320)', async () => {
+describe('leader epochs of positions', () => {
+  test('commits the leader epoch, and uses it on resume to detect log truncation (KIP-320)', async () => {
     start();
     const log = harness.cluster.partition('t', 0);
     append(0, 3);
@@ -306,7 +306,7 @@ describe('the leader epoch of a position', () => {
     await harness.run(one.consumer.close());
     const commit = [...group().commits.values()].find(({ partition }) => partition === 0);
     expect(commit).toMatchObject({ offset: 5, leaderEpoch: log.leaderEpoch });
-    // As after an unclean election: other records in a later epoch.
+    // As after an unclean election, the log has different records in a later epoch.
     log.truncateTo(3);
     harness.cluster.moveLeader('t', 0, 1);
     append(0, 4);

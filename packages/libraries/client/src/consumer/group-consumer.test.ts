@@ -1,4 +1,4 @@
-/** Consumers in groups: how they share partitions, and what they do when some are taken away. */
+/** Group consumers: partition assignment, revocation and loss of membership. */
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import { BarnabasClient } from '../client.js';
 import type { ConsumerOptions } from '../options/consumer-options.js';
@@ -21,8 +21,8 @@ import {
 
 afterEach(() => harness.close());
 
-describe('sharing', () => {
-  test('every record comes to one member, in order in each partition; who comes later goes on', async () => {
+describe('partition assignment', () => {
+  test('delivers each record to one member in partition order, and a new member resumes from the commit', async () => {
     start();
     appendToAll(50);
     const one = new Reader(consumer());
@@ -51,7 +51,7 @@ describe('sharing', () => {
     await one.ended;
   });
 
-  test('by a pattern, also topics that come later', async () => {
+  test('a pattern subscription includes topics that are created later', async () => {
     start({ topics: { 'orders-1': 1, other: 1 } });
     const one = consumer();
     one.subscribe(/orders-\d+/);
@@ -70,7 +70,7 @@ describe('sharing', () => {
     await reader.ended;
   });
 
-  test('a pattern that the group refuses ends the loop, and the next one goes on as before', async () => {
+  test('a rejected pattern fails the loop, and the next loop uses the previous subscription', async () => {
     start();
     append(0, 1);
     const one = consumer();
@@ -88,7 +88,7 @@ describe('sharing', () => {
     await harness.run(one.close());
   });
 
-  test('a pattern that is refused while the consumer unsubscribes subscribes it to nothing again', async () => {
+  test('does not restore the previous subscription if a pattern is rejected during unsubscribe', async () => {
     start();
     const one = consumer();
     const { open, whenOpen } = gate();
@@ -105,7 +105,7 @@ describe('sharing', () => {
     await reader.ended;
   });
 
-  test('a consumer does not join before records are asked for', async () => {
+  test('does not join the group until the application requests records', async () => {
     start();
     const one = consumer();
     one.subscribe(['t']);
@@ -120,7 +120,7 @@ describe('sharing', () => {
     await reader.ended;
   });
 
-  test('a static member that restarts moves nothing', async () => {
+  test('restarting a static member does not cause a rebalance', async () => {
     start();
     const one = new Reader(consumer({ groupInstanceId: 'i' }));
     const two = new Reader(consumer());
@@ -134,14 +134,14 @@ describe('sharing', () => {
     expect(two.told).toHaveLength(told);
   });
 
-  test('who begins at a committed offset finds the leaders, too', async () => {
+  test('looks up the partition leaders when it starts from a committed offset', async () => {
     start();
     appendToAll(2);
     const one = new Reader(consumer());
     await until(() => one.records.length === 8);
     await harness.run(one.consumer.close());
     appendToAll(1);
-    // Of its own client nothing else has asked for the topic.
+    // Nothing else in this client has requested metadata for the topic.
     const { cluster, environment } = harness;
     const client = new BarnabasClient({ bootstrap: cluster.bootstrap, connector: cluster.connector, environment });
     const two = new Reader(client.consumer({ groupId: 'g' }));
@@ -150,7 +150,7 @@ describe('sharing', () => {
     await harness.run(client.close());
   });
 
-  test('another look at the assignment can be asked for', async () => {
+  test('enforceRebalance starts a new member epoch', async () => {
     start();
     const one = new Reader(consumer());
     await until(() => one.consumer.assignment().length === 4);
@@ -159,7 +159,7 @@ describe('sharing', () => {
     await until(() => one.consumer.groupMetadata().memberEpoch > before);
   });
 
-  test('a partition that the coordinator has heard of first is read once brokers know it', async () => {
+  test('consumes a partition that was assigned before it appeared in broker metadata', async () => {
     start();
     appendToAll(1);
     const reader = new Reader(consumer());
@@ -175,7 +175,7 @@ describe('sharing', () => {
     expect(texts(reader.records.slice(4))).toEqual(['4/0', '4/1']);
   });
 
-  test('so is a whole topic, however long that takes', async () => {
+  test('consumes a topic that was assigned long before it appeared in broker metadata', async () => {
     start({ topics: { other: 1 } });
     const one = consumer({ defaultApiTimeoutMs: 2_000 });
     one.subscribe(/.*/);
@@ -192,7 +192,7 @@ describe('sharing', () => {
     await harness.run(one.close());
   });
 
-  test('a partition whose leader is away for long is read once it is back', async () => {
+  test('resumes a partition when its leader returns after a long outage', async () => {
     start();
     appendToAll(1);
     const stop = harness.cluster.intercept(onMethod('ListOffsets', { kind: 'error', error: 'LEADER_NOT_AVAILABLE' }));
@@ -204,7 +204,7 @@ describe('sharing', () => {
     await until(() => reader.records.length === 4);
   });
 
-  test('a partition that is revoked while brokers do not know it holds nothing up', async () => {
+  test('revoking a partition that is missing from broker metadata does not block the rebalance', async () => {
     start();
     appendToAll(1);
     const reader = new Reader(consumer());
@@ -220,8 +220,8 @@ describe('sharing', () => {
   });
 });
 
-describe('a partition that is revoked', () => {
-  test('waits for the record in hand, its listener and its commit; nothing more of it is handed out', async () => {
+describe('partition revocation', () => {
+  test('revocation stops delivery and waits for the current record, the listener and the commit', async () => {
     start();
     // The model keeps partitions 0 and 1 where they are and moves the others.
     append(3, 10);
@@ -262,7 +262,7 @@ describe('a partition that is revoked', () => {
     expect(committed(3)).toBe(3);
   });
 
-  test('goes at the end of the grace though its handler does not end; the handler is told', async () => {
+  test('releases a revoked partition after the grace period, and signals its stuck handler', async () => {
     start();
     append(0, 1);
     const one = consumer({ maxPollIntervalMs: 20_000, enableAutoCommit: false });
@@ -276,7 +276,7 @@ describe('a partition that is revoked', () => {
       },
     });
     await until(() => signals.length === 1);
-    // Only partition 0 is interesting: everybody else's are given to newcomers first.
+    // Only partition 0 matters here. The other partitions go to new members first.
     const others = [new Reader(consumer()), new Reader(consumer()), new Reader(consumer()), new Reader(consumer())];
     await until(() => group().members.size === 5);
     await pass(25_000);
@@ -288,8 +288,8 @@ describe('a partition that is revoked', () => {
   });
 });
 
-describe('a process that has stood still for a session', () => {
-  /** A consumer that has the first of many batches in hand when time jumps, and hears of its group when told. */
+describe('a process that stalls for a session timeout', () => {
+  /** A consumer that is processing the first of many batches when time jumps. Group responses wait for `hear`. */
   async function awake(): Promise<{ one: Reader; hear: () => void }> {
     start();
     for (let batch = 0; batch < 10; batch++) append(0, 5);
@@ -297,14 +297,14 @@ describe('a process that has stood still for a session', () => {
     const one = new Reader(consumer(), () => held.whenOpen);
     await until(() => one.records.length === 1);
     harness.cluster.intercept(onMethod('ConsumerGroupHeartbeat', { kind: 'hold', until: news.whenOpen }));
-    // At once: nothing that comes meanwhile is looked at.
+    // Time jumps in one step, so nothing is processed in between.
     harness.environment.time.advance(FAKE_SESSION_MS + FAKE_INTERVAL_MS);
     held.open();
     await settle(20);
     return { one, hear: news.open };
   }
 
-  test('hands out no batch that is another’s by then', async () => {
+  test('after a stall, delivers no buffered batch of a partition that it has lost', async () => {
     const { one, hear } = await awake();
     expect(one.records).toHaveLength(5);
     group().remove(one.consumer.groupMetadata().memberId);
@@ -316,7 +316,7 @@ describe('a process that has stood still for a session', () => {
     expect(committed(0)).toBe(50);
   });
 
-  test('goes on where it was if it is a member still', async () => {
+  test('after a stall, resumes from its position if it is still a member', async () => {
     const { one, hear } = await awake();
     hear();
     await until(() => one.records.length === 50);
@@ -325,8 +325,8 @@ describe('a process that has stood still for a session', () => {
   });
 });
 
-describe('a membership that is lost', () => {
-  test('drops everything without a commit, and the consumer joins again', async () => {
+describe('lost membership', () => {
+  test('drops all partitions without committing and rejoins after losing its membership', async () => {
     start();
     append(0, 10);
     const held = gate();
@@ -343,7 +343,7 @@ describe('a membership that is lost', () => {
     expect(texts(one.records).slice(4)).toEqual(Array.from({ length: 10 }, (_, offset) => `0/${offset}`));
   });
 
-  test('while the listener deals with its partitions fails nothing: it hears of the loss, and of new ones', async () => {
+  test('calls onLost and then onAssigned again if the membership is lost during onAssigned', async () => {
     start();
     append(0, 3);
     const held = gate();
@@ -369,7 +369,7 @@ describe('a membership that is lost', () => {
     expect([reader.failure, told]).toEqual([undefined, ['assigned', 'lost', 'assigned']]);
   });
 
-  test('for good ends the loop with the reason; a new subscription may do better', async () => {
+  test('a fatal group error fails the loop, and a new subscription can rejoin', async () => {
     start();
     harness.cluster.intercept(
       times(1, onMethod('ConsumerGroupHeartbeat', { kind: 'error', error: 'GROUP_AUTHORIZATION_FAILED' })),
@@ -384,8 +384,8 @@ describe('a membership that is lost', () => {
   });
 });
 
-describe('an application', () => {
-  test('that handles slowly stays a member: heartbeats do not wait for it', async () => {
+describe('application behavior', () => {
+  test('keeps sending heartbeats while the application processes records slowly', async () => {
     start();
     append(0, 1);
     const beats: number[] = [];
@@ -404,7 +404,7 @@ describe('an application', () => {
     expect(one.told).toEqual(['+ 0123']);
   });
 
-  test('that does not come back in time is out of the group, with what is done committed, and in again when it does', async () => {
+  test('commits and leaves the group after max.poll.interval.ms, and rejoins on the next poll', async () => {
     start();
     append(0, 5);
     const held = gate();
@@ -423,7 +423,7 @@ describe('an application', () => {
     expect(group().members.size).toBe(1);
   });
 
-  test('that waits for records is not late', async () => {
+  test('does not count time spent waiting for records toward max.poll.interval.ms', async () => {
     start();
     const one = new Reader(consumer({ maxPollIntervalMs: 5_000 }));
     await until(() => one.consumer.assignment().length === 4);
@@ -431,7 +431,7 @@ describe('an application', () => {
     expect(one.told).toEqual(['+ 0123']);
   });
 
-  test('hears of what its listener throws', async () => {
+  test('propagates an error from the rebalance listener to the application', async () => {
     start();
     const one = consumer();
     one.subscribe('t', {
@@ -447,7 +447,7 @@ describe('an application', () => {
     await until(() => again.records.length === 3);
   });
 
-  test('has what is done committed, although its listener throws when it is told of a revocation', async () => {
+  test('commits processed records even if onRevoked throws', async () => {
     start();
     append(0, 3);
     const one = consumer({ autoCommitIntervalMs: 1_000_000 });
@@ -458,7 +458,7 @@ describe('an application', () => {
     expect(committed(0)).toBe(3);
   });
 
-  test('may seek and pause while it is told of partitions', async () => {
+  test('allows seek and pause inside the rebalance listener', async () => {
     start();
     appendToAll(5);
     const one = consumer();
@@ -478,10 +478,10 @@ describe('an application', () => {
   });
 });
 
-describe('a partition whose beginning cannot be found out', () => {
+describe('failed lookup of the start position', () => {
   const refusal = { kind: 'error', error: 'KAFKA_STORAGE_ERROR' } as const;
 
-  test('fails a loop, and is begun by the next one once that is over', async () => {
+  test('a failed start position lookup fails the loop, and the next loop retries it', async () => {
     start();
     append(0, 3);
     const stop = harness.cluster.intercept(onMethod('ListOffsets', refusal));
@@ -496,7 +496,7 @@ describe('a partition whose beginning cannot be found out', () => {
     await until(() => again.records.length === 3);
   });
 
-  test('is begun although it was paused meanwhile', async () => {
+  test('retries a failed start position lookup even if the partition was paused in the meantime', async () => {
     start();
     append(0, 3);
     const stop = harness.cluster.intercept(onMethod('ListOffsets', { kind: 'error', error: 'NOT_LEADER_OR_FOLLOWER' }));
@@ -511,8 +511,8 @@ describe('a partition whose beginning cannot be found out', () => {
   });
 });
 
-describe('checks of options', () => {
-  test('a group without a position and without a reset is told', async () => {
+describe('option validation', () => {
+  test('fails the loop if there is no committed offset and auto.offset.reset is none', async () => {
     start();
     append(0, 3);
     const one = new Reader(consumer({ autoOffsetReset: 'none' }));
@@ -525,7 +525,7 @@ describe('checks of options', () => {
     await until(() => again.records.length === 2);
   });
 
-  test('who reads nothing is told, also after a subscription that was refused', async () => {
+  test('rejects consuming without a subscription or assignment, also after a rejected subscription', async () => {
     start();
     const nothing = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('no subscription or assignment') };
     const one = consumer();
@@ -543,7 +543,7 @@ describe('checks of options', () => {
     expect([reader.records.length, reader.failure]).toEqual([1, expect.objectContaining(nothing)]);
   });
 
-  test('what contradicts itself is refused', async () => {
+  test('rejects contradictory consumer options and calls', async () => {
     start();
     const alone = harness.client.consumer();
     for (const call of [
@@ -572,7 +572,7 @@ describe('checks of options', () => {
   });
 });
 
-test('a consumer that is closed in the middle of a loop commits what was done and leaves', async () => {
+test('commits processed records and leaves the group when closed during a loop', async () => {
   start();
   append(0, 5);
   const one = consumer();
@@ -584,7 +584,7 @@ test('a consumer that is closed in the middle of a loop commits what was done an
   expect([reader.records.length, committed(0)]).toEqual([3, 2]);
 });
 
-test('waking up ends a loop that waits, or that comes back: then all is done, and closing commits it', async () => {
+test('wakeup ends an idle or busy loop, and close then commits all delivered records', async () => {
   start();
   const one = consumer();
   const idle = new Reader(one);
@@ -601,7 +601,7 @@ test('waking up ends a loop that waits, or that comes back: then all is done, an
   expect(committed(0)).toBe(3);
 });
 
-test('waking up ends a run, or the next one', async () => {
+test('wakeup ends the current run, or the next run if none is active', async () => {
   start();
   append(0, 5);
   const one = consumer();
@@ -619,7 +619,7 @@ test('waking up ends a run, or the next one', async () => {
   expect([seen, committed(0)]).toEqual([[0, 1, 2], 3]);
 });
 
-test('what is revoked by closing may be committed by its listener', async () => {
+test('allows onRevoked to commit during close', async () => {
   start();
   append(0, 5);
   const one = consumer({ enableAutoCommit: false });
@@ -631,7 +631,7 @@ test('what is revoked by closing may be committed by its listener', async () => 
   await expect(one.commit()).rejects.toThrow('consumer is closed');
 });
 
-test('closing takes no longer than it may', async () => {
+test('close returns within its timeout', async () => {
   start();
   const one = new Reader(consumer());
   await until(() => one.consumer.assignment().length === 4);
@@ -643,7 +643,7 @@ test('closing takes no longer than it may', async () => {
   expect(time.monotonic() - begun).toBeLessThan(2_500);
 });
 
-test('a member says what it is', async () => {
+test('sends the rack, assignor, instance id, rebalance timeout and subscription when it joins', async () => {
   start();
   const seen: v1.ConsumerGroupHeartbeatRequest[] = [];
   harness.cluster.intercept(({ method, message }) => {

@@ -1,4 +1,4 @@
-/** Records to handlers: order, concurrency, what counts as done, and what happens to the rest. */
+/** Consumer.run: ordering, concurrency, commits, and records that were not processed. */
 import { SeededRandom } from '@barnabas/common';
 import { BatchBuilder } from '@barnabas/protocol';
 import fc from 'fast-check';
@@ -23,7 +23,7 @@ function consumer(options: ConsumerOptions = {}): Consumer {
   return made;
 }
 
-/** Keys in turn; undefined for records without one. */
+/** Cycles through the keys. Use undefined for a record without a key. */
 function append(partition: number, count: number, keys: readonly (string | null)[] = [null]): void {
   const builder = new BatchBuilder({ maxBytes: 1_000_000 });
   for (let index = 0; index < count; index++) {
@@ -33,7 +33,7 @@ function append(partition: number, count: number, keys: readonly (string | null)
   harness.cluster.partition('t', partition).append(builder.build());
 }
 
-/** Handlers that end when the test says so. */
+/** Handlers that finish when the test allows it. */
 class Handlers {
   readonly begun: string[] = [];
   readonly #open = new Map<string, (error?: Error) => void>();
@@ -67,7 +67,7 @@ function run(reader: Consumer, options: RunOptions): { readonly ended: Promise<u
   };
 }
 
-test('one thing of a partition at a time, several partitions at once', async () => {
+test('handles each partition sequentially, and different partitions concurrently', async () => {
   start(3);
   for (let partition = 0; partition < 3; partition++) append(partition, 3);
   const handlers = new Handlers();
@@ -94,7 +94,7 @@ test('one thing of a partition at a time, several partitions at once', async () 
   expect(handlers.most).toBe(2);
 });
 
-test('one record of a key at a time, several keys of a partition at once; commits have no gap', async () => {
+test('handles each key sequentially and different keys concurrently, and commits without gaps', async () => {
   start(1);
   append(0, 6, ['a', 'b']);
   const handlers = new Handlers();
@@ -125,7 +125,7 @@ test('one record of a key at a time, several keys of a partition at once; commit
   expect([await ended, committed(0)]).toEqual([undefined, 6]);
 });
 
-test('records without a key wait for no other record', async () => {
+test('records without a key do not wait for other records', async () => {
   start(1);
   append(0, 4);
   const handlers = new Handlers();
@@ -137,7 +137,7 @@ test('records without a key wait for no other record', async () => {
   handlers.end('0/3');
 });
 
-test('a handler that fails ends the run when the others have ended; the next one begins with what was not done', async () => {
+test('a failed handler ends the run after the others finish, and the next run redelivers its record', async () => {
   start(2);
   append(0, 4);
   append(1, 4);
@@ -161,7 +161,7 @@ test('a handler that fails ends the run when the others have ended; the next one
   expect([await again.ended, committed(0), committed(1)]).toEqual([undefined, 4, 4]);
 });
 
-test('a signal ends a run: what is being handled is waited for, the rest is for a loop', async () => {
+test('aborting a run waits for running handlers, and leaves the other records unconsumed', async () => {
   start(1);
   append(0, 4);
   const handlers = new Handlers();
@@ -178,7 +178,7 @@ test('a signal ends a run: what is being handled is waited for, the rest is for 
   expect((value as ConsumerRecord).offset).toBe(1);
 });
 
-test('batches are handed over whole', async () => {
+test('passes whole batches to eachBatch', async () => {
   start(1);
   append(0, 3);
   append(0, 2);
@@ -190,7 +190,7 @@ test('batches are handed over whole', async () => {
   expect([sizes, committed(0)]).toEqual([[3, 2], 5]);
 });
 
-test('a slow partition does not keep the others waiting', async () => {
+test('a slow partition does not block other partitions', async () => {
   start(2);
   append(0, 1);
   const handlers = new Handlers();
@@ -208,7 +208,7 @@ test('a slow partition does not keep the others waiting', async () => {
   handlers.end('0/0');
 });
 
-test('what was taken of a partition that is paused is kept, and goes on when it is resumed', async () => {
+test('keeps the queued records of a paused partition, and handles them after resume', async () => {
   start(1);
   append(0, 4);
   const handlers = new Handlers();
@@ -227,7 +227,7 @@ test('what was taken of a partition that is paused is kept, and goes on when it 
   expect(handlers.begun).toEqual(['0/0', '0/1', '0/2', '0/3']);
 });
 
-test('a seek voids what waits, and waits for what is being handled', async () => {
+test('a seek discards queued records and waits for running handlers', async () => {
   start(1);
   append(0, 4);
   const handlers = new Handlers();
@@ -245,7 +245,7 @@ test('a seek voids what waits, and waits for what is being handled', async () =>
   handlers.end('0/3');
 });
 
-test('a handler that takes longer than max.poll.interval.ms costs the membership, though others go on', async () => {
+test('leaves the group if one handler exceeds max.poll.interval.ms, even if others make progress', async () => {
   start(2);
   append(0, 1);
   append(1, 1);
@@ -270,7 +270,7 @@ test('a handler that takes longer than max.poll.interval.ms costs the membership
   }
 });
 
-test('a handler that never ends costs one membership and its own place: the others go on', async () => {
+test('a handler that never returns causes only one rejoin, and the other handlers continue', async () => {
   start(2);
   append(0, 1);
   const handlers = new Handlers();
@@ -289,7 +289,7 @@ test('a handler that never ends costs one membership and its own place: the othe
     },
   });
   await until(() => signals.length === 1);
-  // Nothing else is being handled that could come back.
+  // No other handler is running that could return.
   await until(() => handlers.open.includes('0/0'), 15_000);
   expect(signals[0]?.aborted).toBe(true);
   handlers.end('0/0');
@@ -302,7 +302,7 @@ test('a handler that never ends costs one membership and its own place: the othe
   expect([joined.size, committed(0), committed(1)]).toEqual([members, 1, 1]);
 });
 
-test('closing gives up waiting for a handler in time to commit what the others have done, and to leave', async () => {
+test('close stops waiting for a handler early enough to commit and leave the group', async () => {
   start(2);
   append(0, 1);
   append(1, 1);
@@ -317,7 +317,7 @@ test('closing gives up waiting for a handler in time to commit what the others h
   });
   await until(() => begun.length === 2);
   const { time } = harness.environment;
-  // Nothing is answered at once.
+  // No request gets an immediate response.
   harness.cluster.intercept(() => ({ kind: 'hold', until: new Promise((resolve) => time.after(20, resolve)) }));
   const at = time.monotonic();
   await harness.run(one.close(4_000));
@@ -326,7 +326,7 @@ test('closing gives up waiting for a handler in time to commit what the others h
   expect(await harness.run(ended)).toBeUndefined();
 });
 
-test('contradictions are refused', async () => {
+test('run rejects invalid or contradictory options', async () => {
   start();
   const one = consumer();
   const handle = (): void => undefined;
@@ -341,7 +341,7 @@ test('contradictions are refused', async () => {
   }
 });
 
-test('the low watermark is the first thing that is not done', () => {
+test('the low watermark is the first unfinished offset', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1e9 }), (seed) => {
       const random = new SeededRandom(seed);

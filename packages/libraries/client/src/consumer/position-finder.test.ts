@@ -1,4 +1,4 @@
-/** Positions that are not in the log, or no longer. */
+/** Positions that are outside the log, or that were truncated. */
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import { settle } from '../testing/index.js';
 import type { HarnessOptions } from '../testing/index.js';
@@ -17,7 +17,7 @@ import {
 
 afterEach(() => harness.close());
 
-test('a position that retention has passed is reset, after what was fetched has been read', async () => {
+test('resets a position that retention has deleted, after delivering the prefetched records', async () => {
   const consumer = start({ autoOffsetReset: 'earliest' });
   append(10);
   await harness.run(consumer.assign([from({ offset: 2 })]));
@@ -30,7 +30,7 @@ test.each<[string, Parameters<typeof start>[0], number, number]>([
   ['goes on with the oldest that is left, unless told otherwise', {}, 2, 10],
   ['goes on at the end of a log that has become shorter', {}, 50, 12],
   ['skips to the end with auto.offset.reset latest', { autoOffsetReset: 'latest' }, 2, 12],
-])('a position out of the log %s', async (_what, options, offset, expected) => {
+])('a consumer with an out-of-range position %s', async (_what, options, offset, expected) => {
   const consumer = start(options);
   append(12);
   harness.cluster.partition('t', 0).deleteRecordsBefore(10);
@@ -41,7 +41,7 @@ test.each<[string, Parameters<typeof start>[0], number, number]>([
   expect(offsets(await reading)).toEqual([expected]);
 });
 
-test('with auto.offset.reset none the loop fails, and goes on after a seek', async () => {
+test('fails on an out-of-range position if auto.offset.reset is none, and resumes after a seek', async () => {
   const consumer = start({ autoOffsetReset: 'none' });
   append(10);
   await harness.run(consumer.assign([from({ offset: 50 })]));
@@ -54,8 +54,8 @@ test('with auto.offset.reset none the loop fails, and goes on after a seek', asy
   expect(offsets(await harness.run(take(consumer, 1)))).toEqual([9]);
 });
 
-describe('where an unclean election has cut off what was read', () => {
-  /** Six records, of which the consumer has read so many; then a leader that has two of them, and five others. */
+describe('log truncation after an unclean election', () => {
+  /** Writes six records and consumes some of them. Then elects a leader that has two of them and five others. */
   async function readAndCut(consumer: Consumer, read: number): Promise<void> {
     appendBatches(3, 2);
     await harness.run(consumer.assign([from('earliest')]));
@@ -66,13 +66,13 @@ describe('where an unclean election has cut off what was read', () => {
     append(5);
   }
 
-  test('a consumer goes back to where the log parts from what it has read', async () => {
+  test('rewinds to the offset where the log diverged after an unclean election', async () => {
     const consumer = start({}, { brokers: 2 });
     await readAndCut(consumer, 6);
     expect(offsets(await harness.run(take(consumer, 5)))).toEqual([2, 3, 4, 5, 6]);
   });
 
-  test('with auto.offset.reset none it fails with where that is', async () => {
+  test('fails with the divergent offset if auto.offset.reset is none', async () => {
     const consumer = start({ autoOffsetReset: 'none' }, { brokers: 2 });
     await readAndCut(consumer, 6);
     const failure = await harness.run(failureOf(take(consumer, 1)));
@@ -82,7 +82,7 @@ describe('where an unclean election has cut off what was read', () => {
     expect(offsets(await harness.run(take(consumer, 5)))).toEqual([2, 3, 4, 5, 6]);
   });
 
-  test('a consumer that was paused meanwhile finds out when it goes on', async () => {
+  test('detects log truncation on resume if it happened while the partition was paused', async () => {
     const consumer = start({}, { brokers: 2 });
     appendBatches(3, 2);
     await harness.run(consumer.assign([from('earliest')]));
@@ -98,7 +98,7 @@ describe('where an unclean election has cut off what was read', () => {
   test.each<[string, HarnessOptions]>([
     ['directly', {}],
     ['through a node that passes on', { bootstrap: 'gateway', client: { route: 'bootstrap' } }],
-  ])('a leader of the past, whose log is behind, is not believed (%s)', async (_way, way) => {
+  ])('does not reset the position because of a stale leader with a shorter log (%s)', async (_way, way) => {
     const consumer = start({}, { brokers: 2, ...way });
     harness.cluster.moveLeader('t', 0, 2);
     append(4);
@@ -111,7 +111,7 @@ describe('where an unclean election has cut off what was read', () => {
       if (method !== 'Fetch' || request?.$case !== 'subscribe') return undefined;
       const { leaderEpoch = -1, lastFetchedEpoch = -1 } = request.subscribe;
       asked.push([leaderEpoch, lastFetchedEpoch]);
-      // As it answers whose own epoch is 0.
+      // The response of a broker whose own leader epoch is 0.
       return { kind: 'error', error: leaderEpoch > 0 ? 'UNKNOWN_LEADER_EPOCH' : 'OFFSET_OUT_OF_RANGE' };
     });
     consumer.pause([T0]);
@@ -141,7 +141,7 @@ describe('where an unclean election has cut off what was read', () => {
     expect(offsets(await harness.run(take(consumer, 2)))).toEqual([0, 1]);
   });
 
-  test('a leader that has everything is gone on with', async () => {
+  test('keeps its position when the new leader has all records', async () => {
     const consumer = start({}, { brokers: 2 });
     append(4);
     await harness.run(consumer.assign([from('earliest')]));

@@ -1,4 +1,4 @@
-/** Where a consumer that is told what to read begins, and how the application moves it. */
+/** Start positions of a consumer with manual assignment, and seek, pause and resume. */
 import type { Assignment } from '../records.js';
 import { isOffsetReset, resetPosition } from './offset-reset.js';
 import { settle } from '../testing/index.js';
@@ -26,7 +26,7 @@ test.each<[string, Assignment['position'], number]>([
   ['a time before all', { timestamp: 1 }, 3],
   ['a time after all', { timestamp: 9_999 }, 10],
   ['nothing, which means auto.offset.reset', undefined, 10],
-])('assign from %s', async (_, position, expected) => {
+])('starts an assigned partition from %s', async (_, position, expected) => {
   const consumer = start();
   append(10);
   harness.cluster.partition('t', 0).deleteRecordsBefore(3);
@@ -36,7 +36,7 @@ test.each<[string, Assignment['position'], number]>([
   expect((await harness.run(take(consumer, 1)))[0]?.offset).toBe(expected);
 });
 
-test('auto.offset.reset by_duration begins with records of that time', async () => {
+test('auto.offset.reset by_duration starts at the records of that age', async () => {
   const consumer = start({ autoOffsetReset: 'by_duration:P0DT0M2.5S' });
   append(10);
   harness.environment.time.advance(3_505 - harness.environment.time.now());
@@ -48,12 +48,12 @@ test('auto.offset.reset by_duration begins with records of that time', async () 
   expect(resetPosition('by_duration:P1DT2H', 93_600_500)).toEqual({ timestamp: 500 });
 });
 
-test('auto.offset.reset none refuses to guess', async () => {
+test('fails without a start position if auto.offset.reset is none', async () => {
   const consumer = start({ autoOffsetReset: 'none' });
   expect((await failureOf(consumer.assign([from(undefined)]))).errorName).toBe('INVALID_REQUEST');
 });
 
-test('what does not exist is not assigned, and what was stays', async () => {
+test('rejects an invalid assignment and keeps the previous one', async () => {
   const consumer = start({ defaultApiTimeoutMs: 2_000 });
   append(1);
   await harness.run(consumer.assign([from('earliest')]));
@@ -72,7 +72,7 @@ test('what does not exist is not assigned, and what was stays', async () => {
   expect(await harness.run(take(consumer, 1))).toHaveLength(1);
 });
 
-test('seek, also in the middle of a batch and of a loop', async () => {
+test('seek takes effect in the middle of a batch and of a loop', async () => {
   const consumer = start();
   append(10);
   append(10);
@@ -92,7 +92,7 @@ test('seek, also in the middle of a batch and of a loop', async () => {
   expect(() => consumer.seek(T0, -1)).toThrow('non-negative integer');
 });
 
-test('a seek that is being looked up outlives a pause, and gives way to a later seek', async () => {
+test('a seek with a pending offset lookup survives a pause, and a later seek replaces it', async () => {
   const consumer = start();
   append(5);
   await harness.run(consumer.assign([from({ offset: 4 })]));
@@ -106,7 +106,7 @@ test('a seek that is being looked up outlives a pause, and gives way to a later 
   expect(consumer.position(T0)).toBe(2);
 });
 
-test('seekToBeginning and seekToEnd', async () => {
+test('seekToBeginning and seekToEnd move to the log start and the log end', async () => {
   const consumer = start();
   append(10);
   await harness.run(consumer.assign([from({ offset: 5 })]));
@@ -116,7 +116,7 @@ test('seekToBeginning and seekToEnd', async () => {
   expect(consumer.position(T0)).toBe(10);
 });
 
-test('offsets of partitions that are not assigned', async () => {
+test('looks up start, end and timestamp offsets of unassigned partitions', async () => {
   const consumer = start();
   append(10);
   harness.cluster.partition('t', 0).deleteRecordsBefore(2);
@@ -136,14 +136,14 @@ test('offsets of partitions that are not assigned', async () => {
 });
 
 test.each([Number.NaN, -1, 0.5, new Date() as never])(
-  'offsetsForTimes refuses %s, which is no time',
+  'offsetsForTimes rejects the invalid timestamp %s',
   async (timestamp) => {
     const failure = await failureOf(start().offsetsForTimes([{ ...T0, timestamp }]));
     expect(failure).toMatchObject({ errorName: 'INVALID_REQUEST', message: expect.stringContaining('milliseconds') });
   },
 );
 
-test('currentLag is what there is beyond the position', async () => {
+test('currentLag returns the number of records after the position', async () => {
   const consumer = start();
   append(10);
   await harness.run(consumer.assign([from('earliest')]));
@@ -152,7 +152,7 @@ test('currentLag is what there is beyond the position', async () => {
   expect(consumer.currentLag(T0)).toBe(6);
 });
 
-test('pause holds a partition back, what was fetched included; resume goes on without a gap', async () => {
+test('pause also withholds prefetched records, and resume continues without a gap', async () => {
   const consumer = start({}, { topics: { t: 2 } });
   appendBatches(5, 10, 0);
   appendBatches(5, 10, 1);
@@ -166,7 +166,7 @@ test('pause holds a partition back, what was fetched included; resume goes on wi
   expect(await isPending(take(consumer, 1).then((records) => expect(records).toEqual([])))).toBe(true);
 });
 
-test('resume goes on without a gap', async () => {
+test('resume continues without a gap', async () => {
   const consumer = start();
   appendBatches(5, 10);
   await harness.run(consumer.assign([from('earliest')]));
@@ -177,7 +177,7 @@ test('resume goes on without a gap', async () => {
   expect(offsets(await harness.run(take(consumer, 35)))).toEqual(range(15, 50));
 });
 
-test('a second assign replaces what was assigned, and drops what was fetched', async () => {
+test('a second assign replaces the assignment and drops prefetched records', async () => {
   const consumer = start({}, { topics: { t: 2 } });
   append(10, { partition: 0 });
   append(10, { partition: 1 });

@@ -1,4 +1,4 @@
-/** Batches that are damaged, leaders that move, and what a consumer may not read. */
+/** Corrupt batches, leader changes and authorization failures while consuming. */
 import { BatchBuilder } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { settle, times } from '../testing/index.js';
@@ -17,7 +17,7 @@ import {
 
 afterEach(() => harness.close());
 
-test('a damaged batch is named and not handed out; a seek goes past it', async () => {
+test('reports a corrupt batch without delivering it, and a seek skips it', async () => {
   const consumer = start();
   append(2);
   const builder = new BatchBuilder({ maxBytes: 1_000 });
@@ -37,7 +37,7 @@ test('a damaged batch is named and not handed out; a seek goes past it', async (
   expect(offsets(await harness.run(take(consumer, 2)))).toEqual([3, 4]);
 });
 
-test('a batch that was damaged on its way is fetched again', async () => {
+test('refetches a batch that was corrupted in transit', async () => {
   const consumer = start();
   append(3);
   const partition = harness.cluster.partition('t', 0);
@@ -55,7 +55,7 @@ test('a batch that was damaged on its way is fetched again', async () => {
   expect(fetches).toBe(3);
 });
 
-test('without check.crcs damaged bytes are not detected', async () => {
+test('does not detect corruption when check.crcs is disabled', async () => {
   const consumer = start({ checkCrcs: false });
   const builder = new BatchBuilder({ maxBytes: 1_000 });
   builder.tryAppend({ key: null, value: Buffer.from('damaged'), headers: [], timestamp: 1 });
@@ -66,14 +66,14 @@ test('without check.crcs damaged bytes are not detected', async () => {
   expect(await harness.run(take(consumer, 1))).toHaveLength(1);
 });
 
-test('a batch that expands beyond the limit is refused', async () => {
+test('rejects a batch whose decompressed size exceeds the limit', async () => {
   const consumer = start({ maxDecompressedBytes: 1_000 });
   append(1_000, { compression: 'zstd' });
   await harness.run(consumer.assign([from('earliest')]));
   expect((await harness.run(failureOf(take(consumer, 1)))).errorName).toBe('MESSAGE_TOO_LARGE');
 });
 
-test('a leader that moves while metadata is late', async () => {
+test('keeps consuming after a leader change while metadata is stale', async () => {
   const consumer = start({}, { brokers: 2 });
   appendBatches(3, 10);
   await harness.run(consumer.assign([from('earliest')]));
@@ -87,7 +87,7 @@ test('a leader that moves while metadata is late', async () => {
   expect(offsets([...first, ...(await harness.run(taking))])).toEqual(range(0, 40));
 });
 
-test('a topic without permission ends the loop', async () => {
+test('fails the loop if the consumer is not authorized to read the topic', async () => {
   const consumer = start();
   append(1);
   await harness.run(consumer.assign([from('earliest')]));
@@ -98,7 +98,7 @@ test('a topic without permission ends the loop', async () => {
   expect(await harness.run(take(consumer, 1))).toHaveLength(1);
 });
 
-test('a topic that may not be seen any more ends the loop, and is read on once it may', async () => {
+test('fails the loop when access to a topic is revoked, and resumes when it is restored', async () => {
   const consumer = start();
   append(1);
   await harness.run(consumer.assign([from('earliest')]));

@@ -1,15 +1,15 @@
-/** Members of groups whose topics are deleted, and made anew under the same names. */
+/** Group members whose topics are deleted and recreated with the same name. */
 import { FAKE_INTERVAL_MS, onMethod } from '../testing/index.js';
 import { append, committed, consumer, harness, pass, Reader, start, until } from './test-kit/group-reading.js';
 
 afterEach(() => harness.close());
 
-test('a recreated topic is read from its start, once, and no offset of the deleted one counts', async () => {
+test('consumes a recreated topic once from its start, ignoring the offsets of the deleted topic', async () => {
   start();
   append(0, 5);
   const one = new Reader(consumer({ autoCommitIntervalMs: 100 }));
   await until(() => committed(0) === 5);
-  // The coordinator hears of it later than the member's metadata.
+  // The coordinator learns of the change later than the member's metadata does.
   const refusal = { kind: 'error', error: 'COORDINATOR_NOT_AVAILABLE' } as const;
   const stop = harness.cluster.intercept(onMethod('ConsumerGroupHeartbeat', refusal));
   await pass(2 * FAKE_INTERVAL_MS);
@@ -30,7 +30,7 @@ test.each([
   [undefined, 3],
   ['latest', 1],
 ] as const)(
-  'a group that had read the deleted topic begins the new one where auto.offset.reset (%s) says',
+  'a group that consumed the deleted topic starts the new one at auto.offset.reset (%s)',
   async (reset, count) => {
     start();
     append(0, 5);
@@ -54,7 +54,7 @@ test.each([
   },
 );
 
-test('offsets of a deleted topic do not count for the new, although a broker has not heard of it', async () => {
+test('does not apply offsets of a deleted topic to its replacement while a broker has stale metadata', async () => {
   start();
   append(0, 5);
   const old = harness.cluster.partition('t', 0);
@@ -65,9 +65,9 @@ test('offsets of a deleted topic do not count for the new, although a broker has
   await until(() => one.records.length === 1);
   await harness.run(one.consumer.close());
   append(0, 2);
-  // Its leader knows the old one still, for a while.
+  // The leader still has the old topic for a while.
   const recreated = harness.cluster.replacePartition('t', old);
-  // One consumer begins at a committed offset, the other looks up where to begin.
+  // One consumer starts at a committed offset, and the other looks up its start offset.
   const two = new Reader(consumer({ autoCommitIntervalMs: 100 }));
   const other = new Reader(consumer({ groupId: 'h', autoCommitIntervalMs: 100 }));
   await pass(3_000);

@@ -17,7 +17,7 @@ function member(options: Parameters<typeof consumer>[0] = {}): Consumer {
 
 const offsetsOf = (records: readonly ConsumerRecord[]) => records.map(({ offset }) => offset);
 
-/** Takes items and leaves the loop, which to the consumer looks the same as an exception. */
+/** Takes items and exits the loop. The consumer cannot distinguish this from an exception. */
 function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
   const loop = async (): Promise<T[]> => {
     const taken: T[] = [];
@@ -27,7 +27,7 @@ function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
   return harness.run(loop());
 }
 
-test('a second loop repeats the last record of the first, unless it was committed', async () => {
+test('a second loop redelivers the last record of the first, unless it was committed', async () => {
   const one = member();
   expect(offsetsOf(await take(one, 3))).toEqual([0, 1, 2]);
   expect(offsetsOf(await take(one, 2))).toEqual([2, 3]);
@@ -49,7 +49,7 @@ test('batches are bounded by count and time, and an unfinished one is neither co
   expect(committed(0)).toBe(6);
 });
 
-test('an open batch is not committed while it fills, and a wakeup delivers it', async () => {
+test('does not commit a batch that is still filling, and delivers it on wakeup', async () => {
   const one = member();
   const batches = one.recordBatches({ maxRecords: 100, maxWaitMs: 100_000 });
   const next = batches.next();
@@ -62,14 +62,14 @@ test('an open batch is not committed while it fills, and a wakeup delivers it', 
   expect(committed(0)).toBe(7);
 });
 
-test('commitRecord commits through the record, and never backward', async () => {
+test('commitRecord commits up to and including the record, and never moves backward', async () => {
   const one = member({ enableAutoCommit: false });
   const records = await take(one, 5);
   for (const record of records.slice(1, 4).reverse()) await harness.run(one.commitRecord(record));
   expect(committed(0)).toBe(4);
 });
 
-test('a generator is not a handler', async () => {
+test('rejects a generator function as a handler', async () => {
   const one = member();
   const eachRecord = function* () {} as unknown as () => void;
   await expect(harness.run(one.run({ eachRecord }))).rejects.toThrow(/returned a generator/);
@@ -77,7 +77,7 @@ test('a generator is not a handler', async () => {
   expect(committed(0) ?? 0).toBe(0);
 });
 
-test('a node that ignores the filter does not make the consumer ignore it', async () => {
+test('does not deliver unfiltered records from a node that ignores the filter', async () => {
   const producer = harness.client.producer();
   await harness.run(Promise.all(['a', 'b'].map((key) => producer.send({ topic: 't', partition: 0, key, value: key }))));
   const warn = jest.spyOn(harness.environment.logger, 'warn');

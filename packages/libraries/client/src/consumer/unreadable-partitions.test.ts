@@ -49,7 +49,7 @@ const WAYS: readonly [string, () => Promise<Consumer>][] = [
   ],
 ];
 
-test.each(WAYS)('%s partitions are read without the one that has no leader, which is named', async (_, start) => {
+test.each(WAYS)('consumes the other %s partitions and reports the one without a leader', async (_, start) => {
   const consumer = await start();
   expect(await harness.run(take(consumer, 2))).toEqual([0, 1]);
   // In a group, a new loop would repeat the uncommitted record before the break.
@@ -63,7 +63,7 @@ test.each(WAYS)('%s partitions are read without the one that has no leader, whic
   expect(warnings()).toHaveLength(1);
 });
 
-test('a leader that is lost while its partition is read is told as well', async () => {
+test('reports a partition that loses its leader while it is being consumed', async () => {
   harness.cluster.moveLeader('t', 2, 3);
   const consumer = harness.client.consumer({ autoOffsetReset: 'earliest' });
   await harness.run(consumer.assign(ALL));
@@ -77,7 +77,7 @@ test('a leader that is lost while its partition is read is told as well', async 
   expect(await harness.run(next)).toEqual([2]);
 });
 
-test('a seek to an end that cannot be looked up is made when it can', async () => {
+test('completes a seek to the log end once the offset lookup becomes possible', async () => {
   const consumer = harness.client.consumer();
   await harness.run(consumer.assign(ALL));
   await harness.run(consumer.seekToBeginning());

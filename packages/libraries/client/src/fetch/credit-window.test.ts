@@ -3,7 +3,7 @@ import { CreditWindow } from './credit-window.js';
 
 class Stream {
   outstanding = 0;
-  /** Bytes this side has and will release. */
+  /** Bytes that this side has received and will release. */
   held = 0;
 
   grant(bytes: number): void {
@@ -12,7 +12,7 @@ class Stream {
   }
 }
 
-test('a lone stream gets the window, and as much again as is released', () => {
+test('a single stream gets the whole window, and new credit for the bytes that it releases', () => {
   const window = new CreditWindow<Stream>(1_000);
   const stream = new Stream();
   window.add(stream);
@@ -25,7 +25,7 @@ test('a lone stream gets the window, and as much again as is released', () => {
   expect(stream.outstanding).toBe(1_000);
 });
 
-test('an idle stream that holds the window starves no other', () => {
+test('an idle stream that holds the window does not starve other streams', () => {
   const window = new CreditWindow<Stream>(1_000);
   const [idle, busy] = [new Stream(), new Stream()];
   window.add(idle);
@@ -41,7 +41,7 @@ test('an idle stream that holds the window starves no other', () => {
   }
 });
 
-test('in any order of events the window is exceeded by at most one message a stream, and no stream starves', () => {
+test('exceeds the window by at most one message per stream and starves no stream, in any event order', () => {
   const message = 300;
   const action = fc.record({
     stream: fc.nat(3),

@@ -6,7 +6,7 @@ import { append, from, harness, offsets, start, take } from '../consumer/test-ki
 
 afterEach(() => harness.close());
 
-/** Who was asked for the partition, and under which rack. */
+/** The nodes that received a fetch for the partition, and the rack in each request. */
 function watch(): string[] {
   const asked: string[] = [];
   harness.cluster.intercept(({ nodeId, method, message }) => {
@@ -28,7 +28,7 @@ async function begin(): Promise<[Consumer, string[]]> {
   return [consumer, asked];
 }
 
-test('records come from the replica that the leader names', async () => {
+test('fetches from the preferred read replica that the leader returns', async () => {
   const [consumer, asked] = await begin();
   append(2);
   expect(offsets(await harness.run(take(consumer, 2)))).toEqual([2, 3]);
@@ -36,7 +36,7 @@ test('records come from the replica that the leader names', async () => {
 });
 
 test.each<ErrorName>(['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR'])(
-  'and from the leader when the replica refuses with %s, which is tried again later',
+  'falls back to the leader when the read replica returns %s, and retries the replica later',
   async (error) => {
     const consumer = start({ clientRack: 'here', autoOffsetReset: 'none' }, { brokers: 2 });
     harness.cluster.partition('t', 0).readers.set('here', 2);
@@ -57,7 +57,7 @@ test.each<ErrorName>(['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'NOT_LEADER
   },
 );
 
-test('a new leader is asked for a nearer replica, and an old one again after five minutes', async () => {
+test('asks the leader for a read replica again after a leader change, or after five minutes', async () => {
   const [consumer, asked] = await begin();
   expect(asked.at(-1)).toBe('2 here');
   const taken = take(consumer, 2);

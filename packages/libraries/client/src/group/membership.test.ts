@@ -1,4 +1,4 @@
-/** Memberships against a cluster in memory: heartbeats by timers, coordinators that move, commits at the right epoch. */
+/** Memberships on an in-memory cluster: timed heartbeats, coordinator changes, and commit epochs. */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { Harness, onMethod, settle, times } from '../testing/index.js';
@@ -15,7 +15,7 @@ function start(options: HarnessOptions = {}): void {
   harness = new Harness({ brokers: 2, topics: { t: 4 }, ...options });
 }
 
-/** What a membership told its application, which releases at once unless told otherwise. */
+/** Records the events of a membership. Releases revoked partitions immediately unless the test disables that. */
 class Application {
   readonly told: string[] = [];
   readonly owned = new Set<string>();
@@ -91,7 +91,7 @@ function requests(method: string): v1.ConsumerGroupHeartbeatRequest[] {
   return seen;
 }
 
-test('a member alone gets everything, with what the group has committed', async () => {
+test('a single member receives all partitions, with their committed offsets', async () => {
   start();
   const one = new Application();
   await until(() => one.owned.size === 4);
@@ -113,7 +113,7 @@ test('a member alone gets everything, with what the group has committed', async 
   await leave(next);
 });
 
-test('news arrive at once, in both directions, and heartbeats are few', async () => {
+test('rebalances within 200 ms when a member joins or leaves, with few heartbeats', async () => {
   start();
   const one = new Application();
   await until(() => one.owned.size === 4);
@@ -132,7 +132,7 @@ test('news arrive at once, in both directions, and heartbeats are few', async ()
   await leave(one);
 });
 
-test('a partition goes to another only when it has been released', async () => {
+test('moves a partition to another member only after it is released', async () => {
   start();
   const one = new Application();
   await until(() => one.owned.size === 4);
@@ -144,13 +144,13 @@ test('a partition goes to another only when it has been released', async () => {
   const revoked = ['t-0', 't-1', 't-2', 't-3'].filter((name) => !one.owned.has(name));
   one.membership.released([{ topic: 't', partition: Number(revoked[0]?.slice(2)) }]);
   await until(() => false, 1_000).catch(() => undefined);
-  // The others are released by themselves when the grace is over.
+  // The other partitions are released automatically when the grace period expires.
   await until(() => two.owned.size === 2);
   expect([...two.owned].sort()).toEqual(revoked);
   await leave(one, two);
 });
 
-test('a member that has been removed loses everything and joins again', async () => {
+test('a removed member loses all partitions and rejoins', async () => {
   start();
   const one = new Application();
   await until(() => one.owned.size === 4);
@@ -161,7 +161,7 @@ test('a member that has been removed loses everything and joins again', async ()
 });
 
 test.each([true, false])(
-  'the coordinator moves and nothing else does (it says who follows: %s)',
+  'keeps the assignment when the coordinator moves (leader hint: %s)',
   async (namesLeaders) => {
     start({ namesLeaders });
     const one = new Application();
@@ -179,7 +179,7 @@ test.each([true, false])(
   },
 );
 
-test('a coordinator that dies is waited for', async () => {
+test('waits for a failed coordinator to return', async () => {
   start();
   const one = new Application();
   await until(() => one.owned.size === 4);
@@ -195,7 +195,7 @@ test('a coordinator that dies is waited for', async () => {
   await leave(one);
 });
 
-test('an attempt at a coordinator that is cut off and has been succeeded is given up', async () => {
+test('abandons a request to an unreachable coordinator once it has been replaced', async () => {
   start();
   const one = new Application();
   await until(() => one.owned.size === 4);
@@ -217,7 +217,7 @@ test('an attempt at a coordinator that is cut off and has been succeeded is give
 });
 
 describe('commits', () => {
-  test('go in the order in which they were asked for', async () => {
+  test('sends commits in the order in which they were requested', async () => {
     start();
     const one = new Application();
     await until(() => one.owned.size === 4);
@@ -237,7 +237,7 @@ describe('commits', () => {
     await leave(one);
   });
 
-  test('of a partition that the coordinator does not know yet are made again, and the others once', async () => {
+  test('retries the commit only for a partition that the coordinator does not know yet', async () => {
     start();
     const one = new Application();
     await until(() => one.owned.size === 4);
@@ -263,7 +263,7 @@ describe('commits', () => {
     await leave(one);
   });
 
-  test('of a partition that is refused for as long as there is time end with why, and the others stand', async () => {
+  test('reports the last error for a partition whose commit fails until the timeout, and commits the others', async () => {
     start();
     const one = new Application();
     await until(() => one.owned.size === 4);
@@ -284,13 +284,13 @@ describe('commits', () => {
   });
 
   test.each([false, true])(
-    'of a topic that is deleted end at once, with an error that says so (recreated: %s)',
+    'fails a commit for a deleted topic immediately, with an explanation (recreated: %s)',
     async (isRecreated) => {
       start({ topics: { t: 4, other: 1 } });
       const one = new Application({ topics: ['t', 'other'] });
       await until(() => one.owned.size === 5);
       await harness.client.router.view.ensureTopic('t', { timeoutMs: 1_000, allowAutoTopicCreation: false });
-      // What the coordinator says of it arrives later.
+      // The coordinator's update about the deletion arrives later.
       const stop = harness.cluster.intercept(onMethod('ConsumerGroupHeartbeat', { kind: 'drop' }));
       harness.cluster.deleteTopic('t');
       if (isRecreated) harness.cluster.createTopic('t', 4);
@@ -311,7 +311,7 @@ describe('commits', () => {
     },
   );
 
-  test('are of the epoch at which they were asked for, also when they come late', async () => {
+  test('retries a commit with the member epoch at which it was requested', async () => {
     start();
     const one = new Application();
     await until(() => one.owned.size === 4);
@@ -335,7 +335,7 @@ describe('commits', () => {
     await leave(one, two);
   });
 
-  test('of a partition that the member has heard of by its coordinator alone are made again', async () => {
+  test('retries the commit of an assigned partition that is not in the client metadata yet', async () => {
     start();
     const one = new Application();
     await until(() => one.owned.size === 4);
@@ -354,7 +354,7 @@ describe('commits', () => {
     await leave(one);
   });
 
-  test('of a partition are made no more when the membership is lost meanwhile', async () => {
+  test('stops retrying a commit when the membership is lost', async () => {
     start();
     const one = new Application();
     await until(() => one.owned.size === 4);
@@ -372,7 +372,7 @@ describe('commits', () => {
     await leave(one);
   });
 
-  test('of a life that is over are not made in the next', async () => {
+  test('does not send commits from a lost membership after rejoining', async () => {
     start();
     const one = new Application();
     await until(() => one.owned.size === 4);
@@ -396,7 +396,7 @@ describe('commits', () => {
   });
 });
 
-test('a partition that is taken away before its offset was fetched is never heard of', async () => {
+test('does not report a partition that is revoked before its committed offset was fetched', async () => {
   start();
   const { cluster } = harness;
   let release: () => void = () => undefined;
@@ -417,7 +417,7 @@ test('a partition that is taken away before its offset was fetched is never hear
   await leave(one, two);
 });
 
-test('a membership is resumed where its node is gone, and nothing moves', async () => {
+test('resumes a membership after its node fails, without moving partitions', async () => {
   start();
   const one = new Application({ isResumable: true });
   const other = new Application();
@@ -447,7 +447,7 @@ function cluster() {
   return harness.cluster.groups.group('g');
 }
 
-test('a static member that stops and comes back moves nothing', async () => {
+test('a static member that stops and returns keeps its partitions', async () => {
   start();
   const one = new Application({ instanceId: 'i' });
   const other = new Application();
@@ -462,7 +462,7 @@ test('a static member that stops and comes back moves nothing', async () => {
   await leave(again, other);
 });
 
-test('what can never be is told, once', async () => {
+test('reports a fatal group error once', async () => {
   start();
   harness.cluster.intercept(({ method }) =>
     method === 'ConsumerGroupHeartbeat' ? { kind: 'error', error: 'GROUP_AUTHORIZATION_FAILED' } : undefined,
@@ -473,7 +473,7 @@ test('what can never be is told, once', async () => {
   expect(one.told).toEqual([]);
 });
 
-test('leaving takes no longer than it may', async () => {
+test('leave returns within its timeout', async () => {
   start();
   const one = new Application();
   await until(() => one.owned.size === 4);

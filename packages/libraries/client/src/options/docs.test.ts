@@ -1,4 +1,4 @@
-/** The comment of every option, which `barnabas explain` shows, tells its default and Kafka's name as the option's table has them. */
+/** Each option's doc comment, which `barnabas explain` shows, must match the default and Kafka name in the option table. */
 import fs from 'node:fs';
 import path from 'node:path';
 import { CONNECTION_OPTIONS } from './connection-options.js';
@@ -19,7 +19,7 @@ const options = Object.entries({
   Object.entries<OptionSpec<unknown>>(table).map(([name, spec]) => [section, name, spec] as const),
 );
 
-test.each(options)('%s %s', (section, name, { kafka, default: value }) => {
+test.each(options)('documents the default and the Kafka name of the %s option %s', (section, name, { kafka, default: value }) => {
   const rows = list.filter((line) => line.startsWith(`${section}|${name}|`)).map((line) => line.split('|'));
   expect(rows).toHaveLength(1);
   const [, , , byDefault, names] = rows[0] ?? [];

@@ -12,7 +12,7 @@ function refusal(run: () => unknown): BarnabasError {
   throw new Error('nothing was refused');
 }
 
-test('a producer has the defaults of Kafka', () => {
+test('producer options have the same defaults as in Kafka', () => {
   expect(resolveProducerOptions({})).toMatchObject({
     acks: 'all',
     lingerMs: 5,
@@ -29,7 +29,7 @@ test('a producer has the defaults of Kafka', () => {
   });
 });
 
-test('a consumer has the defaults of Kafka', () => {
+test('consumer options have the same defaults as in Kafka', () => {
   expect(resolveConsumerOptions({})).toMatchObject({
     isolationLevel: 'read_uncommitted',
     autoOffsetReset: 'latest',
@@ -41,7 +41,7 @@ test('a consumer has the defaults of Kafka', () => {
   });
 });
 
-test('an unknown option is refused with the nearest known one', () => {
+test('rejects an unknown option and suggests the closest known one', () => {
   const nearest = (name: string): unknown => refusal(() => resolveProducerOptions({ [name]: 1 })).facts?.['nearest'];
   expect(nearest('lingerMS')).toBe('lingerMs');
   expect(nearest('bachSize')).toBe('batchSize');
@@ -52,7 +52,7 @@ test('an unknown option is refused with the nearest known one', () => {
   );
 });
 
-/** Of ProducerConfig and ConsumerConfig of Apache Kafka 4, but for what plain JavaScript does. */
+/** From ProducerConfig and ConsumerConfig of Apache Kafka 4, except for features that plain JavaScript provides. */
 const KAFKA_OPTIONS = {
   producer: `acks batch.size bootstrap.servers buffer.memory client.dns.lookup client.id compression.gzip.level
     compression.lz4.level compression.type compression.zstd.level connections.max.idle.ms delivery.timeout.ms
@@ -76,7 +76,7 @@ const KAFKA_OPTIONS = {
 test.each([
   ['producer', PRODUCER_OPTIONS, resolveProducerOptions],
   ['consumer', CONSUMER_OPTIONS, resolveConsumerOptions],
-] as const)('every option of Kafka’s %s is here, or refused with what to do', (owner, table, resolve) => {
+] as const)('supports every option of Kafka’s %s, or rejects it with a remedy', (owner, table, resolve) => {
   const names = new Set(Object.values(table).map(({ kafka }: { readonly kafka?: string }) => kafka));
   const missing = KAFKA_OPTIONS[owner].split(/\s+/).filter((name) => !names.has(name));
   expect(missing).toContain('client.dns.lookup');
@@ -100,28 +100,28 @@ test.each([
   [{ enableIdempotence: true, maxInFlight: 6 }, 'maxInFlight must be at most 5 when enableIdempotence is set, not 6'],
   [{ enableIdempotence: true, retries: 0 }, 'retries must be greater than 0 when enableIdempotence is set, not 0'],
   [{ compressionType: 'lz4', compressionLevel: 3 }, 'lz4 does not support a compression level'],
-])('%j is refused', (options, message) => {
+])('rejects the producer options %j', (options, message) => {
   const error = refusal(() => resolveProducerOptions(options as never));
   expect(error.errorName).toBe('INVALID_CONFIG');
   expect(error.message).toContain(message);
 });
 
-test('idempotence is on where it can be, and off elsewhere unless it is asked for', () => {
+test('enables idempotence by default, unless other options conflict with it', () => {
   expect(resolveProducerOptions({ acks: 1 }).enableIdempotence).toBe(false);
   expect(resolveProducerOptions({ maxInFlight: 6 }).enableIdempotence).toBe(false);
   expect(resolveProducerOptions({ enableIdempotence: false }).enableIdempotence).toBe(false);
 });
 
-test('a default delivery timeout grows with what it must cover', () => {
+test('raises the default delivery timeout to cover the linger time and the request timeout', () => {
   expect(resolveProducerOptions({ requestTimeoutMs: 200_000 }).deliveryTimeoutMs).toBe(200_005);
 });
 
-test('every option but our own has its Kafka name', () => {
+test('every option except the Barnabas-specific ones has a Kafka name', () => {
   const without = Object.entries(PRODUCER_OPTIONS).filter(([, { kafka }]) => kafka === undefined);
   expect(without.map(([name]) => name)).toEqual(['compressionLevel']);
 });
 
-test('bootstrap is a list or a text with commas, of addresses', () => {
+test('accepts bootstrap addresses as an array or a comma-separated string', () => {
   const bootstrap = (value: unknown): unknown => resolveClientOptions({ bootstrap: value } as never).bootstrap;
   expect(bootstrap('a:1, b:2')).toEqual(['a:1', 'b:2']);
   expect(bootstrap(['a:1', '[::1]:2'])).toEqual(['a:1', '[::1]:2']);
@@ -131,7 +131,7 @@ test('bootstrap is a list or a text with commas, of addresses', () => {
   }
 });
 
-test('what belongs to a connector is not given beside one', () => {
+test('rejects connection options that are passed together with a connector', () => {
   const error = refusal(() => resolveClientOptions({ connector: {} as never, interceptors: [{} as never] }));
   expect(error.message).toContain('Pass them to the connector');
 });

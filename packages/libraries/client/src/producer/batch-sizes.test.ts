@@ -1,4 +1,4 @@
-/** How large batches and requests get: behind others, beside the limits of topics and nodes. */
+/** Batch and request sizes: batches that queue up, and the size limits of topics and nodes. */
 import { readBatchHeader } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { ProducerOptions } from '../options/producer-options.js';
@@ -19,12 +19,12 @@ const countTo = (count: number): number[] => Array.from({ length: count }, (_, i
 
 const stored = () => harness.cluster.partition('t', 0).batches.map((batch) => readBatchHeader(batch));
 
-describe('batches behind others of their partition', () => {
+describe('batches queued after other batches of their partition', () => {
   const VALUE = 'v'.repeat(150);
   const send = (producer: Producer, count: number) =>
     harness.run(Promise.all(Array.from({ length: count }, () => producer.send({ topic: 't', value: VALUE }))));
 
-  test('grow beyond batch.size, to 16 times that, and keep their order', async () => {
+  test('queued batches grow up to 16 times batch.size and keep their order', async () => {
     const producer = start({ batchSize: 500 });
     await send(producer, 1);
     const seen = watchBatches(harness.cluster);
@@ -33,13 +33,13 @@ describe('batches behind others of their partition', () => {
     expect(seen.map(({ recordCount }) => recordCount)).toEqual([2, 49, 49]);
   });
 
-  test('do not where the producer is not idempotent', async () => {
+  test('queued batches stay within batch.size if the producer is not idempotent', async () => {
     const producer = start({ batchSize: 500, enableIdempotence: false });
     await send(producer, 100);
     expect(new Set(stored().map(({ recordCount }) => recordCount))).toEqual(new Set([2]));
   });
 
-  test('keep to batch.size once a leader has refused one for its size', async () => {
+  test('queued batches stay within batch.size after a leader rejects one as too large', async () => {
     const producer = start({ batchSize: 500 });
     await send(producer, 1);
     harness.cluster.intercept(refuseEntries(1, 'MESSAGE_TOO_LARGE'));
@@ -51,11 +51,11 @@ describe('batches behind others of their partition', () => {
   });
 });
 
-describe('limits of others', () => {
+describe('size limits of topics and nodes', () => {
   test.each([
     ['idempotent', {}],
     ['plain', { acks: 1 }],
-  ] as const)('a node that takes less at once than max.request.size gets less (%s)', async (_, options) => {
+  ] as const)('sends smaller requests to a node whose limit is below max.request.size (%s)', async (_, options) => {
     const producer = start({ ...options, batchSize: 1_000, maxRequestSize: 20_000 }, { topics: { t: 8 } });
     await harness.run(producer.partitionsFor('t'));
     harness.cluster.intercept(({ method, message }) => {
@@ -75,7 +75,7 @@ describe('limits of others', () => {
     }
   });
 
-  test('what is larger than the topic allows is split until it fits, in order and once', async () => {
+  test('splits a batch that exceeds the topic limit, without reordering or duplicates', async () => {
     const producer = start({ batchSize: 16_384 }, { maxMessageBytes: 1_000 });
     const sent = Array.from({ length: 100 }, (_, index) =>
       producer.send({ topic: 't', key: `${index}`, value: Buffer.alloc(100, index), timestamp: 1_000 + index }),
@@ -89,7 +89,7 @@ describe('limits of others', () => {
     await harness.run(producer.flush());
   });
 
-  test('flush waits for the parts, and memory is given back', async () => {
+  test('flush waits for the parts of a split batch, and their memory is released', async () => {
     const producer = start({ lingerMs: 60_000, bufferMemory: 20_000 }, { maxMessageBytes: 1_000 });
     const sent = Array.from({ length: 50 }, () => producer.send({ topic: 't', value: Buffer.alloc(100) }));
     await harness.run(producer.flush());

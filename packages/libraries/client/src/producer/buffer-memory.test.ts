@@ -2,7 +2,7 @@ import { BufferMemory } from './buffer-memory.js';
 
 const KIB = 1024;
 
-test('a batch of any batch.size begins small and grows as it needs to', () => {
+test('a batch buffer starts small and grows on demand, regardless of batch.size', () => {
   const memory = new BufferMemory(200 * KIB, 100 * KIB);
   const small = memory.take() as Buffer;
   expect(small.length).toBe(16 * KIB);
@@ -12,7 +12,7 @@ test('a batch of any batch.size begins small and grows as it needs to', () => {
   expect(memory.take()?.length).toBe(16 * KIB);
 });
 
-test('buffers that are taken never hold more than there is', () => {
+test('allocated buffers never exceed the total buffer memory', () => {
   const memory = new BufferMemory(48 * KIB, 48 * KIB);
   const [first, second] = [memory.take() as Buffer, memory.take() as Buffer];
   expect(memory.exchange(first, 40 * KIB)).toBeUndefined();
@@ -22,12 +22,12 @@ test('buffers that are taken never hold more than there is', () => {
   expect(memory.take()).toBeUndefined();
 });
 
-test('what can never fit is refused', () => {
+test('rejects an allocation that is larger than the total buffer memory', () => {
   const memory = new BufferMemory(16 * KIB, 16 * KIB);
   expect(() => memory.exchange(memory.take() as Buffer, 17 * KIB)).toThrow('buffer.memory (16384 bytes)');
 });
 
-test('a buffer is used again only if it is given back', () => {
+test('reuses a buffer only after it has been returned', () => {
   const memory = new BufferMemory(64 * KIB, 16 * KIB);
   const [first, second] = [memory.take() as Buffer, memory.take() as Buffer];
   memory.release(first.length, first);

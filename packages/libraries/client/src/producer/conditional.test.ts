@@ -1,4 +1,4 @@
-/** Appends on a condition, over leaders that refuse, fall silent and change. */
+/** Conditional appends, with leaders that reject requests, stop responding and change. */
 import { readBatchHeader } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import { Harness, onMethod, times } from '../testing/index.js';
@@ -11,7 +11,7 @@ afterEach(() => harness.close());
 
 const event = { topic: 't', partition: 0, key: 'a', value: 'v' };
 
-test.each(['disconnect-after', 'drop-answer'] as const)('a retry is no conflict (%s)', async (kind) => {
+test.each(['disconnect-after', 'drop-answer'] as const)('a retried conditional append does not conflict with itself (%s)', async (kind) => {
   const producer = harness.client.producer({ requestTimeoutMs: 1_000 });
   await harness.run(producer.send(event));
   harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind })));
@@ -20,7 +20,7 @@ test.each(['disconnect-after', 'drop-answer'] as const)('a retry is no conflict 
   expect(harness.cluster.records('t', 0)).toHaveLength(3);
 });
 
-test('a refused append leaves its producer id to the next, and appends at once have one each', async () => {
+test('reuses the producer id of a rejected append, and uses separate ids for concurrent appends', async () => {
   const producer = harness.client.producer();
   const first = producer.send(event, { expectedLastOffset: 7 }).catch((error: BarnabasError) => error.errorName);
   expect(await harness.run(first)).toBe('APPEND_CONFLICT');
@@ -40,7 +40,7 @@ test.each([
   ['no place', [{ topic: 't', value: 'v' }], { expectedEndOffset: 0 }],
   ['a key that the record lacks', [{ topic: 't', partition: 0, value: 'v' }], { expectedLastOffset: 0 }],
   ['half an offset', [event], { expectedEndOffset: 0.5 }],
-])('%s is refused before anything is sent', async (_what, records, condition) => {
+])('rejects a conditional append with %s before sending', async (_what, records, condition) => {
   const appending = harness.client.producer().append(records, condition);
   const error = await harness.run(appending.catch((thrown: BarnabasError) => thrown.errorName));
   expect(error).toBe('INVALID_REQUEST');

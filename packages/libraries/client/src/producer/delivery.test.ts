@@ -1,4 +1,4 @@
-/** What a producer does when leaders refuse, vanish, move, or answer late. */
+/** Producer behavior when leaders reject requests, fail, move or respond late. */
 import { deferred } from '@barnabas/common';
 import { decodeRecords, readBatchHeader } from '@barnabas/protocol';
 import type { BatchHeader, ErrorName, v1, BarnabasError } from '@barnabas/protocol';
@@ -25,7 +25,7 @@ function numbers(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `${index}`);
 }
 
-/** Sends numbers so that each makes a batch of its own. */
+/** Sends numbered records, each in its own batch. */
 async function sendBatches(producer: Producer, count: number, from = 0): Promise<RecordMetadata[]> {
   const sent: Promise<RecordMetadata>[] = [];
   for (let index = 0; index < count; index++) {
@@ -57,7 +57,7 @@ describe('retries', () => {
     'UNKNOWN_TOPIC_OR_PARTITION',
     'KAFKA_STORAGE_ERROR',
     'REQUEST_TIMED_OUT',
-  ])('after %s everything arrives once and in order', async (error) => {
+  ])('writes every record once and in order after %s', async (error) => {
     const producer = start();
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(refuseEntries(3, error));
@@ -66,11 +66,11 @@ describe('retries', () => {
     expect(results.map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
   });
 
-  test('what is pipelined behind a failure goes out again in order, under its numbers', async () => {
+  test('resends the batches pipelined after a failed one in order, with the same sequence numbers', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 1));
     const gate = deferred<void>();
-    // The first of the four is refused, so those behind it meet a gap.
+    // The first of the four batches is rejected, so the later ones are out of sequence.
     const then = { kind: 'entries', error: (): ErrorName => 'NOT_ENOUGH_REPLICAS' } as const;
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'hold', until: gate.promise, then })));
     const sent = sendBatches(producer, 4, 1);
@@ -82,7 +82,7 @@ describe('retries', () => {
     expect(new Set(stored().map(({ producerEpoch }) => producerEpoch))).toEqual(new Set([0]));
   });
 
-  test('a lost answer leaves no duplicate', async () => {
+  test('a lost produce response does not cause a duplicate', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' })));
@@ -91,7 +91,7 @@ describe('retries', () => {
     expect(results.map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5]);
   });
 
-  test('an answer that does not come ends the stream, and the batch is sent again', async () => {
+  test('closes the stream and resends the batch when a response times out', async () => {
     const producer = start({ requestTimeoutMs: 1_000 });
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'drop-answer' })));
@@ -99,7 +99,7 @@ describe('retries', () => {
     expect(values()).toEqual(numbers(4));
   });
 
-  test('a leader that moves is followed, also where metadata is late', async () => {
+  test('follows a leader change even while metadata is stale', async () => {
     const producer = start({}, { brokers: 3, namesLeaders: false });
     await harness.run(sendBatches(producer, 1));
     harness.cluster.freezeMetadata();
@@ -112,7 +112,7 @@ describe('retries', () => {
     expect(values()).toEqual(numbers(6));
   });
 
-  test('a leader that is named by the one before is followed at once, without metadata', async () => {
+  test('follows the leader hint in an error immediately, without a metadata refresh', async () => {
     const producer = start({}, { brokers: 3 });
     await harness.run(sendBatches(producer, 1));
     harness.cluster.freezeMetadata();
@@ -125,10 +125,10 @@ describe('retries', () => {
     harness.cluster.thawMetadata();
   });
 
-  test('a leader that is succeeded and does not answer is not waited for', async () => {
+  test('stops waiting for an unresponsive leader once it has been replaced', async () => {
     const producer = start({}, { brokers: 2 });
     await harness.run(sendBatches(producer, 1));
-    // It stands still: it has appended some and not others, and says nothing.
+    // The leader stalls: it has appended only some of the batches, and does not respond.
     let messages = 0;
     harness.cluster.intercept(({ nodeId, method }) => {
       if (nodeId !== 1 || method !== 'ProduceStream') return undefined;
@@ -144,7 +144,7 @@ describe('retries', () => {
     expect(harness.environment.clock.monotonic() - begunMs).toBeLessThan(1_000);
   });
 
-  test('an answer of a leader that was given up changes nothing', async () => {
+  test('ignores a late response from an abandoned leader', async () => {
     const producer = start({}, { brokers: 2 });
     await harness.run(sendBatches(producer, 1));
     const gate = deferred<void>();
@@ -162,13 +162,13 @@ describe('retries', () => {
     expect(values()).toEqual(numbers(4));
   });
 
-  test('a batch without a sequence is never sent to a successor before its leader has answered', async () => {
+  test('does not send a non-idempotent batch to a new leader before the old leader responds', async () => {
     const producer = start({ enableIdempotence: false, requestTimeoutMs: 5_000 }, { brokers: 2 });
     await harness.run(sendBatches(producer, 1));
     const gate = deferred<void>();
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'hold-answer', until: gate.promise })));
     const sent = sendBatches(producer, 1, 1);
-    // The watch is opened, so that the move is heard of.
+    // The metadata watch opens, so that the producer learns of the leader change.
     for (let step = 0; step < 5; step++) {
       await settle(30);
       harness.environment.time.advance(50);
@@ -182,7 +182,7 @@ describe('retries', () => {
     expect(values()).toEqual(numbers(2));
   });
 
-  test('a broker that stops and comes back is found again', async () => {
+  test('reconnects to a broker that restarts', async () => {
     const producer = start({}, { brokers: 2 });
     await harness.run(sendBatches(producer, 1));
     harness.cluster.stopBroker(1);
@@ -195,7 +195,7 @@ describe('retries', () => {
     expect(values()).toEqual(numbers(6));
   });
 
-  test('a final error fails the batch, and those behind it arrive', async () => {
+  test('a non-retriable error fails one batch, and later batches are still written', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 1));
     const gate = deferred<void>();
@@ -213,7 +213,7 @@ describe('retries', () => {
     expect(values()).toEqual(numbers(6));
   });
 
-  test('retries says how often', async () => {
+  test('the retries option limits the number of attempts', async () => {
     const producer = start({ retries: 2 });
     await harness.run(sendBatches(producer, 1));
     const seen = watchBatches(harness.cluster);
@@ -222,7 +222,7 @@ describe('retries', () => {
     expect(seen).toHaveLength(3);
   });
 
-  test('pauses grow between attempts', async () => {
+  test('increases the backoff between attempts', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 1));
     const at: number[] = [];
@@ -245,7 +245,7 @@ describe('without idempotence', () => {
   test.each<[string, ProducerOptions]>([
     ['acks 1', { acks: 1, maxInFlight: 5 }],
     ['acks all', { enableIdempotence: false, maxInFlight: 10 }],
-  ])('%s keeps the order all the same, with one request a partition on its way', async (_, options) => {
+  ])('with %s and no idempotence, keeps the order with one in-flight request per partition', async (_, options) => {
     const producer = start(options);
     await harness.run(sendBatches(producer, 1));
     const seen = watchBatches(harness.cluster);
@@ -255,7 +255,7 @@ describe('without idempotence', () => {
     expect(seen.every(({ producerId }) => producerId === -1)).toBe(true);
   });
 
-  test('what gathers while a request is on its way goes with the next one', async () => {
+  test('sends the records that accumulate during an in-flight request in the next request', async () => {
     const producer = start({ acks: 1, batchSize: 100 });
     await harness.run(sendBatches(producer, 1));
     const gate = deferred<void>();
@@ -274,7 +274,7 @@ describe('without idempotence', () => {
     expect(values()).toEqual(numbers(41));
   });
 
-  test('a lost answer is at least once', async () => {
+  test('without idempotence, a lost response can duplicate a record but not lose it', async () => {
     const producer = start({ acks: 1 });
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' })));
@@ -283,8 +283,8 @@ describe('without idempotence', () => {
   });
 });
 
-describe('sequences', () => {
-  test('count on over batches and are the same when sent again', async () => {
+describe('sequence numbers', () => {
+  test('sequence numbers continue across batches and stay the same on a retry', async () => {
     const producer = start();
     const seen = watchBatches(harness.cluster);
     harness.cluster.intercept(refuseEntries(1, 'NOT_ENOUGH_REPLICAS'));
@@ -296,7 +296,7 @@ describe('sequences', () => {
     expect(new Set(seen.map(({ producerId }) => producerId)).size).toBe(1);
   });
 
-  test('no more than five batches of a partition are on their way', async () => {
+  test('keeps at most five batches per partition in flight', async () => {
     const producer = start({ maxInFlight: 5 });
     await harness.run(sendBatches(producer, 1));
     const seen = watchBatches(harness.cluster);
@@ -310,7 +310,7 @@ describe('sequences', () => {
     expect(values()).toEqual(numbers(21));
   });
 
-  test('a leader that lost records makes the producer go on in a new epoch', async () => {
+  test('bumps the producer epoch when the leader has lost records', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 5));
     harness.cluster.partition('t', 0).truncateTo(2);
@@ -327,7 +327,7 @@ describe('sequences', () => {
     ]);
   });
 
-  test('a leader that remembers nothing of the producer likewise', async () => {
+  test('bumps the producer epoch when the leader has lost the producer state', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 3));
     harness.cluster.partition('t', 0).forgetProducers();
@@ -335,7 +335,7 @@ describe('sequences', () => {
     expect(values()).toEqual(numbers(6));
   });
 
-  test('but it fails a batch that such a leader may have had before', async () => {
+  test('fails a possibly written batch when the leader has lost the producer state', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 3));
     const partition = harness.cluster.partition('t', 0);
@@ -349,7 +349,7 @@ describe('sequences', () => {
   });
 
   test.each<ErrorName>(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID', 'INVALID_PRODUCER_EPOCH'])(
-    'a batch that may be in a log gets no new sequence number for %s of another leader',
+    'does not renumber a possibly written batch after %s',
     async (error) => {
       const producer = start();
       await harness.run(sendBatches(producer, 3));
@@ -368,7 +368,7 @@ describe('sequences', () => {
     },
   );
 
-  test('each batch says which leader epoch is known', async () => {
+  test('sends the current leader epoch with each batch', async () => {
     const producer = start({}, { brokers: 2 });
     const epochs: unknown[] = [];
     harness.cluster.intercept(({ method, message }) => {
@@ -381,11 +381,11 @@ describe('sequences', () => {
     harness.cluster.moveLeader('t', 0, 2);
     await settle(20);
     await harness.run(sendBatches(producer, 1, 1));
-    // The old leader, which refuses, names the new one and its epoch.
+    // The old leader's error contains the new leader and its epoch.
     expect(epochs).toEqual([0, 0, 1]);
   });
 
-  test('a producer whose epoch is taken gets another id', async () => {
+  test('gets a new producer id when another producer has bumped its epoch', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 2));
     const [{ producerId } = { producerId: -1 }] = stored();
@@ -395,7 +395,7 @@ describe('sequences', () => {
     expect(new Set(stored().map((header) => header.producerId)).size).toBe(2);
   });
 
-  test('a batch that the leader had too long ago counts as appended', async () => {
+  test('treats DUPLICATE_SEQUENCE_NUMBER as success with an unknown offset', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(refuseEntries(1, 'DUPLICATE_SEQUENCE_NUMBER'));
@@ -403,7 +403,7 @@ describe('sequences', () => {
     expect(result?.offset).toBe(-1);
   });
 
-  test('there is no sending before there is a producer id, and without one records fail', async () => {
+  test('sends nothing before it has a producer id, and fails records if it cannot get one', async () => {
     const producer = start({ deliveryTimeoutMs: 2_000, requestTimeoutMs: 1_000 });
     const stop = harness.cluster.intercept(
       onMethod('InitProducerId', { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' }),
@@ -415,7 +415,7 @@ describe('sequences', () => {
     expect(values()).toEqual(['0']);
   });
 
-  test('each partition counts for itself', async () => {
+  test('keeps separate sequence numbers for each partition', async () => {
     const producer = start({}, { topics: { t: 2 } });
     const send = (partition: number, value: string) => producer.send({ topic: 't', partition, value });
     await harness.run(Promise.all([send(0, '0'), send(1, '0')]));
@@ -429,8 +429,8 @@ describe('sequences', () => {
   });
 });
 
-describe('batches that are refused for some of their records', () => {
-  test('a batch that was damaged on its way is sent again, a few times', async () => {
+describe('batches rejected because of individual records', () => {
+  test('retries a batch that was corrupted in transit a limited number of times', async () => {
     const producer = start();
     const stop = harness.cluster.intercept(refuseEntries(2, 'CORRUPT_MESSAGE'));
     await harness.run(sendBatches(producer, 4));
@@ -443,7 +443,7 @@ describe('batches that are refused for some of their records', () => {
     expect(harness.environment.time.monotonic() - startedMs).toBeLessThan(5_000);
   });
 
-  test('of the batches of one request without sequences only the damaged one fails', async () => {
+  test('fails only the corrupt batch of a non-idempotent request', async () => {
     const producer = start({ acks: 1, batchSize: 100 });
     await harness.run(producer.send({ topic: 't', value: 'first' }));
     harness.cluster.intercept(({ method, message }) => {
@@ -464,7 +464,7 @@ describe('batches that are refused for some of their records', () => {
     expect(values()).toEqual(['first', text('a'), text('b')]);
   });
 
-  test('a record that is too large alone fails alone', async () => {
+  test('fails only the oversized record of a batch', async () => {
     const producer = start({}, { maxMessageBytes: 1_000 });
     const outcomes = ['a', 'large', 'b'].map((value) =>
       producer.send({ topic: 't', value: value === 'large' ? Buffer.alloc(2_000) : value }).then(
@@ -479,7 +479,7 @@ describe('batches that are refused for some of their records', () => {
   test.each([
     ['INVALID_RECORD', 'all'],
     ['INVALID_TIMESTAMP', 1],
-  ] as const)('a record that its topic refuses with %s fails alone, with acks %s', async (error, acks) => {
+  ] as const)('fails only the record that the topic rejects with %s (acks %s)', async (error, acks) => {
     const producer = start({ acks });
     const isBad = ({ payload }: v1.ProduceEntry): boolean =>
       payload?.$case === 'batch' && decodeRecords(payload.batch).some(({ value }) => value?.length === 3);
@@ -503,7 +503,7 @@ describe('batches that are refused for some of their records', () => {
 describe('delivery.timeout.ms', () => {
   const short: ProducerOptions = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000 };
 
-  test('a record that no leader takes fails at its end', async () => {
+  test('fails a record that no leader accepts within delivery.timeout.ms', async () => {
     const producer = start(short);
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(refuseEntries(1_000, 'NOT_ENOUGH_REPLICAS'));
@@ -515,7 +515,7 @@ describe('delivery.timeout.ms', () => {
     expect(took).toBeLessThan(3_100);
   });
 
-  test('a record that was never sent fails too, and says so', async () => {
+  test('reports that an expired record was never sent', async () => {
     const producer = start(short);
     await harness.run(sendBatches(producer, 1));
     harness.cluster.stopBroker(1);
@@ -525,7 +525,7 @@ describe('delivery.timeout.ms', () => {
     expect(failure.message).toContain('leader was unreachable');
   });
 
-  test('after a batch that may or may not be there, the next ones arrive once', async () => {
+  test('writes later batches exactly once after a batch with an unknown outcome', async () => {
     for (const kind of ['drop', 'drop-answer'] as const) {
       const producer = start(short);
       await harness.run(sendBatches(producer, 1));
@@ -541,8 +541,8 @@ describe('delivery.timeout.ms', () => {
   });
 });
 
-describe('a request for many partitions', () => {
-  it('settles what an early part of its answer says, and leaves the rest to the last', async () => {
+describe('requests for many partitions', () => {
+  it('completes the batches in a partial response without waiting for the final response', async () => {
     const producer = start({}, { topics: { t: 3 } });
     const gate = deferred<void>();
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'answer-in-parts', until: gate.promise })));
@@ -553,7 +553,7 @@ describe('a request for many partitions', () => {
     await sent[0];
     await settle();
     expect(done).toEqual([0]);
-    // The partition that is done does not wait for the others.
+    // The finished partition does not wait for the others.
     await producer.send({ topic: 't', partition: 0, value: 'b' });
     expect(values(0)).toEqual(['a', 'b']);
     gate.resolve();
@@ -562,7 +562,7 @@ describe('a request for many partitions', () => {
     expect([values(1), values(2)]).toEqual([['a'], ['a']]);
   });
 
-  it('is split into requests that the leader answers one by one, all on their way at once', async () => {
+  it('splits a request for many partitions into several concurrent requests', async () => {
     const producer = start({}, { topics: { t: 300 } });
     await producer.send({ topic: 't', partition: 0, value: 'first' });
     const gate = deferred<void>();

@@ -1,6 +1,6 @@
 /**
- * Whatever goes wrong between a producer and its leaders: every acknowledged record is in its
- * partition once, at the offset that was told, and records of a partition are in the order in which
+ * Under any faults between a producer and the leaders, every acknowledged record is in its
+ * partition exactly once, at the reported offset, and the records of a partition are in the order in which
  * they were sent.
  */
 import { SeededRandom } from '@barnabas/common';
@@ -31,7 +31,7 @@ interface Sent {
   outcome: RecordMetadata | BarnabasError | undefined;
 }
 
-/** A fault for about a third of the requests. */
+/** Injects a fault into about a third of the requests. */
 function fault(random: SeededRandom, until: () => Promise<void>): Interception | undefined {
   switch (random.below(20)) {
     case 0:
@@ -102,13 +102,13 @@ function check({ harness, sent }: { harness: Harness; sent: readonly Sent[] }, m
       expect(stored[entry.outcome.offset]).toBe(entry.value);
     }
     if (!mayRepeat) expect(new Set(stored).size).toBe(stored.length);
-    // Some may be missing or there twice, as far as that is allowed; none may stand before one sent earlier.
+    // Records may be missing or duplicated where that is allowed, but none may precede a record that was sent earlier.
     const firsts = [...new Set(stored)].map(Number);
     expect(firsts).toEqual([...firsts].sort((left, right) => left - right));
   }
 }
 
-test('an idempotent producer loses, repeats and reorders nothing', async () => {
+test('an idempotent producer does not lose, duplicate or reorder records under random faults', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.integer({ min: 1, max: 1_000_000 }),
@@ -121,12 +121,12 @@ test('an idempotent producer loses, repeats and reorders nothing', async () => {
   );
 });
 
-test('a producer that is not idempotent may repeat, but loses and reorders nothing', async () => {
+test('a non-idempotent producer may duplicate records under random faults, but does not lose or reorder them', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 1, max: 1_000_000 }), async (seed) => {
       check(await run(seed, { acks: 1, maxInFlight: 5 }), true);
     }),
-    // The example once had the halves of a split batch change places.
+    // Regression example: the halves of a split batch were once reordered.
     { numRuns: RUNS, examples: [[416219]] },
   );
 });

@@ -11,18 +11,18 @@ const VECTORS: readonly (readonly [key: string, hash: number])[] = [
   ['abc', 479470107],
 ];
 
-test.each(VECTORS)('murmur2 of %j is what the Java client computes', (key, hash) => {
+test.each(VECTORS)('murmur2 of %j matches the Java client', (key, hash) => {
   expect(murmur2(Buffer.from(key))).toBe(hash);
 });
 
-test('toPositive clears the sign bit and is not the absolute value', () => {
+test('toPositive clears the sign bit instead of taking the absolute value', () => {
   expect(toPositive(-1)).toBe(2147483647);
   expect(toPositive(-2147483648)).toBe(0);
   expect(toPositive(7)).toBe(7);
   expect(partitionForKey(Buffer.from('21'), 100)).toBe((-973932308 & 0x7fffffff) % 100);
 });
 
-test('agrees with kafkajs on keys of every length', () => {
+test('murmur2 matches kafkajs for keys of every length', () => {
   // A module of kafkajs without types.
   const other = require('kafkajs/src/producer/partitioners/default/murmur2') as (key: Buffer) => number;
   fc.assert(

@@ -2,7 +2,7 @@ import type { ProducerState } from '@barnabas/protocol';
 import { PartitionSequences, sequenceAfter } from './partition-sequences.js';
 import type { ProducerId, ProducerIds } from './producer-ids.js';
 
-/** Ids that a test hands out. */
+/** Producer ids that the test provides. */
 class Ids {
   current: ProducerId | undefined;
   asked = 0;
@@ -30,21 +30,21 @@ function make(producerEpoch = 0) {
   return { ids, sequences: new PartitionSequences(ids as unknown as ProducerIds) };
 }
 
-test('numbers follow each other', () => {
+test('assigns consecutive sequence numbers', () => {
   const { sequences } = make();
   expect(sequences.assign(3)).toEqual({ producerId: 7, producerEpoch: 0, baseSequence: 0 });
   expect(sequences.assign(1).baseSequence).toBe(3);
   expect(sequences.assign(1).baseSequence).toBe(4);
 });
 
-test('after 2^31 - 1 they begin again at 0', () => {
+test('wraps sequence numbers to 0 after 2^31 - 1', () => {
   const state = { producerId: 7, producerEpoch: 0, baseSequence: 2 ** 31 - 2 };
   expect(sequenceAfter(state, 1).baseSequence).toBe(2 ** 31 - 1);
   expect(sequenceAfter(state, 2).baseSequence).toBe(0);
   expect(sequenceAfter(state, 5).baseSequence).toBe(3);
 });
 
-test('there are none before there is an id', () => {
+test('assigns no sequence numbers before it has a producer id', () => {
   const { ids, sequences } = make();
   ids.current = undefined;
   expect(sequences.isBlocked).toBe(true);
@@ -55,13 +55,13 @@ test('there are none before there is an id', () => {
   expect(sequences.assign(1).producerId).toBe(8);
 });
 
-test('after a failure no new number is given until it is clear what the leader has', () => {
+test('assigns no sequence numbers after a failure until the state of the leader is known', () => {
   const { sequences } = make();
   sequences.assign(2);
   sequences.assign(2);
   sequences.failed();
   expect(sequences.mayAssign).toBe(false);
-  // What is still to be sent again will tell.
+  // The batches that are still to be resent will reveal the leader's state.
   sequences.drained([new Batch(2)]);
   expect(sequences.mayAssign).toBe(false);
   sequences.accepted();
@@ -69,7 +69,7 @@ test('after a failure no new number is given until it is clear what the leader h
   expect(sequences.assign(1)).toEqual({ producerId: 7, producerEpoch: 0, baseSequence: 4 });
 });
 
-test('with nothing left to tell, the next numbers are of a new epoch', () => {
+test('starts a new epoch after a failure if no batches remain to be resent', () => {
   const { sequences } = make();
   sequences.assign(2);
   sequences.failed();
@@ -77,7 +77,7 @@ test('with nothing left to tell, the next numbers are of a new epoch', () => {
   expect(sequences.assign(1)).toEqual({ producerId: 7, producerEpoch: 1, baseSequence: 0 });
 });
 
-test('a restart waits until no batch is in flight, and then gives the batches to resend new numbers', () => {
+test('a sequence restart waits until no batch is in flight, and then renumbers the batches to resend', () => {
   const { sequences } = make();
   sequences.assign(2);
   sequences.restart('next-epoch');
@@ -94,7 +94,7 @@ test('a restart waits until no batch is in flight, and then gives the batches to
 test.each<[string, number, 'next-epoch' | 'new-id']>([
   ['an epoch that is taken', 0, 'new-id'],
   ['the last epoch', 32_767, 'next-epoch'],
-])('after %s comes another id', (_, epoch, how) => {
+])('requests a new producer id after %s', (_, epoch, how) => {
   const { ids, sequences } = make(epoch);
   sequences.assign(1);
   sequences.restart(how);
@@ -108,7 +108,7 @@ test.each<[string, number, 'next-epoch' | 'new-id']>([
   expect(sequences.assign(1)).toEqual({ producerId: 9, producerEpoch: 0, baseSequence: 1 });
 });
 
-test('an id that another partition has renewed already is taken at once', () => {
+test('immediately uses a producer id that another partition has already renewed', () => {
   const { ids, sequences } = make();
   sequences.assign(1);
   ids.current = { producerId: 9, producerEpoch: 0 };

@@ -30,7 +30,7 @@ function numbers(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `${index}`);
 }
 
-/** What the promise rejects with, seen to before time moves. */
+/** Returns the promise's rejection. The handler is attached before time advances. */
 function failureOf(promise: Promise<unknown>): Promise<BarnabasError> {
   return promise.then(
     () => {
@@ -53,7 +53,7 @@ function count(method: string): { messages: number; entries: number } {
 }
 
 describe('sending', () => {
-  test('a record goes to its topic and its promise tells where', async () => {
+  test('send writes a record and resolves with its partition and offset', async () => {
     const producer = start();
     const sent = producer.send({ topic: 't', key: 'k', value: 'v', headers: { h: '1', n: null }, timestamp: 5 });
     expect(await harness.run(sent)).toEqual({ topic: 't', partition: 0, offset: 0, timestamp: 5 });
@@ -65,7 +65,7 @@ describe('sending', () => {
     ]);
   });
 
-  test('bytes, nulls, repeated headers and the time of sending are kept', async () => {
+  test('preserves bytes, nulls, repeated headers and the send timestamp', async () => {
     const producer = start();
     const headers = [
       { key: 'h', value: 'a' },
@@ -79,7 +79,7 @@ describe('sending', () => {
     expect(timestamp).toBeGreaterThanOrEqual(harness.environment.time.epochMs);
   });
 
-  test('what lingers shares a batch, and a full batch does not wait', async () => {
+  test('batches records within linger.ms, and sends a full batch immediately', async () => {
     const producer = start({ lingerMs: 1_000, batchSize: 500 });
     const produced = count('ProduceStream');
     const first = sendAll(producer, 3);
@@ -98,7 +98,7 @@ describe('sending', () => {
     await harness.run(Promise.all(more));
   });
 
-  test('a topic that does not exist fails after max.block.ms, and not before', async () => {
+  test('fails a send to a missing topic after max.block.ms, and not earlier', async () => {
     const producer = start({ maxBlockMs: 1_000 });
     const failure = failureOf(producer.send({ topic: 'none', value: 'v' }));
     let isSettled = false;
@@ -113,7 +113,7 @@ describe('sending', () => {
     expect((await harness.run(failure)).errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  test('a topic that appears meanwhile takes what waits for it, in order', async () => {
+  test('writes waiting records in order once their topic is created', async () => {
     const producer = start();
     const sent = Promise.all(numbers(5).map((value) => producer.send({ topic: 'late', value })));
     await settle();
@@ -122,7 +122,7 @@ describe('sending', () => {
     expect(values('late')).toEqual(numbers(5));
   });
 
-  test('a cluster that creates topics does so on the first record', async () => {
+  test('auto-creates the topic on the first send if the cluster allows it', async () => {
     const producer = start({}, { autoCreateTopics: true });
     await harness.run(producer.send({ topic: 'fresh', value: 'v' }));
     expect(values('fresh')).toEqual(['v']);
@@ -138,7 +138,7 @@ describe('sending', () => {
     ['a negative partition', { topic: 't', value: 'v', partition: -1 }, 'INVALID_PARTITIONS'],
     ['a record beyond max.request.size', { topic: 't', value: Buffer.alloc(1_048_576) }, 'MESSAGE_TOO_LARGE'],
     ['an illegal topic name', { topic: 'no/slash', value: 'v' }, 'UNKNOWN_TOPIC_OR_PARTITION'],
-  ])('%s is refused', async (_, record, errorName) => {
+  ])('send rejects %s', async (_, record, errorName) => {
     const producer = start({ maxBlockMs: 500 });
     await harness.run(producer.send({ topic: 't', value: 'before' }));
     expect((await harness.run(failureOf(producer.send(record as ProducerRecord)))).errorName).toBe(errorName);
@@ -146,7 +146,7 @@ describe('sending', () => {
     expect(values()).toEqual(['before', 'after']);
   });
 
-  test('a record that is too large is told whose limit it exceeds, and by how much', async () => {
+  test('the error for an oversized record names the limit and the excess', async () => {
     const producer = start({ maxRequestSize: 20_000 }, { maxMessageBytes: 10_000 });
     await harness.run(producer.send({ topic: 't', value: 'known' }));
     const own = await failureOf(producer.send({ topic: 't', value: Buffer.alloc(30_000) }));
@@ -155,21 +155,21 @@ describe('sending', () => {
     expect(ofTopic.message).toMatch(/batch of 150\d\d bytes .*the topic's max.message.bytes \(10000 bytes\)/);
   });
 
-  test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('consumers can read %s', async (compressionType) => {
+  test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('consumers can read records compressed with %s', async (compressionType) => {
     const producer = start({ compressionType });
     await harness.run(sendAll(producer, 100, { key: 'the same key again and again' }));
     expect(values()).toEqual(numbers(100));
     expect(readBatchHeader(harness.cluster.partition('t', 0).batches[0] as Buffer).compression).toBe(compressionType);
   });
 
-  test('acks 0 says no offset', async () => {
+  test('returns no offset with acks 0', async () => {
     const producer = start({ acks: 0 });
     const results = await harness.run(sendAll(producer, 3));
     expect(results.map(({ offset }) => offset)).toEqual([-1, -1, -1]);
     expect(values()).toEqual(numbers(3));
   });
 
-  test('with acks 0 neither a record nor a flush is done before a node has received the record', async () => {
+  test('with acks 0, send and flush resolve only after a node has received the record', async () => {
     const producer = start({ acks: 0 });
     const held = deferred<void>();
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'hold', until: held.promise })));
@@ -185,7 +185,7 @@ describe('sending', () => {
     expect(values()).toEqual(['0']);
   });
 
-  test('what a broken connection has swallowed with acks 0 is sent again, in order', async () => {
+  test('with acks 0, resends in order the records that a broken connection dropped', async () => {
     const producer = start({ acks: 0, lingerMs: 0 });
     harness.cluster.intercept(times(2, onMethod('ProduceStream', { kind: 'disconnect' })));
     const sent = sendAll(producer, 3);
@@ -194,7 +194,7 @@ describe('sending', () => {
     expect(values()).toEqual(numbers(3));
   });
 
-  test('acks go to the wire as they are', async () => {
+  test('sends the configured acks value in the request', async () => {
     for (const [acks, wire] of [
       ['all', v1.Acks.ALL],
       [1, v1.Acks.LEADER],
@@ -212,8 +212,8 @@ describe('sending', () => {
   });
 });
 
-describe('partitions', () => {
-  test('a key decides as in Kafka, a partition given overrules it, a function overrules both but the latter', async () => {
+describe('partitioning', () => {
+  test('partitions by key hash as Kafka does, unless an explicit partition or a partitioner is given', async () => {
     const producer = start({}, { topics: { t: 10 } });
     const keyed = await harness.run(producer.send({ topic: 't', key: 'foobar', value: 'v' }));
     expect(keyed.partition).toBe((-790332482 & 0x7fffffff) % 10);
@@ -228,7 +228,7 @@ describe('partitions', () => {
     expect(failure.errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  test('in turn, if the application wants that, without partitions that have no leader', async () => {
+  test('the round-robin partitioner skips partitions without a leader', async () => {
     start({}, { topics: { t: 3 } });
     const producer = harness.client.producer({ partitioner: roundRobinPartitioner() });
     const partitions = async (): Promise<number[]> =>
@@ -239,11 +239,11 @@ describe('partitions', () => {
     expect(await partitions()).toEqual([0, 2, 0, 2, 0, 2]);
   });
 
-  test('one whose batches wait for too long gets no records without keys (partitioner.availability.timeout.ms)', async () => {
+  test('avoids a stalled partition for records without keys (partitioner.availability.timeout.ms)', async () => {
     const options = { batchSize: 100, lingerMs: 0, partitionerAvailabilityTimeoutMs: 1_000 };
     const producer = start(options, { topics: { t: 2 }, brokers: 2 });
     await harness.run(producer.send({ topic: 't', value: 'first' }));
-    // The leader of partition 1 says nothing: what comes behind the requests on their way to it waits.
+    // The leader of partition 1 does not respond, so new batches queue up after the in-flight requests.
     const gate = deferred<void>();
     harness.cluster.intercept(({ method, nodeId }) =>
       method === 'ProduceStream' && nodeId === 2 ? { kind: 'hold', until: gate.promise } : undefined,
@@ -259,20 +259,20 @@ describe('partitions', () => {
     await harness.run(Promise.all(held));
   });
 
-  test('records without keys fill batches and get to all partitions', async () => {
+  test('records without keys fill batches and reach all partitions', async () => {
     const producer = start({ batchSize: 1_000 }, { topics: { t: 4 } });
     await harness.run(sendAll(producer, 2_000, { value: Buffer.alloc(90) }));
     const counts = [0, 1, 2, 3].map((partition) => harness.cluster.records('t', partition).length);
     for (const count of counts) expect(count).toBeGreaterThan(250);
     const batches = [0, 1, 2, 3].flatMap((partition) => harness.cluster.partition('t', partition).batches);
-    // Nine records fit, so that many batches at least; few more, because hardly any is left half full.
+    // A batch holds nine records, which gives the minimum. There are few more batches, since most are full.
     expect(batches.length).toBeLessThan(2_000 / 9 + 10);
   });
 
-  test('partitions that are added are used', async () => {
+  test('uses partitions that are added to a topic', async () => {
     const producer = start({ batchSize: 100 });
     await harness.run(producer.send({ topic: 't', value: 'v' }));
-    // The watch is opened for a topic a little after it was first asked for.
+    // The watch for a topic opens shortly after the first request for it.
     harness.environment.time.advance(100);
     await settle();
     harness.cluster.addPartitions('t', 3);
@@ -282,8 +282,8 @@ describe('partitions', () => {
   });
 });
 
-describe('back-pressure', () => {
-  test('past buffer.memory send waits, writable says so, and drained comes when there is room', async () => {
+describe('backpressure', () => {
+  test('when buffer.memory is full, send waits, writable is false, and drained resolves once memory is free', async () => {
     const producer = start({ batchSize: 1_000, bufferMemory: 3_000, lingerMs: 0 });
     const gate = deferred<void>();
     await harness.run(producer.send({ topic: 't', value: 'first' }));
@@ -303,14 +303,14 @@ describe('back-pressure', () => {
     expect(harness.cluster.records('t')).toHaveLength(101);
   });
 
-  describe('a loop of sends', () => {
+  describe('a tight send loop', () => {
     const sendWhileWritable = (producer: Producer) => {
       const sent: Promise<unknown>[] = [];
       while (producer.writable && sent.length < 5_000) sent.push(producer.send({ topic: 't', value: 'v' }));
       return sent;
     };
 
-    test('pauses after a thousand records, for no answer and without an end to lingering', async () => {
+    test('pauses a send loop every 1,024 records, without waiting for responses or ending the linger', async () => {
       const producer = start({ batchSize: 1_000_000, lingerMs: 60_000 });
       await harness.run(Promise.all([producer.send({ topic: 't', value: 'first' }), producer.flush()]));
       await producer.drained();
@@ -324,7 +324,7 @@ describe('back-pressure', () => {
       expect(values()).toHaveLength(1 + 3 * 1_024);
     });
 
-    test('pauses after a thousand records for each partition', async () => {
+    test('pauses a send loop after about a thousand records per partition', async () => {
       const producer = start({ batchSize: 1_000_000 }, { topics: { t: 3 } });
       await harness.run(
         Promise.all([0, 1, 2].map((partition) => producer.send({ topic: 't', value: 'v', partition }))),
@@ -334,7 +334,7 @@ describe('back-pressure', () => {
       await harness.run(producer.flush());
     });
 
-    test('does not pause in a program that never waits for drained', async () => {
+    test('does not pause a send loop that never awaits drained', async () => {
       const producer = start();
       await harness.run(producer.send({ topic: 't', value: 'first' }));
       expect(sendWhileWritable(producer)).toHaveLength(5_000);
@@ -342,7 +342,7 @@ describe('back-pressure', () => {
     });
   });
 
-  test('small content does not take whole batches of memory, however many partitions there are', async () => {
+  test('small records to many partitions do not each reserve batch.size bytes of memory', async () => {
     const producer = start({ batchSize: 1_000_000, bufferMemory: 2_000_000 }, { topics: { t: 40 } });
     await harness.run(producer.send({ topic: 't', value: 'first' }));
     const sent = Array.from({ length: 40 }, (_, partition) => producer.send({ topic: 't', value: 'v', partition }));
@@ -350,7 +350,7 @@ describe('back-pressure', () => {
     await harness.run(Promise.all(sent));
   });
 
-  test.each(['drained', 'send'])('nothing lingers while %s waits for memory', async (waiting) => {
+  test.each(['drained', 'send'])('ignores linger.ms while %s waits for memory', async (waiting) => {
     const producer = start({ batchSize: 100_000, bufferMemory: 200_000, lingerMs: 60_000 }, { topics: { t: 40 } });
     const known = producer.send({ topic: 't', value: 'first' });
     await harness.run(Promise.all([known, producer.flush()]));
@@ -364,7 +364,7 @@ describe('back-pressure', () => {
     await harness.run(Promise.all([...all, producer.flush()]));
   });
 
-  test('a record that has waited max.block.ms for memory fails; those in batches do not', async () => {
+  test('fails a record that waits max.block.ms for memory, but not records that are already batched', async () => {
     const producer = start({ batchSize: 1_000, bufferMemory: 1_000, maxBlockMs: 500, lingerMs: 0 });
     const gate = deferred<void>();
     await harness.run(producer.send({ topic: 't', value: 'first' }));
@@ -381,7 +381,7 @@ describe('back-pressure', () => {
     expect(values()).toEqual(['first', 'kept']);
   });
 
-  test('order holds between records that wait for memory and those that come later', async () => {
+  test('keeps the order between records that wait for memory and later records', async () => {
     const producer = start({ batchSize: 200, bufferMemory: 400, lingerMs: 0 });
     const sent: Promise<unknown>[] = [];
     for (let index = 0; index < 300; index++) {
@@ -392,7 +392,7 @@ describe('back-pressure', () => {
     expect(values()).toEqual(numbers(300));
   });
 
-  test('a record larger than the memory is refused at once', async () => {
+  test('immediately rejects a record that is larger than buffer.memory', async () => {
     const producer = start({ batchSize: 100, bufferMemory: 2_000 });
     await harness.run(producer.send({ topic: 't', value: 'v' }));
     const failure = await failureOf(producer.send({ topic: 't', value: Buffer.alloc(3_000) }));
@@ -400,7 +400,7 @@ describe('back-pressure', () => {
   });
 });
 
-test('metrics say what became of records, and how full the memory is', async () => {
+test('metrics report record outcomes and buffer usage', async () => {
   const producer = start({ bufferMemory: 1_000_000 });
   const sent = sendAll(producer, 3);
   await harness.run(producer.partitionsFor('t'));
@@ -415,7 +415,7 @@ test('metrics say what became of records, and how full the memory is', async () 
 });
 
 describe('flush and close', () => {
-  test('flush sends what lingers and resolves when it is settled', async () => {
+  test('flush sends lingering records and resolves when they complete', async () => {
     const producer = start({ lingerMs: 60_000 });
     const sent = sendAll(producer, 10);
     await harness.run(producer.flush());
@@ -424,7 +424,7 @@ describe('flush and close', () => {
     await producer.flush();
   });
 
-  test('flush covers what waits for its topic', async () => {
+  test('flush includes records that wait for topic metadata', async () => {
     const producer = start({ lingerMs: 60_000 }, { autoCreateTopics: true });
     const sent = producer.send({ topic: 'fresh', value: 'v' });
     await harness.run(producer.flush());
@@ -432,7 +432,7 @@ describe('flush and close', () => {
     await sent;
   });
 
-  test('flush resolves although records fail', async () => {
+  test('flush resolves even if records fail', async () => {
     const producer = start({ lingerMs: 60_000 });
     harness.cluster.intercept(onMethod('ProduceStream', { kind: 'error', error: 'TOPIC_AUTHORIZATION_FAILED' }));
     const failure = failureOf(producer.send({ topic: 't', value: 'v' }));
@@ -440,7 +440,7 @@ describe('flush and close', () => {
     expect((await failure).errorName).toBe('TOPIC_AUTHORIZATION_FAILED');
   });
 
-  test('records of a topic that may not be seen any more fail at once', async () => {
+  test('fails records immediately when access to their topic is revoked', async () => {
     const producer = start({ lingerMs: 1_000 });
     await harness.run(producer.send({ topic: 't', value: 'before' }));
     const failures = Promise.all(['a', 'b'].map((value) => failureOf(producer.send({ topic: 't', value }))));
@@ -454,7 +454,7 @@ describe('flush and close', () => {
     expect(values()).toEqual(['before', 'after']);
   });
 
-  test('close waits for what is under way and refuses the rest', async () => {
+  test('close waits for pending records and rejects new ones', async () => {
     const producer = start({ lingerMs: 60_000 });
     const sent = sendAll(producer, 10);
     await harness.run(producer.close());
@@ -463,7 +463,7 @@ describe('flush and close', () => {
     expect((await failureOf(producer.send({ topic: 't', value: 'v' }))).errorName).toBe('INVALID_REQUEST');
   });
 
-  test('close gives up after its time', async () => {
+  test('close stops waiting at its timeout', async () => {
     const producer = start({ lingerMs: 0 });
     await harness.run(producer.send({ topic: 't', value: 'first' }));
     harness.cluster.intercept(onMethod('ProduceStream', { kind: 'drop' }));
@@ -475,7 +475,7 @@ describe('flush and close', () => {
 });
 
 describe('interceptors', () => {
-  test('see every record before it is sent and every outcome; a throwing interceptor changes neither', async () => {
+  test('interceptors see every record and every outcome, and one that throws has no effect', async () => {
     const seen: unknown[] = [];
     const producer = start({
       interceptors: [

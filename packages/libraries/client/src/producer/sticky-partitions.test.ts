@@ -8,7 +8,7 @@ function topic(partitionCount: number, available = (_: number): boolean => true)
 const never = (): boolean => false;
 const always = (): boolean => true;
 
-test('stays until a batch worth of bytes has gone to a partition, and then moves at the end of a batch', () => {
+test('stays on a partition for batch.size bytes, and then switches at a batch boundary', () => {
   const sticky = new StickyPartitions(topic(1000), {
     stickyBytes: 100,
     random: new SeededRandom(7),
@@ -22,7 +22,7 @@ test('stays until a batch worth of bytes has gone to a partition, and then moves
   expect(sticky.choose(never)).not.toBe(first);
 });
 
-test('moves at twice the bytes although a batch is open, and when a batch that took most of them is full', () => {
+test('switches partitions at twice batch.size even in an open batch, or when a large batch is full', () => {
   const options = { stickyBytes: 100, random: new SeededRandom(7), queueLength: undefined };
   const sticky = new StickyPartitions(topic(1000), options);
   const first = sticky.choose(never);
@@ -34,7 +34,7 @@ test('moves at twice the bytes although a batch is open, and when a batch that t
   expect(sticky.choose(always)).not.toBe(second);
 });
 
-test('prefers partitions with a leader, and takes any where none has one', () => {
+test('prefers partitions with a leader, and uses any partition if none has one', () => {
   const options = { stickyBytes: 1, random: new SeededRandom(7), queueLength: undefined };
   const some = new StickyPartitions(
     topic(10, (partition) => partition === 3),
@@ -48,7 +48,7 @@ test('prefers partitions with a leader, and takes any where none has one', () =>
   expect(none.choose(never)).toBeLessThan(10);
 });
 
-test('spreads evenly, and with load away from long queues', () => {
+test('spreads records evenly, and sends fewer to partitions with long queues', () => {
   const count = (queueLength: ((partition: number) => number) | undefined): number[] => {
     const sticky = new StickyPartitions(topic(2), { stickyBytes: 1, random: new SeededRandom(3), queueLength });
     const counts = [0, 0];
@@ -66,7 +66,7 @@ test('spreads evenly, and with load away from long queues', () => {
   expect(loaded / 4_000).toBeCloseTo(1 / 11, 1);
 });
 
-test('stays for a whole transaction, and moves between two after a batch worth of bytes', () => {
+test('stays on one partition during a transaction, and switches between transactions after batch.size bytes', () => {
   const options = { stickyBytes: 100, random: new SeededRandom(7), queueLength: undefined };
   const sticky = new StickyPartitions(topic(1000), options);
   sticky.transactionBegins();
@@ -78,7 +78,7 @@ test('stays for a whole transaction, and moves between two after a batch worth o
   sticky.transactionBegins();
   const second = sticky.choose(never);
   expect(second).not.toBe(first);
-  // One that is large is spread all the same.
+  // A large transaction is still spread over partitions.
   sticky.wrote(1024 * 1024);
   expect(sticky.choose(never)).not.toBe(second);
 });

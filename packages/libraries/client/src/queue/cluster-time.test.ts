@@ -5,7 +5,7 @@ import { ClusterTime } from './cluster-time.js';
 
 const HOUR = 3_600_000;
 
-/** A node whose clock is right, and a client whose clock is an hour behind. */
+/** A node with a correct clock, and a client whose clock is an hour slow. */
 function clientOf(tellsTime: boolean) {
   const environment = testEnvironment();
   const { clock } = environment;
@@ -17,7 +17,7 @@ function clientOf(tellsTime: boolean) {
   return { environment, right, time: new ClusterTime({ environment, callAnyNode }) };
 }
 
-test('delays count by the clock of a node, not by that of a machine which is wrong', async () => {
+test('computes delays from the clock of the node when the client clock is wrong', async () => {
   const { environment, right, time } = clientOf(true);
   await time.ready(false);
   expect(time.now()).toBe(environment.clock.now());
@@ -26,7 +26,7 @@ test('delays count by the clock of a node, not by that of a machine which is wro
   expect(time.now()).toBe(right());
 });
 
-test('a node of an earlier release does not tell its time', async () => {
+test('handles a node of an earlier release that does not report its time', async () => {
   const { environment, time } = clientOf(false);
   await time.ready(true);
   expect(time.now()).toBe(environment.clock.now());

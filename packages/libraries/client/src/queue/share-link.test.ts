@@ -1,4 +1,4 @@
-/** When a queue's consumer says what it is done with. */
+/** When a queue consumer sends its acknowledgements. */
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { Channel, MessageStream, StreamListener } from '@barnabas/rpc';
 import { Harness } from '../testing/harness.js';
@@ -6,12 +6,12 @@ import { Harness } from '../testing/harness.js';
 type Stream = MessageStream<v1.ShareConsumeResponse, v1.ShareConsumeRequest>;
 
 let harness: Harness;
-/** What the consumer has said. */
+/** The requests that the consumer has sent. */
 let requests: v1.ShareConsumeRequest['request'][];
 let stream: Partial<Stream>;
 let answer: (response: v1.ShareConsumeResponse['response']) => void;
 
-/** The stream of a consumer to a share group that takes it in. */
+/** A consumer's stream to a share group that accepts it. */
 function shareConsume(): Stream {
   const started = { memberId: 'm', recordLockDurationMs: 30_000 };
   stream = {
@@ -46,7 +46,7 @@ beforeEach(() => {
 });
 afterEach(() => harness.close());
 
-test('what is accepted is told at once when nothing is left to do, and together with more before', async () => {
+test('batches acknowledgements, and sends them immediately once no records are outstanding', async () => {
   const consumer = harness.client.queue('jobs').consumer();
   await harness.until(() => requests.length === 1);
   const records = [0, 1, 2].map((offset) => ({
@@ -67,12 +67,12 @@ test('what is accepted is told at once when nothing is left to do, and together 
   expect(told()[1]).toEqual([1]);
 });
 
-test('of two deliveries of a record that are accepted together only one is told that it holds', async () => {
+test('when two deliveries of one record are acknowledged together, only one acknowledgement succeeds', async () => {
   const consumer = harness.client.queue('jobs').consumer();
   await harness.until(() => requests.length === 1);
   const record = v1.ConsumedRecord.create({ topic: 'jobs', offset: 7 });
   const other = v1.ConsumedRecord.create({ topic: 'jobs', offset: 8 });
-  // Its lock has ended: the same consumer gets it again.
+  // The record's lock has expired, and the same consumer receives it again.
   for (const shared of [
     { record, deliveryCount: 1 },
     { record: other, deliveryCount: 1 },
@@ -92,7 +92,7 @@ test('of two deliveries of a record that are accepted together only one is told 
   await expect(accepts[1]).rejects.toMatchObject({ errorName: 'INVALID_RECORD_STATE' });
 });
 
-test("before a proxy's size limit the stream is drained, and replaced once the held records are acknowledged", async () => {
+test("drains the stream before a proxy's size limit, and replaces it once its records are acknowledged", async () => {
   const consumer = harness.client.queue('jobs').consumer();
   await harness.until(() => requests.length === 1);
   const records = [0, 1].map((offset) => ({

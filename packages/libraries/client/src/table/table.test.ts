@@ -1,4 +1,4 @@
-/** Tables against a fake cluster: what they show, when, and what becomes of writes that meet. */
+/** Tables on a fake cluster: their contents, when updates appear, and concurrent writes. */
 import type { BarnabasError } from '@barnabas/protocol';
 import { Harness } from '../testing/index.js';
 import type { TableChange } from './table-partition.js';
@@ -14,7 +14,7 @@ const open = (timeoutMs = 30_000): Promise<Table> => harness.run(harness.client.
 const rowsOf = (table: Table): string[] =>
   [...table.rows()].map(({ key, value }) => `${String(key)}=${String(value)}`).sort();
 
-test('it has what was there, shows what is written, and forgets what is deleted', async () => {
+test('a table loads existing rows, and reflects later writes and deletions', async () => {
   const producer = harness.client.producer();
   const records = ['a', 'b', 'c', 'a'].map((key, index) => ({ topic: 'stock', key, value: `${index}` }));
   await harness.run(Promise.all(records.map((record) => producer.send(record))));
@@ -26,7 +26,7 @@ test('it has what was there, shows what is written, and forgets what is deleted'
   expect([table.has('b'), String(table.get('d')), table.size]).toEqual([false, 'new', 3]);
 });
 
-test('a missing topic is rejected within seconds, unless the caller gives a time to wait for it', async () => {
+test('opening a table on a missing topic fails within seconds, unless a timeout is given', async () => {
   const { client, environment } = harness;
   const patient = client.table('later', { timeoutMs: 20_000 });
   const began = environment.time.monotonic();
@@ -38,7 +38,7 @@ test('a missing topic is rejected within seconds, unless the caller gives a time
   expect((await harness.run(patient)).size).toBe(0);
 });
 
-test('two tables of one topic agree once they are current, and tell of changes', async () => {
+test('two tables on one topic converge and report changes', async () => {
   const [one, other] = [await open(), await open()];
   const changes: string[] = [];
   const unlisten = other.onChange(({ key, value }: TableChange) => changes.push(`${String(key)}=${String(value)}`));
@@ -53,7 +53,7 @@ test('two tables of one topic agree once they are current, and tell of changes',
   expect(changes).toEqual(['a=1', 'a=null']);
 });
 
-test('updates that meet are all counted, also where the row was deleted', async () => {
+test('applies all concurrent updates of a row, even after the row was deleted', async () => {
   const tables = [await open(), await open()];
   const [first] = tables as [Table];
   await harness.run(first.set('n', 'gone'));
@@ -65,7 +65,7 @@ test('updates that meet are all counted, also where the row was deleted', async 
   expect(await harness.run(first.update('n', () => undefined))).toBeUndefined();
 });
 
-test('a log that is truncated is read again from the start', async () => {
+test('reloads a table from the start after log truncation', async () => {
   const table = await open();
   await harness.run(table.set('a', '1'));
   const { partition } = await harness.run(table.set('a', '2'));
@@ -75,7 +75,7 @@ test('a log that is truncated is read again from the start', async () => {
   await harness.until(() => String(table.get('a')) === '1');
 });
 
-test('who waits is told when it is over', async () => {
+test('waitFor fails on a timeout, an unknown partition or a closed table', async () => {
   const table = await open(1_000);
   const outcome = (waiting: Promise<unknown>): Promise<string> =>
     waiting.then(

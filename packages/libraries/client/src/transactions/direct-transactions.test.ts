@@ -1,4 +1,4 @@
-/** Transactions in one partition, which its leader commits: as a single batch or by a marker, and what fails. */
+/** Single-partition transactions, which the leader commits as one batch or with a marker, and their failures. */
 import { readBatchHeader } from '@barnabas/protocol';
 import type { Producer } from '../producer/producer.js';
 import type { Transaction } from './transaction.js';
@@ -6,7 +6,7 @@ import { Harness, onMethod, refuseEntries, times, watchBatches } from '../testin
 
 let harness: Harness;
 let producer: Producer;
-/** Calls to the coordinator since the last look. */
+/** Calls to the coordinator since the last check. */
 let asked: string[];
 let batches: ReturnType<typeof watchBatches>;
 
@@ -18,7 +18,7 @@ beforeEach(async () => {
     requestTimeoutMs: 1_000,
     deliveryTimeoutMs: 3_000,
   });
-  // The coordinator hears of the producer by its first transaction.
+  // The first transaction registers the producer with the coordinator.
   await transact('first');
   asked = [];
   harness.cluster.intercept(({ method }) => {
@@ -38,7 +38,7 @@ function transact(...values: string[]): Promise<void> {
   );
 }
 
-test('records that are sent and committed at once are one batch, and no call to the coordinator', async () => {
+test('writes records that are sent and committed together as one batch, without calling the coordinator', async () => {
   await transact('a', 'b');
   await transact('c');
   expect(asked).toEqual([]);
@@ -54,7 +54,7 @@ const inBoth = async (open: Transaction) => {
   void open.send({ topic: 'other', value: 'b' });
 };
 
-test('with two partitions the coordinator ends the transaction, and the next one may do without it again', async () => {
+test('uses the coordinator for a transaction on two partitions, but not for the next one on one partition', async () => {
   await transact('before');
   await harness.run(producer.transaction(inBoth));
   expect(asked).toEqual(['EndTransaction']);
@@ -76,7 +76,7 @@ test.each<[string, (open: Transaction) => Promise<unknown>, number]>([
     async (open) => void open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 2 }),
     1,
   ],
-])('%s: a marker behind the batches commits at the leader, and sequences go on', async (_, work, count) => {
+])('with %s, commits by a marker at the leader and continues the sequence numbers', async (_, work, count) => {
   await transact('before');
   await harness.run(producer.transaction(async (open) => void (await work(open))));
   await transact('behind');
@@ -95,7 +95,7 @@ test.each<[string, (open: Transaction) => Promise<unknown>, number]>([
   expect(new Set(written.map(({ producerEpoch }) => producerEpoch)).size).toBe(1);
 });
 
-test('records without keys stay in one partition, whatever number of batches they are', async () => {
+test('keeps the keyless records of a transaction in one partition, even across batches', async () => {
   await harness.close();
   harness = new Harness({ topics: { out: 8 } });
   producer = harness.client.producer({ transactionalId: 'x', lingerMs: 0, batchSize: 100 });
@@ -121,8 +121,8 @@ test('records without keys stay in one partition, whatever number of batches the
   expect(partitions.size).toBeGreaterThan(4);
 });
 
-describe('the marker', () => {
-  /** One record is written; what happens then happens to the marker. */
+describe('commit marker', () => {
+  /** Writes one record first, so that the fault affects the marker. */
   const commitAfter = (happens: () => void) =>
     harness.run(
       producer.transaction(async (open) => {
@@ -131,7 +131,7 @@ describe('the marker', () => {
       }),
     );
 
-  test('is known again where its answer is lost once', async () => {
+  test('the leader deduplicates a commit marker that is resent after a lost response', async () => {
     await commitAfter(() =>
       harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' }))),
     );
@@ -139,7 +139,7 @@ describe('the marker', () => {
     expect(asked).toEqual([]);
   });
 
-  test('without a clear answer leaves the outcome unknown, until the epoch is raised', async () => {
+  test('an ambiguous response to a commit marker leaves the outcome unknown until the epoch is bumped', async () => {
     let stop = (): void => undefined;
     const committed = commitAfter(() => {
       stop = harness.cluster.intercept(onMethod('ProduceStream', { kind: 'drop-answer' }));
@@ -151,7 +151,7 @@ describe('the marker', () => {
     expect(asked).toEqual(['InitTransactions']);
   });
 
-  test('is refused where the transaction was aborted meanwhile, and the next one goes on', async () => {
+  test('rejects the commit marker of an aborted transaction, and the next transaction succeeds', async () => {
     const { producerId = 0 } = readBatchHeader(harness.cluster.partition('out', 0).batches[0] as Buffer);
     const committed = commitAfter(() => harness.cluster.partition('out', 0).bumpProducerEpoch(producerId));
     await expect(committed).rejects.toMatchObject({ errorName: 'INVALID_TXN_STATE' });
@@ -160,7 +160,7 @@ describe('the marker', () => {
     expect(asked).toEqual(['InitTransactions']);
   });
 
-  test('commits nothing where a batch before it was refused', async () => {
+  test('commits nothing if a batch before the marker was rejected', async () => {
     harness.cluster.intercept(refuseEntries(1, 'TOPIC_AUTHORIZATION_FAILED'));
     const failed = producer.transaction(async (open) => {
       open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 1 }).catch(() => undefined);
@@ -172,7 +172,7 @@ describe('the marker', () => {
   });
 });
 
-test('a batch that its topic refuses for its size is split, in a transaction', async () => {
+test('splits a transactional batch that the topic rejects as too large', async () => {
   harness.cluster.intercept(refuseEntries(1, 'MESSAGE_TOO_LARGE'));
   await transact('a', 'b');
   const kinds = batches.map(({ isTransactional, recordCount }) => [isTransactional, recordCount]);
@@ -184,7 +184,7 @@ test('a batch that its topic refuses for its size is split, in a transaction', a
   expect(asked).toEqual(['EndTransaction']);
 });
 
-test('what is refused for good is aborted, and the next transaction goes on', async () => {
+test('aborts a transaction after a non-retriable error, and the next transaction succeeds', async () => {
   harness.cluster.intercept(refuseEntries(1, 'TOPIC_AUTHORIZATION_FAILED'));
   await expect(transact('a')).rejects.toMatchObject({ errorName: 'TOPIC_AUTHORIZATION_FAILED' });
   expect(asked).toEqual(['EndTransaction']);
@@ -192,7 +192,7 @@ test('what is refused for good is aborted, and the next transaction goes on', as
   expect(batches.at(-1)).toMatchObject({ isTransactional: false, baseSequence: 0 });
 });
 
-test('without a clear answer the outcome is unknown, and nothing is sent before the epoch is raised', async () => {
+test('after an ambiguous response, reports an unknown outcome and bumps the epoch before sending more', async () => {
   const stop = harness.cluster.intercept(onMethod('ProduceStream', { kind: 'drop-answer' }));
   await expect(transact('a')).rejects.toThrow(/may or may not have been committed/);
   stop();
@@ -203,14 +203,14 @@ test('without a clear answer the outcome is unknown, and nothing is sent before 
   expect(batches.at(-1)?.producerEpoch).toBeGreaterThan(producerEpoch);
 });
 
-test('an answer that is lost once costs nothing: the leader knows the batch', async () => {
+test('commits despite one lost response, because the leader deduplicates the batch', async () => {
   harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' })));
   await transact('a');
   expect(harness.cluster.partition('out', 0).batches).toHaveLength(2);
   expect(asked).toEqual([]);
 });
 
-test('after a long pause, when logs may have forgotten the producer, its sequences begin again', async () => {
+test('restarts sequence numbers after an idle period in which the producer state may have expired', async () => {
   await transact('a');
   harness.environment.time.advance(600_001);
   await transact('b');

@@ -1,4 +1,4 @@
-/** A transaction of which something has failed can only be aborted: that must not take longer for what is still to be sent. */
+/** A failed transaction can only be aborted, and unsent batches must not delay the abort. */
 import type { ErrorName } from '@barnabas/protocol';
 import type { Producer } from '../producer/producer.js';
 import { Harness, times } from '../testing/index.js';
@@ -14,7 +14,7 @@ beforeEach(() => {
 
 afterEach(() => harness.close());
 
-/** The outcome of each record: the names of errors, and nothing where it was written. */
+/** The outcome of each record: an error name, or undefined if it was written. */
 function sendMany(topic: string, count: number): Promise<(ErrorName | undefined)[]> {
   const sent = Array.from({ length: count }, (_, index) =>
     producer.send({ topic, value: `${index}`.padEnd(150) }).then(
@@ -28,7 +28,7 @@ function sendMany(topic: string, count: number): Promise<(ErrorName | undefined)
 const refuse = (error: ErrorName): Interception => ({ kind: 'entries', error: () => error });
 
 test.each<ErrorName>(['INVALID_TXN_STATE', 'PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH', 'TOPIC_AUTHORIZATION_FAILED'])(
-  'after %s the batches behind have their outcome at once, and so has the transaction',
+  'after %s, immediately fails the queued batches and the transaction',
   async (error) => {
     const { time } = harness.environment;
     await harness.run(producer.initTransactions());
@@ -39,7 +39,7 @@ test.each<ErrorName>(['INVALID_TXN_STATE', 'PRODUCER_FENCED', 'INVALID_PRODUCER_
     await expect(harness.run(producer.commitTransaction())).rejects.toMatchObject({ errorName: error });
     const names = await harness.run(outcomes);
     expect(new Set(names.slice(10))).toEqual(new Set([error]));
-    // What comes late, also to other partitions, is not sent either.
+    // Later records are not sent either, not even to other partitions.
     expect(await harness.run(sendMany('other', 1))).toEqual([error]);
     expect(time.monotonic() - beganMs).toBeLessThan(1_000);
 

@@ -1,4 +1,4 @@
-/** Which of the transactions that partitions have open no coordinator will end. */
+/** Detection of hanging transactions: open in a partition, but no coordinator will complete them. */
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { TransactionState } from './transaction-admin-types.js';
 import { TransactionAdmin } from './transaction-admin.js';

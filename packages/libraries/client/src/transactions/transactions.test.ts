@@ -1,6 +1,6 @@
 /**
- * A loop that reads, works and writes in transactions, with what may fail on the way. Whatever a transaction rejects
- * with, the application goes on: each record must be in one transaction that has committed.
+ * A transactional consume-transform-produce loop under faults. The application continues after any transaction
+ * error, and each record must end up in exactly one committed transaction.
  */
 import { decodeRecords, readBatchHeader } from '@barnabas/protocol';
 import type { Consumer } from '../consumer/consumer.js';
@@ -33,7 +33,7 @@ async function begin(options: HarnessOptions = {}): Promise<void> {
 
 afterEach(() => harness.close());
 
-/** Reads on whatever a transaction rejects with, until all is committed. Says in how many turns. */
+/** Keeps consuming after any transaction error until all records are committed. Returns the number of attempts. */
 async function workThrough(onTurn: (turn: number) => void = () => undefined): Promise<number> {
   let turns = 0;
   for await (const batch of consumer.batches()) {
@@ -48,7 +48,7 @@ async function workThrough(onTurn: (turn: number) => void = () => undefined): Pr
   return turns;
 }
 
-/** What a reader of committed records sees. */
+/** The records that a read_committed consumer sees. */
 function committed(): string {
   const { transactions } = harness.cluster;
   const batches = harness.cluster.partition('out', 0).batches;
@@ -56,19 +56,19 @@ function committed(): string {
   return seen.flatMap((batch) => decodeRecords(batch).map(({ value }) => String(value))).join('');
 }
 
-test('each record is in one transaction', async () => {
+test('commits each record in exactly one transaction', async () => {
   await begin();
   expect(await harness.run(workThrough())).toBe(3);
   expect(committed()).toBe('abc');
 });
 
-/** Refused for good, where only one thing is to fail. */
+/** A non-retriable error, for cases in which only one request should fail. */
 const REFUSED: Interception = { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' };
 
 interface Fault {
   readonly method: string;
   readonly how: Interception;
-  /** Transactions that it lasts for, behind the first. */
+  /** The number of transactions that the fault lasts, after the first. */
   readonly turns: number;
 }
 
@@ -85,7 +85,7 @@ test.each<[string, Fault[]]>([
       { method: 'InitTransactions', how: REFUSED, turns: 2 },
     ],
   ],
-])('where %s, no record is left out or committed twice', async (_, faults) => {
+])('skips no record and commits none twice when %s', async (_, faults) => {
   await begin();
   const stops = new Map<string, () => void>();
   await harness.run(

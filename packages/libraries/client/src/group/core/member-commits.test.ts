@@ -1,4 +1,4 @@
-/** What members commit, and in which order. Whole lives are judged in packages/server/api/src/subscribe and by the simulator. */
+/** The offsets that members commit, and their order. The Subscribe tests and the simulator check complete runs. */
 import { BarnabasError } from '@barnabas/protocol';
 import { MemberCommits } from './member-commits.js';
 import type { PlannedCommit } from './member-commits.js';
@@ -29,7 +29,7 @@ function sent(commit: PlannedCommit<Partition> | undefined): string {
 const LOST = new BarnabasError('UNKNOWN_MEMBER_ID', 'lost');
 const PASSING = new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'away');
 
-test('while one commit is on its way later ones gather in the next, and each asker is told once', () => {
+test('coalesces commits while one is in flight, and notifies each caller once', () => {
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a', 0), partition('b', 0)];
   const told: string[] = [];
@@ -49,7 +49,7 @@ test('while one commit is on its way later ones gather in the next, and each ask
   expect(commits.isIdle).toBe(true);
 });
 
-test('a step back is committed as one, and what was asked for before it undoes nothing', () => {
+test('commits a rewind with a higher rewind count, so that an earlier commit cannot undo it', () => {
   const commits = new MemberCommits<Partition>();
   const a = partition('a', 5);
   commits.want(a, at(10));
@@ -65,7 +65,7 @@ test('a step back is committed as one, and what was asked for before it undoes n
   expect([a.progress.committed?.offset, a.progress.isNews(at(3)), a.progress.isNews(at(4))]).toEqual([3, false, true]);
 });
 
-test('a position whose asker has withdrawn is not committed, unless it is wanted otherwise', () => {
+test('does not commit a withdrawn offset unless another request still needs it', () => {
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a'), partition('b')];
   commits.want(b, at(1));
@@ -83,7 +83,7 @@ test('a position whose asker has withdrawn is not committed, unless it is wanted
   expect(commits.withdraw(b, asker)).toBe(false);
 });
 
-test('an automatic commit that failed is tried again after a pause', () => {
+test('retries a failed auto-commit after a backoff', () => {
   const commits = new MemberCommits<Partition>();
   const a = partition('a');
   commits.want(a, at(1));
@@ -94,7 +94,7 @@ test('an automatic commit that failed is tried again after a pause', () => {
   expect(sent(commits.next(1_099))).toBe('a@1/undefined');
 });
 
-test('a lost partition is not committed, and a late answer of a lost membership says nothing', () => {
+test('does not commit a lost partition, and ignores a late response for a lost membership', () => {
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a'), partition('b')];
   const told: (string | undefined)[] = [];
@@ -110,7 +110,7 @@ test('a lost partition is not committed, and a late answer of a lost membership 
   ]);
 });
 
-test('a position is news unless it is committed, with its metadata, or has been refused', () => {
+test('a position needs a commit unless it is already committed with the same metadata, or was rejected', () => {
   const { progress } = partition('a');
   progress.begin(at(5, 'half'));
   const refused = at(9);

@@ -1,11 +1,11 @@
 /**
- * Members of a group under faults, against a model of the coordinator: requests and answers are lost, late
- * and come twice, members are removed, applications are slow to release, subscriptions change, memberships are
- * resumed while the old node still speaks. Judged by what applications were told:
+ * Group members under faults, against a model of the coordinator. Requests and responses are lost, delayed and
+ * duplicated, members are removed, applications release slowly, subscriptions change, and memberships are resumed
+ * while the old node is still active. The invariants are checked on the events that applications receive:
  *
- *   MPT1  no two applications work on a partition, unless the group has removed one of them
- *   MPT2  an application is never given what it has already
- *   MPT4  once faults end, every partition is worked on by exactly one, and all agree with the coordinator
+ *   MPT1  no two applications process a partition, unless the group has removed one of them
+ *   MPT2  an application is never assigned a partition that it already has
+ *   MPT4  once faults end, every partition has exactly one owner, and all owners agree with the coordinator
  */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -25,19 +25,19 @@ interface Letter {
   readonly heartbeat: Heartbeat;
 }
 
-/** An application and the member that speaks for it. */
+/** An application and the member that represents it. */
 class Node {
   readonly member: Member;
-  /** By `topic-partition`. */
+  /** Keyed by `topic-partition`. */
   readonly working = new Set<string>();
   readonly toRelease = new Map<string, FakeTopicPartition & { readonly deadlineMs: number }>();
   isOver = false;
-  /** The group is told that it may be gone: nothing that it does counts any more. */
+  /** The group considers this member gone, so its actions no longer count. */
   isRemoved = false;
-  /** The id under which its client goes on elsewhere: answers to this member no longer reach the client. */
+  /** The id under which its client resumed on another node. Responses to this member no longer reach the client. */
   resumedElsewhere = '';
   readonly isResumable: boolean;
-  /** What its client works on already, and is told of again. */
+  /** Partitions that its client already processes, and that are assigned to it again. */
   readonly resumed = new Set<string>();
 
   constructor(
@@ -113,7 +113,7 @@ class Life {
     this.#drain(node);
   }
 
-  /** The client of a node goes on at another; the old node has not noticed. */
+  /** The client resumes on another node, and the old node has not noticed. */
   #resumeElsewhere(): void {
     this.#pick((node) => {
       const { memberId, memberEpoch, incarnation } = node.member.identity;
@@ -126,7 +126,7 @@ class Life {
         next.working.add(key);
         next.resumed.add(key);
       }
-      // The client works on what the new node says; the old one goes on by itself.
+      // The client follows the new node's assignment, while the old node keeps running.
       node.working.clear();
       node.resumed.clear();
       node.toRelease.clear();
@@ -145,7 +145,7 @@ class Life {
     node.member.leave(this.#now);
   }
 
-  /** Its session is over for the coordinator; it works on, not knowing. */
+  /** The coordinator expires the session, while the member keeps processing unaware. */
   #remove(): void {
     const ids = [...this.#group.members.keys()];
     const id = ids[this.#random.below(Math.max(1, ids.length))];
@@ -178,7 +178,7 @@ class Life {
     }
   }
 
-  /** What is over its grace is stopped, also by a client that has not been heard of since it went elsewhere. */
+  /** Partitions past their grace period are stopped, also by a client that has been silent since it moved. */
   #endGraces(node: Node): void {
     for (const [key, { deadlineMs }] of node.toRelease) {
       if (deadlineMs > this.#now) continue;
@@ -201,7 +201,7 @@ class Life {
     const at = this.#random.below(Math.max(1, Math.min(4, this.#letters.length)));
     const letter = this.#letters[at];
     if (letter === undefined) return;
-    // One in ten comes once more later.
+    // One message in ten is delivered again later.
     if (this.#random.below(10) > 0) this.#letters.splice(at, 1);
     this.#hand(letter, this.#random.below(8) === 0);
   }
@@ -275,12 +275,12 @@ class Life {
   #heal(): void {
     if (this.#alive().length === 0) this.#arrive();
     this.#settle();
-    // Nodes whose client has gone elsewhere notice that their connection is dead.
+    // Nodes whose client has moved notice that their connection is dead.
     for (const node of this.#nodes.filter((one) => one.member.identity.memberId === one.resumedElsewhere)) {
       node.member.abandon();
       node.isOver = true;
     }
-    // Nodes of which the group hears nothing more.
+    // Nodes that no longer reach the group.
     const alive = new Set(this.#alive().map(({ member }) => member.identity.memberId));
     for (const id of [...this.#group.members.keys()]) if (!alive.has(id)) this.#group.remove(id);
     this.#settle();
@@ -293,7 +293,7 @@ class Life {
     expect(worked.sort()).toEqual(all.sort()); // MPT4
   }
 
-  /** Everything arrives, and everybody does at once what they are asked to. */
+  /** All messages are delivered, and all applications respond immediately. */
   #settle(): void {
     for (let round = 0; round < 60; round++) {
       while (this.#letters.length > 0) this.#hand(this.#letters.shift() as Letter, false);
@@ -333,7 +333,7 @@ function toPartition(key: string): FakeTopicPartition {
   return { topic, topicId: `id-${topic}`, partition: Number(number) };
 }
 
-test('whatever happens, partitions have one owner, and in the end all have one', () => {
+test('under random faults no partition has two owners, and eventually each has one', () => {
   let moves = 0;
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1_000_000_000 }), (seed) => {

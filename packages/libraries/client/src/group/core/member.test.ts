@@ -1,4 +1,4 @@
-/** A member by itself: what it says, and what it makes of answers. docs/protocols/groups.md, sections 4 and 6. */
+/** The member state machine: its heartbeats and its handling of responses. docs/protocols/groups.md, sections 4 and 6. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { GroupTopicPartition } from '../group-types.js';
@@ -44,7 +44,7 @@ class Script {
     return this.take().map(({ kind }) => kind);
   }
 
-  /** The heartbeat that is sent now, everything else passed over. */
+  /** The heartbeat that is sent now, ignoring all other effects. */
   sent() {
     const sent = this.take().filter((effect) => effect.kind === 'send');
     expect(sent).toHaveLength(1);
@@ -64,7 +64,7 @@ class Script {
     this.member.failed(id, new BarnabasError(name, 'refused'), this.now);
   }
 
-  /** Joined, with these. Returns the id of the heartbeat that waits now. */
+  /** Joins with these partitions. Returns the id of the pending long-poll heartbeat. */
   joined(partitions: readonly GroupTopicPartition[]): number {
     const { id } = this.start().sent();
     this.assign(id, 1, partitions);
@@ -76,7 +76,7 @@ function named(effects: readonly MemberEffect[], kind: MemberEffect['kind']): Me
   return effects.find((effect) => effect.kind === kind);
 }
 
-test('joins with epoch 0 and all that it is, and owns what it is given', () => {
+test('joins with epoch 0 and its full description, and owns the assigned partitions', () => {
   const script = new Script().start();
   const { id, heartbeat } = script.sent();
   expect(heartbeat).toMatchObject({
@@ -103,7 +103,7 @@ test('joins with epoch 0 and all that it is, and owns what it is given', () => {
   });
 });
 
-test('a heartbeat that only waits is broken off when there is something to say, one that says something is not', () => {
+test('cancels a long-poll heartbeat to send an update, but never a heartbeat that carries an update', () => {
   const script = new Script();
   const waiting = script.joined([partition(0)]);
   script.member.subscribe({ topics: ['t', 'u'], pattern: '' }, 1);
@@ -119,7 +119,7 @@ test('a heartbeat that only waits is broken off when there is something to say, 
   expect(script.sent().heartbeat).toMatchObject({ kind: 'wait', enforceRebalance: false });
 });
 
-test('a coordinator that does not hold heartbeats is asked once an interval', () => {
+test('sends one heartbeat per interval if the coordinator does not long-poll', () => {
   const script = new Script();
   const waiting = script.joined([]);
   script.answer(waiting);
@@ -132,14 +132,14 @@ test('a coordinator that does not hold heartbeats is asked once an interval', ()
 });
 
 test.each(['answered', 'failed'] as const)(
-  'who has stood still for a session is in doubt until a heartbeat of now has ended: %s',
+  'after stalling for a session timeout, doubts its membership until a new heartbeat is %s',
   (outcome) => {
     const script = new Script();
     const waiting = script.joined([partition(0)]);
     expect(script.member.isInDoubt(44_999)).toBe(false);
     script.now = 60_000;
     expect(script.member.isInDoubt(script.now)).toBe(true);
-    // What was sent before says nothing of now.
+    // A heartbeat from before the stall proves nothing about the present.
     script.answer(waiting);
     script.take();
     expect(script.member.isInDoubt(script.now)).toBe(true);
@@ -154,7 +154,7 @@ test.each(['answered', 'failed'] as const)(
   },
 );
 
-test('what is taken away is reported as owned until it is released', () => {
+test('reports a revoked partition as owned until the application releases it', () => {
   const script = new Script();
   const waiting = script.joined([partition(0), partition(1)]);
   script.assign(waiting, 2, [partition(0)]);
@@ -170,7 +170,7 @@ test('what is taken away is reported as owned until it is released', () => {
   });
 });
 
-test('what is not released is given up when the grace is over', () => {
+test('gives up an unreleased partition when the grace period expires', () => {
   const script = new Script();
   script.assign(script.joined([partition(0)]), 2, []);
   script.take();
@@ -182,7 +182,7 @@ test('what is not released is given up when the grace is over', () => {
   expect(script.sent().heartbeat).toMatchObject({ kind: 'say', owned: { partitions: [] } });
 });
 
-test('only partitions that are being given up can be released', () => {
+test('ignores the release of a partition that is not being revoked', () => {
   const script = new Script();
   script.joined([partition(0)]);
   script.member.released([{ topic: 't', partition: 0 }], 10);
@@ -190,7 +190,7 @@ test('only partitions that are being given up can be released', () => {
   expect(script.member.owns(partition(0))).toBe(true);
 });
 
-test('a recreated topic is given when the deleted one of its name is released, and reported from the beginning', () => {
+test('assigns a recreated topic only after the deleted one is released, but reports it as owned at once', () => {
   const script = new Script();
   script.assign(script.joined([partition(0, 'old')]), 2, [partition(0, 'new')]);
   const effects = script.take();
@@ -203,7 +203,7 @@ test('a recreated topic is given when the deleted one of its name is released, a
 });
 
 test.each<ErrorName>(['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID'])(
-  '%s: everything is lost, and the member joins again with a higher incarnation',
+  'after %s, loses all partitions and rejoins with a higher incarnation',
   (name) => {
     const script = new Script();
     const waiting = script.joined([partition(0)]);
@@ -219,7 +219,7 @@ test.each<ErrorName>(['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID'])(
   },
 );
 
-test('fenced again and again it takes its time', () => {
+test('backs off before rejoining when it is fenced repeatedly', () => {
   const script = new Script();
   script.fail(script.joined([]), 'UNKNOWN_MEMBER_ID');
   script.fail(script.sent().id, 'FENCED_MEMBER_EPOCH');
@@ -228,7 +228,7 @@ test('fenced again and again it takes its time', () => {
   expect(script.sent().heartbeat).toMatchObject({ kind: 'join', incarnation: 3 });
 });
 
-test('the answer to a heartbeat that is not waited for changes nothing', () => {
+test('ignores the response to an abandoned heartbeat', () => {
   const script = new Script();
   const waiting = script.joined([partition(0)]);
   script.member.ask(1);
@@ -239,7 +239,7 @@ test('the answer to a heartbeat that is not waited for changes nothing', () => {
   expect(script.member.owns(partition(0))).toBe(true);
 });
 
-test('every epoch that it moves to is told', () => {
+test('reports every change of the member epoch', () => {
   const script = new Script();
   const waiting = script.joined([partition(0)]);
   script.answer(waiting, { memberEpoch: 2 });
@@ -247,7 +247,7 @@ test('every epoch that it moves to is told', () => {
   expect(script.member.identity.memberEpoch).toBe(2);
 });
 
-test('what may pass is tried again after a pause', () => {
+test('retries a heartbeat with a backoff after a retriable error', () => {
   const script = new Script();
   const waiting = script.joined([]);
   script.fail(waiting, 'COORDINATOR_NOT_AVAILABLE');
@@ -257,7 +257,7 @@ test('what may pass is tried again after a pause', () => {
 });
 
 describe('static members', () => {
-  test('leave for a moment', () => {
+  test('a static member leaves temporarily, with member epoch -2', () => {
     const script = new Script({ instanceId: 'i' });
     script.joined([partition(0)]);
     script.member.leave(1);
@@ -266,7 +266,7 @@ describe('static members', () => {
     expect(effects[1]).toMatchObject({ heartbeat: { kind: 'leave', memberEpoch: -2, owned: undefined } });
   });
 
-  test('wait for the session of the member that has the instance id, and not for ever', () => {
+  test('waits a bounded time for the session of the member that holds its instance id to expire', () => {
     const script = new Script({ instanceId: 'i' }).start();
     script.fail(script.sent().id, 'UNRELEASED_INSTANCE_ID');
     expect(script.kinds()).toEqual(['waiting']);
@@ -281,7 +281,7 @@ describe('static members', () => {
     expect(script.member.isOver).toBe(true);
   });
 
-  test('that leave while they wait for the instance id say no good-bye', () => {
+  test('sends no leave heartbeat if it leaves while waiting for its instance id', () => {
     const script = new Script({ instanceId: 'i' }).start();
     script.fail(script.sent().id, 'UNRELEASED_INSTANCE_ID');
     script.take();
@@ -289,14 +289,14 @@ describe('static members', () => {
     expect(script.kinds()).toEqual(['left']);
   });
 
-  test('whose place another has taken are over and say no good-bye', () => {
+  test('a fenced static member stops without sending a leave heartbeat', () => {
     const script = new Script({ instanceId: 'i' });
     script.fail(script.joined([partition(0)]), 'FENCED_INSTANCE_ID');
     expect(script.kinds()).toEqual(['fatal']);
   });
 });
 
-test('a final refusal ends the membership, and the group is told', () => {
+test('a fatal error ends the membership and notifies the coordinator', () => {
   const script = new Script();
   script.fail(script.joined([partition(0)]), 'INVALID_REGULAR_EXPRESSION');
   const effects = script.take();
@@ -306,8 +306,8 @@ test('a final refusal ends the membership, and the group is told', () => {
   expect(script.kinds()).toEqual([]);
 });
 
-describe('another subscription that is refused', () => {
-  test('is taken back, and nothing is lost', () => {
+describe('rejected subscription changes', () => {
+  test('reverts a rejected subscription change without losing partitions', () => {
     const script = new Script();
     script.joined([partition(0)]);
     script.member.subscribe({ topics: [], pattern: '(' }, 1);
@@ -328,7 +328,7 @@ describe('another subscription that is refused', () => {
     expect(script.member.owns(partition(0))).toBe(true);
   });
 
-  test('does not take the place of one that came after it', () => {
+  test('reverting a rejected subscription does not overwrite a newer subscription', () => {
     const script = new Script();
     script.joined([]);
     script.member.subscribe({ topics: [], pattern: '(' }, 1);
@@ -340,7 +340,7 @@ describe('another subscription that is refused', () => {
     expect(named(effects, 'send')).toMatchObject({ heartbeat: { subscription: { topics: ['u'] } } });
   });
 
-  test('for another reason ends the membership, at the latest when the one before is refused', () => {
+  test('ends the membership if it is fenced, or if the previous subscription is rejected too', () => {
     const script = new Script();
     script.joined([]);
     script.member.subscribe({ topics: ['u'], pattern: '' }, 1);
@@ -355,8 +355,8 @@ describe('another subscription that is refused', () => {
   });
 });
 
-describe('leaving', () => {
-  test('is over when the coordinator knows, or does not know the member', () => {
+describe('leaving the group', () => {
+  test('completes a leave when the coordinator confirms it or does not know the member', () => {
     for (const end of [
       (script: Script, id: number) => script.answer(id),
       (script: Script, id: number) => script.fail(id, 'UNKNOWN_MEMBER_ID'),
@@ -371,7 +371,7 @@ describe('leaving', () => {
     }
   });
 
-  test('also while a join may be on its way, but not before the coordinator can have heard of the member', () => {
+  test('sends a leave heartbeat while a join is in flight, but not if it never tried to join', () => {
     const joining = new Script().start();
     joining.member.leave(1);
     expect(joining.kinds()).toEqual(['send', 'cancel', 'send']);
@@ -381,10 +381,10 @@ describe('leaving', () => {
   });
 });
 
-describe('a membership that is resumed', () => {
+describe('resumed membership', () => {
   const resume = { memberId: 'known', memberEpoch: 4, incarnation: 3, owned: [partition(0), partition(1)] };
 
-  test('goes on in the incarnation given, owning what it owned, at a version that no assignment has', () => {
+  test('resumes with the given incarnation and owned partitions, and with applied version -1', () => {
     const script = new Script({ resume }).start();
     const { id, heartbeat } = script.sent();
     expect(heartbeat).toMatchObject({
@@ -402,7 +402,7 @@ describe('a membership that is resumed', () => {
     expect(named(effects, 'assigned')).toMatchObject({ partitions: [partition(1), partition(2)] });
   });
 
-  test('by names alone keeps what is still its own', () => {
+  test('keeps the partitions that are still assigned when it resumes without topic ids', () => {
     const owned = [partition(0, ''), partition(1, '')];
     const script = new Script({ resume: { ...resume, owned } }).start();
     script.assign(script.sent().id, 6, [partition(1)], 4);
@@ -411,7 +411,7 @@ describe('a membership that is resumed', () => {
     expect(named(effects, 'revoked')).toMatchObject({ partitions: [partition(0, '')] });
   });
 
-  test('whose id another node may have taken over goes on under a new id, and frees the old one if it can', () => {
+  test('rejoins under a new member id if the resumed id is fenced, and tries to release the old id', () => {
     const script = new Script({ resume, isResumable: true }).start();
     script.fail(script.sent().id, 'FENCED_MEMBER_EPOCH');
     const effects = script.take();
@@ -420,7 +420,7 @@ describe('a membership that is resumed', () => {
     expect(effects[2]).toMatchObject({ heartbeat: { kind: 'join', memberId: 'm1', incarnation: 1 } });
   });
 
-  test('is over where it is static: another id would not get its place', () => {
+  test('a resumed static member fails permanently when it is fenced', () => {
     const script = new Script({ resume, isResumable: true, instanceId: 'i' }).start();
     script.fail(script.sent().id, 'FENCED_MEMBER_EPOCH');
     expect(script.kinds()).toEqual(['lost', 'fatal']);

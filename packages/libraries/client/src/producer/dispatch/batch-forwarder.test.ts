@@ -51,9 +51,9 @@ const attempt = (promise: Promise<unknown>): Promise<unknown> =>
     (error: BarnabasError) => error.errorName,
   );
 
-test('requests that wait for replicas do not hold up those of others for long', async () => {
+test('requests that wait for replication delay other partitions only briefly', async () => {
   await ready();
-  // As many as may be on their way, for a partition whose replicas do not follow.
+  // The maximum number of in-flight requests, for a partition whose followers do not replicate.
   harness.cluster.intercept(times(5, onMethod('ProduceStream', { kind: 'drop-answer' })));
   const stuck: Promise<unknown>[] = [];
   for (let value = 0; value < 5; value++) {
@@ -70,7 +70,7 @@ test('requests that wait for replicas do not hold up those of others for long', 
   await harness.run(Promise.all(stuck));
 });
 
-test('batches go to their leader in order, and say where they are', async () => {
+test('forwards batches to their leader in order and returns their offsets', async () => {
   await ready();
   const sender = forwarder.forPartition('t', 1, v1.Acks.ALL);
   const results = await harness.run(Promise.all([0, 1, 2].map((value) => sender.append(batch(value), 5_000))));
@@ -78,7 +78,7 @@ test('batches go to their leader in order, and say where they are', async () => 
   expect(values(1)).toEqual([0, 1, 2]);
 });
 
-test('several batches in one entry are appended together', async () => {
+test('appends several batches of one entry together', async () => {
   await ready();
   const sender = forwarder.forPartition('t', 0, v1.Acks.LEADER);
   const both = sender.append(Buffer.concat([batch(0), batch(1)]), 5_000);
@@ -86,7 +86,7 @@ test('several batches in one entry are appended together', async () => {
   expect((await harness.run(Promise.all([both, next]))).map(({ baseOffset }) => baseOffset)).toEqual([0, 2]);
 });
 
-test('a leader that has moved is found, in order', async () => {
+test('follows a leader change without reordering batches', async () => {
   await ready();
   harness.cluster.freezeMetadata();
   harness.cluster.moveLeader('t', 0, 2);
@@ -98,7 +98,7 @@ test('a leader that has moved is found, in order', async () => {
   expect(values()).toEqual([0, 1, 2]);
 });
 
-test('a batch whose fate is unknown goes out again only if its leader would recognise it', async () => {
+test('resends a batch with an unknown outcome only if the leader can deduplicate it', async () => {
   await ready();
   harness.cluster.intercept(times(2, onMethod('ProduceStream', { kind: 'disconnect-after' })));
   const plain = forwarder.forPartition('t', 0, v1.Acks.ALL).append(batch(0), 5_000);
@@ -108,7 +108,7 @@ test('a batch whose fate is unknown goes out again only if its leader would reco
   expect(values()).toEqual([0, 1]);
 });
 
-test('a plain batch goes out again where it is known not to be there, and its order holds', async () => {
+test('resends a non-idempotent batch in order if it is known not to be written', async () => {
   await ready();
   harness.cluster.intercept(refuse(2, 'NOT_ENOUGH_REPLICAS'));
   const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
@@ -122,7 +122,7 @@ test('a plain batch goes out again where it is known not to be there, and its or
 });
 
 test.each<ErrorName>(['KAFKA_STORAGE_ERROR', 'NOT_ENOUGH_REPLICAS'])(
-  'what stays as it is until somebody acts is told after a few attempts, long before the time is up (%s)',
+  'reports a persistent %s after a few attempts, well before the timeout',
   async (name) => {
     await ready();
     const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
@@ -131,7 +131,7 @@ test.each<ErrorName>(['KAFKA_STORAGE_ERROR', 'NOT_ENOUGH_REPLICAS'])(
     expect(await harness.run(attempt(sender.append(batch(0, 0), 60_000)))).toBe(name);
     expect(clock.monotonic()).toBeLessThan(10_000);
     stop();
-    // One that passes, as when another leader is elected, is not.
+    // A transient error, as during a leader election, is not reported.
     harness.cluster.intercept(refuse(1, name));
     expect(await harness.run(attempt(forwarder.forPartition('t', 1, v1.Acks.ALL).append(batch(1, 0), 60_000)))).toBe(
       'appended',
@@ -139,7 +139,7 @@ test.each<ErrorName>(['KAFKA_STORAGE_ERROR', 'NOT_ENOUGH_REPLICAS'])(
   },
 );
 
-test('one refused batch among several of an entry fails alone', async () => {
+test('fails only the rejected batch of an entry with several batches', async () => {
   await ready();
   const large = new BatchBuilder({ maxBytes: 3_000_000, maxBatchBytes: 3_000_000 });
   large.tryAppend({ key: null, value: Buffer.alloc(2_000_000), headers: [], timestamp: 1 });
@@ -149,7 +149,7 @@ test('one refused batch among several of an entry fails alone', async () => {
   expect(values()).toEqual([0, 1, 2]);
 });
 
-test('a gap of the client goes back to the client; one behind a retry does not', async () => {
+test('reports a sequence gap caused by the client, but not one caused by an internal retry', async () => {
   await ready();
   const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
   await harness.run(sender.append(batch(0, 0), 5_000));
@@ -161,7 +161,7 @@ test('a gap of the client goes back to the client; one behind a retry does not',
 });
 
 test.each<ErrorName>(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'MESSAGE_TOO_LARGE'])(
-  'after an attempt without a clear answer the client gets none either, whatever the next leader says (%s)',
+  'reports an unknown outcome after a lost response, even if the retry fails with %s',
   async (error) => {
     await ready();
     const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
@@ -178,7 +178,7 @@ test.each<ErrorName>(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'MESSAGE_TOO_LARGE'])(
   },
 );
 
-test('gives up at the time given', async () => {
+test('fails an append at its timeout', async () => {
   await ready();
   harness.cluster.stopBroker(1);
   await settle();
@@ -189,13 +189,13 @@ test('gives up at the time given', async () => {
   expect(harness.environment.time.monotonic() - began).toBeLessThan(900);
 });
 
-test('bytes that are no batch are refused on arrival', async () => {
+test('rejects bytes that are not a valid batch before forwarding them', async () => {
   const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
   await expect(sender.append(Buffer.from('no batch'), 1_000)).rejects.toMatchObject({ errorName: 'CORRUPT_MESSAGE' });
   expect(() => forwarder.forPartition('t', 0, 9 as v1.Acks)).toThrow('acks value 9');
 });
 
-test('acks 0 resolves when it is on its way', async () => {
+test('with acks 0, resolves as soon as the batch is sent', async () => {
   await ready();
   const result = await harness.run(forwarder.forPartition('t', 0, v1.Acks.NONE).append(batch(5), 1_000));
   expect(result.baseOffset).toBe(-1);

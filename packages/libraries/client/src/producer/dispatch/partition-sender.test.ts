@@ -72,7 +72,7 @@ function make(names: string, isIdempotent = true, maxBatches = 5) {
   const batches = new Map([...names].map((name) => [name, new Batch(name, isIdempotent)]));
   feed.queue.push(...batches.values());
   const batch = (name: string): Batch => batches.get(name) as Batch;
-  /** One request; what went into it. */
+  /** Sends one request, and returns the names of its batches. */
   const send = (most = 100): string => {
     const sent: Batch[] = [];
     sender.fill({ fits: () => sent.length < most, add: (_, added) => sent.push(added as Batch) });
@@ -83,7 +83,7 @@ function make(names: string, isIdempotent = true, maxBatches = 5) {
   return { feed, sender, batch, send, settle };
 }
 
-test('batches go out in order, as many as may be on their way', () => {
+test('sends batches in order, up to the in-flight limit', () => {
   const { send, settle } = make('abcdefgh');
   expect(send(2)).toBe('ab');
   expect(send()).toBe('cde');
@@ -92,7 +92,7 @@ test('batches go out in order, as many as may be on their way', () => {
   expect(send()).toBe('f');
 });
 
-test('a batch that is open holds the window, however many after it are settled', () => {
+test('an unacknowledged batch holds the in-flight window, even if later batches have completed', () => {
   const { send, settle } = make('abcdefgh');
   send();
   for (const name of 'bcde') settle(name, APPENDED);
@@ -103,7 +103,7 @@ test('a batch that is open holds the window, however many after it are settled',
   expect(send()).toBe('fgh');
 });
 
-test('after a failure nothing is sent until all is back, and then in order, whatever order it came back in', () => {
+test('after a failure, waits for all in-flight batches and then resends them in the original order', () => {
   const { send, settle, sender } = make('abcde', true, 3);
   send();
   settle('c', refused);
@@ -117,7 +117,7 @@ test('after a failure nothing is sent until all is back, and then in order, what
   expect(send()).toBe('de');
 });
 
-test('a refusal speaks of a batch alone only when it is the oldest', () => {
+test('attributes an error to a batch only if it is the oldest in flight', () => {
   const { feed, send, settle } = make('abc');
   const oldest: string[] = [];
   feed.verdict = (batch, _, isOldest) => {
@@ -131,7 +131,7 @@ test('a refusal speaks of a batch alone only when it is the oldest', () => {
   expect(oldest).toEqual(['a']);
 });
 
-test('plain batches are on their way in one request only', () => {
+test('keeps non-idempotent batches in at most one in-flight request', () => {
   const { send, settle } = make('abcd', false, Number.POSITIVE_INFINITY);
   expect(send(2)).toBe('ab');
   expect(send()).toBe('');
@@ -141,7 +141,7 @@ test('plain batches are on their way in one request only', () => {
   expect(send()).toBe('cd');
 });
 
-test('plain batches that were refused for good together are sent one by one', () => {
+test('resends non-idempotent batches one by one after their request fails permanently', () => {
   const { send, settle, sender, batch } = make('abc', false, Number.POSITIVE_INFINITY);
   send(2);
   sender.unpack([batch('a'), batch('b')]);
@@ -154,7 +154,7 @@ test('plain batches that were refused for good together are sent one by one', ()
   expect(batch('b').outcome).toBe(APPENDED);
 });
 
-test('halves take the place of a batch that was split', () => {
+test('the halves of a split batch take its place in the queue', () => {
   const { feed, send, settle } = make('abc', true, 3);
   const halves = [new Batch('1', true), new Batch('2', true)];
   send();
@@ -165,7 +165,7 @@ test('halves take the place of a batch that was split', () => {
   expect(send()).toBe('a12c');
 });
 
-test('a half that goes alone and is refused comes before the other half again, and both before what was behind', () => {
+test('keeps the order when the first half of a split batch is rejected and split again', () => {
   const { feed, sender, send, settle } = make('abc', false);
   const quarters = [new Batch('1', false), new Batch('2', false)];
   const halves = [new Batch('x', false), new Batch('y', false)];
@@ -187,7 +187,7 @@ test('a half that goes alone and is refused comes before the other half again, a
   expect(send()).toBe('12ybc');
 });
 
-test('a pause is waited out with the same leader, and not with another', () => {
+test('applies the retry backoff to the same leader, but not to a new leader', () => {
   const { sender, send, settle } = make('a');
   send();
   settle('a', refused);
@@ -196,7 +196,7 @@ test('a pause is waited out with the same leader, and not with another', () => {
   expect(sender.isPausing(0, 'another')).toBe(false);
 });
 
-test('a batch that was refused for the gap before it brings no pause of its own', () => {
+test('adds no backoff for a batch that was rejected because of an earlier sequence gap', () => {
   const gap = new BarnabasError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'gap');
   const { feed, sender, send, settle } = make('abc');
   const halves = [new Batch('1', true), new Batch('2', true)];
@@ -212,7 +212,7 @@ test('a batch that was refused for the gap before it brings no pause of its own'
   expect([sender.isPausing(499, LEADER), sender.isPausing(500, LEADER)]).toEqual([true, false]);
 });
 
-test('a blocked feed holds back what is to be sent again too', () => {
+test('does not resend batches while the batch source is blocked', () => {
   const { feed, send, settle } = make('a');
   send();
   settle('a', refused);
@@ -222,7 +222,7 @@ test('a blocked feed holds back what is to be sent again too', () => {
   expect(send()).toBe('a');
 });
 
-test('the feed hears when nothing is on its way, with what is next', () => {
+test('notifies the batch source when nothing is in flight, with the batches to resend', () => {
   const { feed, send, settle } = make('abc');
   send();
   settle('a', APPENDED);
@@ -231,7 +231,7 @@ test('the feed hears when nothing is on its way, with what is next', () => {
   expect(feed.drainedWith).toEqual([['b', 'c']]);
 });
 
-test('past its deadline a batch is settled at once, but its sender waits until it is back', () => {
+test('fails an in-flight batch at its deadline, but waits for its response before sending more', () => {
   const { feed, sender, send, settle, batch } = make('ab', true, 1);
   send();
   expect(sender.expire(999)).toBe(1_000);
@@ -244,7 +244,7 @@ test('past its deadline a batch is settled at once, but its sender waits until i
   expect(send()).toBe('b');
 });
 
-test('a batch that waits to be sent again expires there', () => {
+test('expires a batch that is waiting for a retry', () => {
   const { feed, sender, send, settle, batch } = make('a');
   send();
   settle('a', refused);
@@ -257,7 +257,7 @@ test('a batch that waits to be sent again expires there', () => {
   expect(sender.isIdle).toBe(true);
 });
 
-test('a refusal that was got over is no reason for a later time-out', () => {
+test('does not cite an earlier, recovered error in a later timeout message', () => {
   const { sender, send, settle, batch } = make('ab', true, 1);
   send();
   settle('a', refused);
@@ -269,7 +269,7 @@ test('a refusal that was got over is no reason for a later time-out', () => {
   expect(message).toMatch(/t-0 was not acknowledged in time\. It may or may not have been appended\.$/);
 });
 
-test('an answer without a clear meaning marks the batch', () => {
+test('marks a batch as possibly written after an ambiguous error', () => {
   const { send, settle, batch } = make('ab');
   send();
   settle('a', new BarnabasError('NETWORK_EXCEPTION', 'gone'));
